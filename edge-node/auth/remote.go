@@ -50,7 +50,7 @@ type remoteSet struct {
 func startRemote(f *fetcher, refresh, maxAge time.Duration, now func() time.Time, log *slog.Logger) *remoteSet {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &remoteSet{
-		fetch: f, refresh: refresh, maxAge: maxAge, now: now, log: log.With("jwks", f.url),
+		fetch: f, refresh: refresh, maxAge: maxAge, now: now, log: log.With("jwks", f.URL),
 		cancel: cancel, done: make(chan struct{}), wanted: make(chan struct{}, 1),
 		round: make(chan struct{}), unknown: map[string]time.Time{},
 	}
@@ -120,7 +120,7 @@ func (r *remoteSet) run(ctx context.Context) {
 }
 
 func (r *remoteSet) fetchOnce(ctx context.Context) error {
-	keys, skipped, err := r.fetch.get(ctx)
+	keys, skipped, err := r.fetch.Fetch(ctx)
 	for _, why := range skipped {
 		r.log.Info("key not used", "reason", why)
 	}
@@ -147,7 +147,7 @@ func (r *remoteSet) find(ctx context.Context, algorithm, id string) ([]jwt.Verif
 	if round == nil {
 		return found, err
 	}
-	timer := time.NewTimer(fetchTimeout)
+	timer := time.NewTimer(keys.FetchTimeout)
 	defer timer.Stop()
 	select {
 	case <-round:

@@ -299,7 +299,7 @@ func TestHostileProviders(t *testing.T) {
 			http.Redirect(w, r, elsewhere.URL, http.StatusFound)
 		},
 		"too large": func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = fmt.Fprintf(w, `{"pad":"%s","keys":[]}`, strings.Repeat("x", maxSetBytes))
+			_, _ = fmt.Fprintf(w, `{"pad":"%s","keys":[]}`, strings.Repeat("x", token.MaxKeySet))
 		},
 		"not JSON":    serve([]byte("<html>")),
 		"no keys":     serve([]byte(`{"keys":[]}`)),
@@ -311,7 +311,7 @@ func TestHostileProviders(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if keys, _, err := f.get(t.Context()); err == nil {
+		if keys, _, err := f.Fetch(t.Context()); err == nil {
 			t.Errorf("%s: got %d keys", name, len(keys))
 		}
 	}
@@ -397,7 +397,7 @@ func TestAddressesThatAreNotConnectedTo(t *testing.T) {
 		{inside, "169.254.169.254:80", false},
 	} {
 		if err := c.f.control("tcp", c.address, nil); (err == nil) != c.ok {
-			t.Errorf("%s → %s: %v", c.f.url, c.address, err)
+			t.Errorf("%s → %s: %v", c.f.URL, c.address, err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/signature"
 )
 
@@ -44,17 +45,14 @@ func ParseURL(name, address string) (*url.URL, error) {
 	return u, nil // what the name leads to is checked with each connection
 }
 
-// carrierNAT is used inside clouds and clusters (RFC 6598).
-var carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
-
 // permit refuses IP addresses to which the URL of a service may not lead. The
 // operator has chosen the URL, so private networks and this machine are fine.
 func permit(ip netip.Addr, encrypted bool) error {
 	ip = ip.WithZone("").Unmap()
-	switch {
-	case ip.IsLinkLocalUnicast(), ip.IsMulticast(), ip.IsUnspecified():
+	switch scope := dialer.ScopeOf(ip); {
+	case scope == dialer.Special:
 		return fmt.Errorf("%s is link-local, multicast or unspecified; use the address of a server", ip)
-	case !encrypted && !ip.IsLoopback() && !ip.IsPrivate() && !carrierNAT.Contains(ip):
+	case !encrypted && scope == dialer.Public:
 		return fmt.Errorf("%s is in a public network, where others can read http; use https", ip)
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -73,7 +72,7 @@ type Verifier struct {
 	cfg    Config
 	fixed  atomic.Pointer[[]keys.Key] // from files
 	parser *jwt.Parser
-	client *http.Client
+	remote *keys.Remote
 	log    *slog.Logger
 	again  chan struct{} // cap 1: asks Run to fetch the keys now
 
@@ -86,7 +85,7 @@ func New(cfg Config, log *slog.Logger) (*Verifier, error) {
 		return nil, err
 	}
 	v := &Verifier{
-		cfg: cfg, log: log, client: newClient(), again: make(chan struct{}, 1),
+		cfg: cfg, log: log, remote: keys.NewRemote(cfg.JWKSURL, nil), again: make(chan struct{}, 1),
 		parser: jwt.NewParser(jwt.WithValidMethods(token.Algorithms()), jwt.WithStrictDecoding(), jwt.WithLeeway(leeway), jwt.WithExpirationRequired()),
 	}
 	fixed, err := keys.Read(cfg.Keys, cfg.JWKSFile, log)

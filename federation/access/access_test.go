@@ -301,7 +301,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		"without keys":       {Issuer: "us"},
 		"use ALGORITHM":      {Keys: []string{"key.pem"}},
 		"must be https":      {JWKSURL: "http://id.example.com/keys"},
-		"not a URL":          {JWKSURL: "https://user:word@id.example.com/keys"},
+		"user or password":   {JWKSURL: "https://user:word@id.example.com/keys"},
 		"no such file":       {Keys: []string{"EdDSA:/nowhere/key.pem"}},
 		"want a PUBLIC KEY":  {Keys: []string{"EdDSA:access_test.go"}},
 		"not a JSON Web Key": {JWKSFile: "access_test.go"},

@@ -3,24 +3,17 @@ package access
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"net/url"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
 const (
 	leeway = 30 * time.Second // accepted difference between the issuer's clock and ours
 
-	fetchEvery   = 5 * time.Minute  // issuers publish a key well before they use it
-	fetchAgain   = 10 * time.Second // after a failure
-	fetchTimeout = 5 * time.Second
-	maxKeyAge    = 24 * time.Hour // how long keys are used if they cannot be fetched again
+	fetchEvery = 5 * time.Minute  // issuers publish a key well before they use it
+	fetchAgain = 10 * time.Second // after a failure
+	maxKeyAge  = 24 * time.Hour   // how long keys are used if they cannot be fetched again
 )
 
 // Config says whose tokens are accepted. It has the same keys as the auth section of
@@ -49,15 +42,8 @@ func (c Config) Validate() error {
 	if c.JWKSURL == "" {
 		return nil
 	}
-	u, err := url.Parse(c.JWKSURL)
-	if err != nil || u.Host == "" || u.User != nil {
-		return errors.New("jwks_url is not a URL such as https://id.example.com/keys")
-	}
-	ip := net.ParseIP(u.Hostname())
-	if u.Scheme != "https" && !(u.Scheme == "http" && (u.Hostname() == "localhost" || ip != nil && ip.IsLoopback())) {
-		return fmt.Errorf("jwks_url must be https (http only on loopback), not %q", u.Scheme)
-	}
-	return nil
+	_, err := keys.CheckURL(c.JWKSURL)
+	return err
 }
 
 // fetched are the keys that were fetched from jwks_url.
@@ -66,36 +52,8 @@ type fetched struct {
 	at   time.Time
 }
 
-// newClient follows no redirects, because keys may only come from the configured URL.
-func newClient() *http.Client {
-	return &http.Client{
-		Timeout:       fetchTimeout,
-		Transport:     &http.Transport{DisableKeepAlives: true, ForceAttemptHTTP2: true, TLSHandshakeTimeout: fetchTimeout, MaxResponseHeaderBytes: 16 << 10},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
-}
-
 func (v *Verifier) fetch(ctx context.Context) ([]keys.Key, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.cfg.JWKSURL, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := v.client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("it answered %s; redirects are not followed", resp.Status)
-	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, token.MaxKeySet+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(body) > token.MaxKeySet {
-		return nil, fmt.Errorf("it has more than %d bytes", token.MaxKeySet)
-	}
-	found, skipped, err := keys.ParseSet(body, false)
+	found, skipped, err := v.remote.Fetch(ctx)
 	for _, why := range skipped {
 		v.log.Info("key not used", "jwks", v.cfg.JWKSURL, "reason", why)
 	}

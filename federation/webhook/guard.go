@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
 )
 
 // dialTimeout limits the attempt to connect to one IP address.
@@ -66,10 +68,8 @@ func (g *guard) DialContext(ctx context.Context, network, address string) (net.C
 }
 
 var (
-	// carrierNAT is used inside clouds, also by a metadata service (RFC 6598).
-	carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
-	thisNet    = netip.MustParsePrefix("0.0.0.0/8")
-	reserved   = netip.MustParsePrefix("240.0.0.0/4") // with the broadcast address
+	thisNet  = netip.MustParsePrefix("0.0.0.0/8")
+	reserved = netip.MustParsePrefix("240.0.0.0/4") // with the broadcast address
 	// Addresses of these networks lead to the IPv4 address inside them.
 	nat64      = netip.MustParsePrefix("64:ff9b::/96")
 	localNAT64 = netip.MustParsePrefix("64:ff9b:1::/48")
@@ -80,14 +80,14 @@ var (
 func (g *guard) check(ip netip.Addr, unencrypted bool) error {
 	ip = innermost(ip)
 	refuse := func(why string) error { return fmt.Errorf("%w: %s is %s", errGuarded, ip, why) }
-	switch {
-	case ip.IsLoopback():
+	switch scope := dialer.ScopeOf(ip); {
+	case scope == dialer.Loopback:
 		if !g.loopback {
 			return refuse("this machine; for development, set webhooks.loopback of barrage federation")
 		}
-	case ip.IsUnspecified(), ip.IsLinkLocalUnicast(), ip.IsMulticast(), thisNet.Contains(ip), reserved.Contains(ip):
+	case scope == dialer.Special, thisNet.Contains(ip), reserved.Contains(ip):
 		return refuse("not the address of a receiver: it is link-local, multicast or reserved")
-	case ip.IsPrivate(), carrierNAT.Contains(ip), localNAT64.Contains(ip):
+	case scope == dialer.Private, localNAT64.Contains(ip):
 		if !g.private {
 			return refuse("in a private network; to allow these, set webhooks.private of barrage federation")
 		}
