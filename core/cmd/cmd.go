@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 const usage = `Usage: barrage core [flags]           run a core node; see barrage core --help
@@ -89,12 +90,8 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	c := &client{Server: "127.0.0.1:7000", TLS: "operator", Output: "table", Timeout: 10 * time.Second, stdout: stdout}
-	for name, target := range map[string]*string{"BARRAGE_CORE_SERVER": &c.Server, "BARRAGE_OPERATOR_TLS": &c.TLS} {
-		if v := os.Getenv(name); v != "" {
-			*target = v
-		}
-	}
+	defaults := operator.Defaults()
+	c := &client{Server: defaults.Server, TLS: defaults.TLS, Output: "table", Timeout: defaults.Timeout, stdout: stdout}
 	rest, err := ops.Arguments(verb.usage, c, args, verb.min, verb.max)
 	if err != nil {
 		return err

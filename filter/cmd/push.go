@@ -46,7 +46,7 @@ func (o pushOptions) Validate() error {
 			return fmt.Errorf("set: %w", err)
 		}
 	}
-	return checkTimeout(o.Options)
+	return o.Options.Validate()
 }
 
 // push implements "barrage filter push": it stores rules, and waits until the edges
@@ -70,7 +70,7 @@ func push(ctx context.Context, s streams, args []string) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	return remote(ctx, s.err, o.Options, func(ctx context.Context, core rpc.OperatorClient) error {
+	return o.Call(ctx, s.err, func(ctx context.Context, core rpc.OperatorClient) error {
 		return o.deliver(ctx, core, p, s.out)
 	})
 }

@@ -3,7 +3,6 @@ package cmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -12,30 +11,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// remote connects to a core node, calls f, and adds an explanation to errors. Warnings go
-// to log.
-func remote(ctx context.Context, log io.Writer, o operator.Options, f func(context.Context, rpc.OperatorClient) error) error {
-	conn, err := o.Dial(log)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	return rpc.Explain(f(ctx, rpc.NewOperatorClient(conn)), o.Server)
-}
-
 // ask returns the state of the cluster.
 func ask(ctx context.Context, o operator.Options, core rpc.OperatorClient) (*rpc.ControlState, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	return st.GetState(), err
-}
-
-func checkTimeout(o operator.Options) error {
-	if o.Timeout <= 0 {
-		return errors.New("timeout must be more than 0")
-	}
-	return nil
 }
 
 func setOf(state *rpc.ControlState, name string) *rpc.FilterSet {

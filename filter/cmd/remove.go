@@ -14,8 +14,6 @@ type removeOptions struct {
 	operator.Options `yaml:",inline"`
 }
 
-func (o removeOptions) Validate() error { return checkTimeout(o.Options) }
-
 // remove implements "barrage filter remove": it removes a set from all regions.
 func remove(ctx context.Context, s streams, args []string) error {
 	o := removeOptions{operator.Defaults()}
@@ -23,7 +21,7 @@ func remove(ctx context.Context, s streams, args []string) error {
 	if err != nil {
 		return err
 	}
-	return remote(ctx, s.err, o.Options, func(ctx context.Context, core rpc.OperatorClient) error {
+	return o.Call(ctx, s.err, func(ctx context.Context, core rpc.OperatorClient) error {
 		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
 		res, err := core.DropFilter(ctx, &rpc.RemoveFilter{Name: rest[0]})

@@ -18,8 +18,6 @@ type statusOptions struct {
 	JSON bool `yaml:"json" help:"print JSON, for scripts"`
 }
 
-func (o statusOptions) Validate() error { return checkTimeout(o.Options) }
-
 // setView is a set as control stores it. Scripts read its JSON.
 type setView struct {
 	Name   string      `json:"name"`
@@ -57,7 +55,7 @@ func status(ctx context.Context, s streams, args []string) error {
 	if _, err := ops.Arguments("filter status [flags]", &o, args, 0, 0); err != nil {
 		return err
 	}
-	return remote(ctx, s.err, o.Options, func(ctx context.Context, core rpc.OperatorClient) error {
+	return o.Call(ctx, s.err, func(ctx context.Context, core rpc.OperatorClient) error {
 		state, err := ask(ctx, o.Options, core)
 		if err != nil {
 			return err

@@ -2,7 +2,6 @@ package simulate
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -103,9 +102,7 @@ func Command(plot Plotter) func(ctx context.Context, args []string, stdout, stde
 			}
 		}
 		if o.JSON {
-			out := json.NewEncoder(stdout)
-			out.SetIndent("", "  ")
-			return out.Encode(r)
+			return ops.WriteJSON(stdout, r)
 		}
 		return r.Print(stdout)
 	}

@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -323,9 +322,7 @@ func (d *drill) judge(account *soak.Report) error {
 
 func (d *drill) print(r *report) error {
 	if d.JSON {
-		e := json.NewEncoder(d.stdout)
-		e.SetIndent("", "  ")
-		return e.Encode(r)
+		return ops.WriteJSON(d.stdout, r)
 	}
 	w := tabwriter.NewWriter(d.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\nclients of\tacknowledged\tlongest silence")

@@ -6,7 +6,6 @@ package heartbeat
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -64,29 +63,23 @@ func Command(simulate ops.Run) ops.Run {
 
 func classes(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	o := options{Options: operator.Defaults(), Output: "table", Limit: 50}
-	rest, err := ops.Flags("heartbeat classes [flags] [TEXT]", &o, args)
+	rest, err := ops.Arguments("heartbeat classes [flags] [TEXT]", &o, args, 0, 1)
 	if err != nil {
 		return err
 	}
-	if len(rest) > 1 {
-		return ops.Usagef("usage: barrage heartbeat classes [flags] [TEXT]")
-	}
-	conn, err := o.Dial(stderr)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	known, err := rpc.NewOperatorClient(conn).HeartbeatClasses(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return rpc.Explain(err, o.Server)
-	}
-	list, err := view(known, strings.Join(rest, ""))
-	if err != nil {
-		return fmt.Errorf("core node %s: %w", o.Server, err)
-	}
-	return show(stdout, list, o)
+	return o.Call(ctx, stderr, func(ctx context.Context, core rpc.OperatorClient) error {
+		known, err := core.HeartbeatClasses(ctx, &rpc.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		list, err := view(known, strings.Join(rest, ""))
+		if err != nil {
+			return fmt.Errorf("core node %s: %w", o.Server, err)
+		}
+		return show(stdout, list, o)
+	})
 }
 
 // A class as this command shows it; its JSON is for scripts.
@@ -125,9 +118,7 @@ func show(stdout io.Writer, list []class, o options) error {
 	all := len(list)
 	list = list[:min(all, o.Limit)]
 	if o.Output == "json" {
-		encoder := json.NewEncoder(stdout)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(list)
+		return ops.WriteJSON(stdout, list)
 	}
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CLASS\tSURVIVES\tOUTLIVED\tBROKEN")

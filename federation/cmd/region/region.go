@@ -5,8 +5,6 @@ package region
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -51,14 +49,6 @@ type options struct {
 	NoWait bool   `yaml:"no_wait" help:"with drain: do not wait until the region is empty"`
 }
 
-// Validate refuses what cannot work.
-func (o options) Validate() error {
-	if o.Timeout <= 0 {
-		return errors.New("timeout must be more than 0")
-	}
-	return nil
-}
-
 // client is one invocation.
 type client struct {
 	options
@@ -85,22 +75,11 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	case o.NoWait && args[0] != "drain":
 		return ops.Usagef("--no-wait can only be used with drain")
 	}
-	conn, err := o.Dial(stderr)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	c := &client{options: o, rpc: rpc.NewOperatorClient(conn), stdout: stdout}
-	if err := verb.run(c, ctx, rest); err != nil {
-		var usage *ops.UsageError
-		if errors.As(err, &usage) {
-			return err
-		}
-		return rpc.Explain(err, o.Server)
-	}
-	return nil
+	return o.Call(ctx, stderr, func(ctx context.Context, core rpc.OperatorClient) error {
+		return verb.run(&client{options: o, rpc: core, stdout: stdout}, ctx, rest)
+	})
 }
 
 func (c *client) list(ctx context.Context, _ []string) error {
@@ -110,7 +89,7 @@ func (c *client) list(ctx context.Context, _ []string) error {
 	}
 	views := viewRegions(st)
 	if c.JSON {
-		return c.json(views)
+		return ops.WriteJSON(c.stdout, views)
 	}
 	return writeRegions(c.stdout, views)
 }
@@ -138,7 +117,7 @@ func (c *client) show(ctx context.Context, args []string) error {
 		return err
 	}
 	if c.JSON {
-		return c.json(v)
+		return ops.WriteJSON(c.stdout, v)
 	}
 	return writeRegion(c.stdout, v)
 }
@@ -210,10 +189,4 @@ func (c *client) endpoints(ctx context.Context, args []string) error {
 		return c.say(ctx, v.Region, "clients of %s connect directly to its edges", v.Region)
 	}
 	return c.say(ctx, v.Region, "clients of %s connect through %d endpoints", v.Region, len(urls))
-}
-
-func (c *client) json(v any) error {
-	e := json.NewEncoder(c.stdout)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
 }

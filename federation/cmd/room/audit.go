@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // audit merges the audit logs of control and of the shards, by time. With --room it
@@ -24,7 +25,7 @@ func (c *client) audit(ctx context.Context, _ []string) error {
 		return err
 	}
 	if c.Output == "json" {
-		return c.json(records)
+		return ops.WriteJSON(c.stdout, records)
 	}
 	return writeAudit(c.stdout, records, left)
 }
@@ -37,7 +38,7 @@ func writeAudit(w io.Writer, views []view.Audit, left bool) error {
 		if v.Shard != 0 {
 			where = fmt.Sprint("shard ", v.Shard)
 		}
-		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", ops.Time(v.Time), where, printable(v.Actor), printable(v.Action), printable(v.Detail))
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", ops.Time(v.Time), where, operator.Printable(v.Actor), operator.Printable(v.Action), operator.Printable(v.Detail))
 	}
 	if err := t.Flush(); err != nil || !left {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // erase purges what a user has written in all rooms, or in those that match a pattern.
@@ -34,14 +35,14 @@ func (c *client) erase(ctx context.Context, args []string) error {
 		}
 	}
 	if c.Output == "json" {
-		return c.json(map[string]any{"user": req.User, "rooms": rooms, "searched": searched})
+		return ops.WriteJSON(c.stdout, map[string]any{"user": req.User, "rooms": rooms, "searched": searched})
 	}
 	for _, room := range rooms {
-		if _, err := fmt.Fprintln(c.stdout, printable(room)); err != nil {
+		if _, err := fmt.Fprintln(c.stdout, operator.Printable(room)); err != nil {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(c.stdout, "everything that %s wrote was retracted in %d rooms; %d were searched\n", printable(req.User), len(rooms), searched)
+	_, err := fmt.Fprintf(c.stdout, "everything that %s wrote was retracted in %d rooms; %d were searched\n", operator.Printable(req.User), len(rooms), searched)
 	return err
 }
 

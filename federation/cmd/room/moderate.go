@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // sanction returns the subcommands mute, unmute, ban and unban.
@@ -36,7 +37,7 @@ func sanction(action string) func(*client, context.Context, []string) error {
 		if m.DurationMs > 0 {
 			end = " until " + ops.Time(time.UnixMilli(res.GetTimeMs()+int64(m.DurationMs)))
 		}
-		if _, err = fmt.Fprintf(c.stdout, "%s %s in %s%s\n", printable(m.User), said, printable(m.Room), end); err != nil || !m.Purge {
+		if _, err = fmt.Fprintf(c.stdout, "%s %s in %s%s\n", operator.Printable(m.User), said, operator.Printable(m.Room), end); err != nil || !m.Purge {
 			return err
 		}
 		return c.purged(m, res)
@@ -55,10 +56,10 @@ func (c *client) purge(ctx context.Context, args []string) error {
 // purged reports a purge. A ban in a room that does not exist has none.
 func (c *client) purged(m *rpc.Moderate, res *rpc.Result) error {
 	if res.GetSeq() == 0 {
-		_, err := fmt.Fprintf(c.stdout, "%s does not exist at the moment, so it has no messages\n", printable(m.Room))
+		_, err := fmt.Fprintf(c.stdout, "%s does not exist at the moment, so it has no messages\n", operator.Printable(m.Room))
 		return err
 	}
-	_, err := fmt.Fprintf(c.stdout, "everything that %s wrote in %s was retracted by message %d\n", printable(m.User), printable(m.Room), res.GetSeq())
+	_, err := fmt.Fprintf(c.stdout, "everything that %s wrote in %s was retracted by message %d\n", operator.Printable(m.User), operator.Printable(m.Room), res.GetSeq())
 	return err
 }
 
@@ -71,7 +72,7 @@ func (c *client) retract(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.stdout, "message %d of %s was retracted by message %d\n", seq, printable(args[0]), res.GetSeq())
+	_, err = fmt.Fprintf(c.stdout, "message %d of %s was retracted by message %d\n", seq, operator.Printable(args[0]), res.GetSeq())
 	return err
 }
 
@@ -91,7 +92,7 @@ func (c *client) slow(ctx context.Context, args []string) error {
 	if m.DurationMs > 0 {
 		said = fmt.Sprintf("a slow mode of %s", milliseconds(m.DurationMs))
 	}
-	_, err := fmt.Fprintf(c.stdout, "%s now has %s\n", printable(m.Room), said)
+	_, err := fmt.Fprintf(c.stdout, "%s now has %s\n", operator.Printable(m.Room), said)
 	return err
 }
 
@@ -128,7 +129,7 @@ func (c *client) sanctions(ctx context.Context, args []string) error {
 	}
 	shown := view.OfModeration(room, m)
 	if c.Output == "json" {
-		return c.json(shown)
+		return ops.WriteJSON(c.stdout, shown)
 	}
 	return writeSanctions(c.stdout, shown)
 }
@@ -141,11 +142,11 @@ func writeSanctions(w io.Writer, m view.Moderation) error {
 		if s.Until != nil {
 			until = ops.Time(*s.Until)
 		}
-		action := printable(s.Action)
+		action := operator.Printable(s.Action)
 		if s.Rooms != "" {
-			action += " in " + printable(s.Rooms)
+			action += " in " + operator.Printable(s.Rooms)
 		}
-		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s (%s)\t%s\n", printable(s.User), action, until, printable(s.By), s.Rank, printable(s.Reason))
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s (%s)\t%s\n", operator.Printable(s.User), action, until, operator.Printable(s.By), s.Rank, operator.Printable(s.Reason))
 	}
 	if m.SlowModeMS > 0 {
 		_, _ = fmt.Fprintf(t, "slow mode: each user may send one message in %s\n", milliseconds(uint64(m.SlowModeMS)))

@@ -41,7 +41,7 @@ func (c *client) showPolicies(ctx context.Context) error {
 		for _, p := range table.GetPolicies() {
 			views = append(views, view.OfPolicy(p))
 		}
-		return c.json(map[string]any{"version": table.GetVersion(), "policies": views})
+		return ops.WriteJSON(c.stdout, map[string]any{"version": table.GetVersion(), "policies": views})
 	}
 	return writePolicies(c.stdout, table)
 }

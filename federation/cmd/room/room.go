@@ -5,8 +5,6 @@ package room
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -74,12 +72,10 @@ func (o options) Validate() error {
 	switch {
 	case o.Output != "table" && o.Output != "json":
 		return fmt.Errorf("output %q: use table or json", o.Output)
-	case o.Timeout == 0:
-		return fmt.Errorf("timeout must be more than 0")
 	case o.Limit == 0:
 		return fmt.Errorf("limit must be more than 0")
 	}
-	return nil
+	return o.Options.Validate()
 }
 
 // client is one invocation.
@@ -99,25 +95,14 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if rest, err = ops.Arguments(verb.usage, &o, rest, verb.min, verb.max); err != nil {
 		return err
 	}
-	conn, err := o.Dial(stderr)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
 	if !verb.many {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
 	}
-	c := &client{options: o, rpc: rpc.NewOperatorClient(conn), stdout: stdout}
-	if err := verb.run(c, ctx, rest); err != nil {
-		var usage *ops.UsageError
-		if errors.As(err, &usage) {
-			return err
-		}
-		return rpc.Explain(err, o.Server)
-	}
-	return nil
+	return o.Call(ctx, stderr, func(ctx context.Context, core rpc.OperatorClient) error {
+		return verb.run(&client{options: o, rpc: core, stdout: stdout}, ctx, rest)
+	})
 }
 
 func (c *client) list(ctx context.Context, args []string) error {
@@ -142,7 +127,7 @@ func (c *client) list(ctx context.Context, args []string) error {
 		}
 	}
 	if c.Output == "json" {
-		return c.json(rooms)
+		return ops.WriteJSON(c.stdout, rooms)
 	}
 	return writeRooms(c.stdout, rooms, cursor != "")
 }
@@ -161,7 +146,7 @@ func (c *client) show(ctx context.Context, args []string) error {
 	}
 	shown := view.OfRoom(detail)
 	if c.Output == "json" {
-		return c.json(shown)
+		return ops.WriteJSON(c.stdout, shown)
 	}
 	return writeRoom(c.stdout, shown)
 }
@@ -192,17 +177,7 @@ func (c *client) history(ctx context.Context, args []string) error {
 		return err
 	}
 	if c.Output == "json" {
-		return c.json(messages)
+		return ops.WriteJSON(c.stdout, messages)
 	}
 	return writeMessages(c.stdout, messages)
 }
-
-func (c *client) json(v any) error {
-	e := json.NewEncoder(c.stdout)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
-}
-
-// printable removes control characters from users' texts, so that they cannot control
-// the operator's terminal.
-func printable(s string) string { return operator.Printable(s) }

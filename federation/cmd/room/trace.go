@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/trace"
 )
 
@@ -44,7 +45,7 @@ func (c *client) trace(ctx context.Context, args []string) error {
 			"and slow messages; core nodes keep about the last thousand traces until they stop", seq, room, silent)
 	}
 	if c.Output == "json" {
-		return c.json(struct {
+		return ops.WriteJSON(c.stdout, struct {
 			Spans       []trace.Part `json:"spans"`
 			Unreachable []string     `json:"unreachable,omitempty"`
 		}{parts, spans.GetUnreachable()})
@@ -67,7 +68,7 @@ func writeTrace(w io.Writer, parts []trace.Part) error {
 			_, _ = fmt.Fprintf(t, "trace %s, %s\nAT\tTOOK\tNODE\tREGION\tWHAT\n", p.Trace, ops.Time(p.Start)) // Flush reports
 		}
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", short(p.Start.Sub(began)), short(p.End.Sub(p.Start)),
-			printable(p.Node), printable(p.Region), printable(describe(p)))
+			operator.Printable(p.Node), operator.Printable(p.Region), operator.Printable(describe(p)))
 	}
 	return t.Flush()
 }

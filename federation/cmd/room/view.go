@@ -10,13 +10,14 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 func writeRooms(w io.Writer, rooms []view.Room, more bool) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tBYTES\tACTIVE\tSURVIVE") // Flush reports
 	for _, r := range rooms {
-		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", printable(r.Room), r.Shard, r.First, r.Head, r.Members, r.Bytes,
+		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, r.Bytes,
 			ops.Time(r.Active), r.Survive)
 	}
 	if err := t.Flush(); err != nil || !more {
@@ -31,7 +32,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 	row := func(name string, format string, args ...any) {
 		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) // Flush reports
 	}
-	row("room", "%s", printable(r.Room))
+	row("room", "%s", operator.Printable(r.Room))
 	row("shard", "%d, led by %s", r.Shard, r.Leader)
 	row("epoch", "%s", r.Epoch)
 	row("history", "%d to %d, %d bytes", r.First, r.Head, r.Bytes)
@@ -42,7 +43,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 	row("recovery point", "%s", milliseconds(r.RecoveryPointMS))
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
 	if p := r.Policy; p != nil {
-		row("policy", "%s", printable(p.Pattern))
+		row("policy", "%s", operator.Printable(p.Pattern))
 		row("  keeps", "%d messages, %d bytes, %s", p.RetainMessages, p.RetainBytes, milliseconds(p.RetainAgeMS))
 		row("  message", "up to %d bytes", p.MessageBytes)
 		row("  room rate", "%d/s, burst %d", p.PublishRate, p.PublishBurst)
@@ -54,7 +55,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 			users []string
 		}{{"  owners", p.Owners}, {"  moderators", p.Moderators}} {
 			if len(list.users) > 0 {
-				row(list.name, "%s", printable(strings.Join(list.users, " ")))
+				row(list.name, "%s", operator.Printable(strings.Join(list.users, " ")))
 			}
 		}
 		if p.Role != "" {
@@ -75,21 +76,21 @@ func writeMessages(w io.Writer, messages []view.Message) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "SEQ\tTIME\tSENDER\tKIND\tTEXT") // Flush reports
 	for _, m := range messages {
-		text := printable(m.Text)
+		text := operator.Printable(m.Text)
 		if len(m.Data) > 0 {
 			text += fmt.Sprintf(" (+%d bytes of data)", len(m.Data))
 		}
 		switch {
 		case m.Purge != "":
-			text = fmt.Sprintf("(retracts all earlier messages of %s) %s", printable(m.Purge), text)
+			text = fmt.Sprintf("(retracts all earlier messages of %s) %s", operator.Printable(m.Purge), text)
 		case m.Retracts != 0:
 			text = fmt.Sprintf("(retracts %d) %s", m.Retracts, text)
 		case m.Gone != "":
-			text = fmt.Sprintf("(%s)", printable(m.Gone))
+			text = fmt.Sprintf("(%s)", operator.Printable(m.Gone))
 		case m.Shadow:
 			text += " (shadow)"
 		}
-		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, ops.Time(m.Time), printable(m.Sender), printable(m.Kind), text)
+		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, ops.Time(m.Time), operator.Printable(m.Sender), operator.Printable(m.Kind), text)
 	}
 	return t.Flush()
 }

@@ -211,9 +211,7 @@ func show(args []string, stdin io.Reader, stdout, stderr io.Writer, now time.Tim
 			return fmt.Errorf("%s: not a JSON object", what)
 		}
 	}
-	e := json.NewEncoder(stdout)
-	e.SetIndent("", "  ")
-	if err := e.Encode(map[string]any{"header": decoded[0], "claims": decoded[1]}); err != nil {
+	if err := ops.WriteJSON(stdout, map[string]any{"header": decoded[0], "claims": decoded[1]}); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(stderr, "The signature was NOT verified: anyone could have written this token.%s\n", validity(decoded[1], now))

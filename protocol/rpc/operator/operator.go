@@ -4,6 +4,8 @@
 package operator
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -15,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // Options are the flags of every command that calls a core node; inline them.
@@ -34,6 +37,26 @@ func Defaults() Options {
 		}
 	}
 	return o
+}
+
+// Validate returns an error if the options cannot work.
+func (o Options) Validate() error {
+	if o.Timeout <= 0 {
+		return errors.New("timeout must be more than 0")
+	}
+	return nil
+}
+
+// Call connects to the core node, calls f, and explains errors of gRPC to the user. It
+// writes warnings to log. The caller applies the timeout, because some commands send
+// many requests.
+func (o Options) Call(ctx context.Context, log io.Writer, f func(context.Context, rpc.OperatorClient) error) error {
+	conn, err := o.Dial(log)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	return rpc.Explain(f(ctx, rpc.NewOperatorClient(conn)), o.Server)
 }
 
 // Dial connects to the core node. It writes warnings about the certificate to log. The
