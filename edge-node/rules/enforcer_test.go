@@ -27,7 +27,7 @@ func TestARegionHasTheLastStageThatNamesItOrNone(t *testing.T) {
 		"others only":  {[]*rpc.FilterStage{stage(1, "us")}, 0},
 		"caught up":    {[]*rpc.FilterStage{stage(1), stage(2, "eu"), stage(3)}, 3},
 	} {
-		if got := stageFor(c.stages, "eu").GetVersion(); got != c.want {
+		if got := rpc.StageFor(c.stages, "eu").GetVersion(); got != c.want {
 			t.Errorf("%s: version %d, want %d", name, got, c.want)
 		}
 	}

@@ -33,16 +33,6 @@ type setState struct {
 	retryAt time.Time
 }
 
-// stageFor returns the last stage that lists the region or lists no regions.
-func stageFor(stages []*rpc.FilterStage, region string) *rpc.FilterStage {
-	for _, stage := range slices.Backward(stages) {
-		if len(stage.GetRegions()) == 0 || slices.Contains(stage.GetRegions(), region) {
-			return stage
-		}
-	}
-	return nil
-}
-
 // missing reports whether the wanted stage has to be loaded.
 func (w *setState) missing() bool {
 	if w.stage == nil || w.force.holds(w.stage) {
@@ -87,7 +77,7 @@ func (s *Enforcer) follow(state *rpc.ControlState) {
 
 // followSet reports whether the rules in force have changed.
 func (s *Enforcer) followSet(w *setState, want *rpc.FilterSet) (changed bool) {
-	stage := stageFor(want.GetStages(), s.region)
+	stage := rpc.StageFor(want.GetStages(), s.region)
 	if w.stage == nil || stage == nil || !sameBundle(w.stage, stage) {
 		s.abandon(w)
 		w.refused, w.problem, w.tries, w.retryAt = nil, "", 0, time.Time{}

@@ -46,7 +46,7 @@ func newFakeCore() *fakeCore {
 			{Incarnation: 1, Name: "e1", Region: "eu"}, {Incarnation: 2, Name: "u1", Region: "us"}, {Incarnation: 3, Name: "u2", Region: "us", Draining: true},
 		}},
 		answer: func(e *rpc.Edge, f *rpc.FilterSet) *rpc.FilterReport {
-			s := stageFor(f, e.GetRegion())
+			s := rpc.StageFor(f.GetStages(), e.GetRegion())
 			return &rpc.FilterReport{Name: f.GetName(), Version: s.GetVersion(), Mode: s.GetMode(), Engine: "folded", Words: 2}
 		},
 	}

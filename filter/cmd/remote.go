@@ -28,16 +28,6 @@ func setOf(state *rpc.ControlState, name string) *rpc.FilterSet {
 	return nil
 }
 
-// stageFor returns the stage of a set that is in force in a region, or nil.
-func stageFor(set *rpc.FilterSet, region string) *rpc.FilterStage {
-	for _, s := range slices.Backward(set.GetStages()) {
-		if len(s.GetRegions()) == 0 || slices.Contains(s.GetRegions(), region) {
-			return s
-		}
-	}
-	return nil
-}
-
 // States of a set on an edge.
 const (
 	inForce = "in force"
@@ -72,7 +62,7 @@ func viewEdge(e *rpc.Edge, name string, set *rpc.FilterSet) edgeView {
 			v.Words, v.Problem = r.GetWords(), r.GetProblem()
 		}
 	}
-	stage := stageFor(set, e.GetRegion())
+	stage := rpc.StageFor(set.GetStages(), e.GetRegion())
 	v.Wanted = stage.GetVersion()
 	switch {
 	case stage == nil && v.Version != 0:

@@ -31,3 +31,14 @@ func InActiveRegion(state *ControlState, name string) bool {
 	r := RegionOf(state, name)
 	return r == nil || r.GetState() == RegionActive
 }
+
+// StageFor returns the stage of a filter set that is in force in a region: the last one
+// that lists the region or lists no regions. It returns nil if there is none.
+func StageFor(stages []*FilterStage, region string) *FilterStage {
+	for _, stage := range slices.Backward(stages) {
+		if len(stage.GetRegions()) == 0 || slices.Contains(stage.GetRegions(), region) {
+			return stage
+		}
+	}
+	return nil
+}
