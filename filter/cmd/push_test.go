@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,15 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 
 // fakeCore is a core node with edges in eu and us. The edges report a push only when
@@ -105,47 +102,15 @@ func (f *fakeCore) DropFilter(_ context.Context, req *rpc.RemoveFilter) (*rpc.Co
 // has a signing key.
 func serve(t *testing.T, f *fakeCore) (flags []string, key ed25519.PrivateKey) {
 	t.Helper()
-	ca, err := pki.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := ca.Issue(pki.Core, "c1", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	creds, err := cert.Credentials()
-	if err != nil {
-		t.Fatal(err)
-	}
-	mine, err := ca.Issue(pki.Operator, "ann", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := filepath.Join(t.TempDir(), "operator")
-	if err := mine.Write(dir); err != nil {
-		t.Fatal(err)
-	}
+	flags = operatortest.Serve(t, f)
+	dir := flags[len(flags)-1]
 	key = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	text, err := bundle.MarshalPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	keepFile(t, filepath.Join(dir, "filter.key"), text)
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(creds.ServerConfig("h2"))))
-	rpc.RegisterOperatorServer(server, f)
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(listener) }()
-	t.Cleanup(func() {
-		server.Stop()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
-	return []string{"--server", listener.Addr().String(), "--tls", dir}, key
+	return flags, key
 }
 
 // to returns streams that write to w.

@@ -5,23 +5,19 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/federation/cmd/region"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 
 // fleet is a core node of a cluster with three regions. ap is marked as lost. A
@@ -96,46 +92,6 @@ func (f *fleet) SetRegion(_ context.Context, r *rpc.PutRegion) (*rpc.ControlResu
 	return &rpc.ControlResult{}, nil
 }
 
-// start serves f with mutual TLS, and returns the flags to connect to it.
-func start(t *testing.T, f *fleet) []string {
-	t.Helper()
-	ca, err := pki.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	node, err := ca.Issue(pki.Core, "c1", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	creds, err := node.Credentials()
-	if err != nil {
-		t.Fatal(err)
-	}
-	mine, err := ca.Issue(pki.Operator, "ann", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := filepath.Join(t.TempDir(), "operator")
-	if err := mine.Write(dir); err != nil {
-		t.Fatal(err)
-	}
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(creds.ServerConfig("h2"))))
-	rpc.RegisterOperatorServer(server, f)
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(listener) }()
-	t.Cleanup(func() {
-		server.Stop()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
-	return []string{"--server", listener.Addr().String(), "--tls", dir}
-}
-
 func run(t *testing.T, flags []string, args ...string) (string, error) {
 	t.Helper()
 	var out, diagnostics bytes.Buffer
@@ -152,7 +108,7 @@ func lines(out string) (list []string) {
 }
 
 func TestRegionsAreShown(t *testing.T) {
-	flags := start(t, newFleet())
+	flags := operatortest.Serve(t, newFleet())
 	out, err := run(t, flags, "list")
 	want := []string{
 		"REGION STATE SINCE NODES LEADS EDGES SESSIONS REASON",
@@ -187,7 +143,7 @@ func TestRegionsAreShown(t *testing.T) {
 func TestDrainWaitsUntilNobodyIsLeft(t *testing.T) {
 	f := newFleet()
 	f.state.Regions = append(f.state.Regions, &rpc.Region{Name: "eu", State: "active", Endpoints: []string{"wss://eu"}})
-	out, err := run(t, start(t, f), "drain", "eu", "--reason", "new switches")
+	out, err := run(t, operatortest.Serve(t, f), "drain", "eu", "--reason", "new switches")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +167,7 @@ func TestDrainWaitsUntilNobodyIsLeft(t *testing.T) {
 func TestSomebodyElseNotesTheEnd(t *testing.T) {
 	f := newFleet()
 	f.noted = true
-	out, err := run(t, start(t, f), "drain", "eu")
+	out, err := run(t, operatortest.Serve(t, f), "drain", "eu")
 	if err != nil || !strings.Contains(out, "eu is drained") || len(f.put) != 1 {
 		t.Errorf("%v, %d changes: %s", err, len(f.put), out)
 	}
@@ -222,7 +178,7 @@ func TestSomebodyElseNotesTheEnd(t *testing.T) {
 func TestDrainAsksANodeThatIsBehind(t *testing.T) {
 	f := newFleet()
 	f.behind = 2
-	out, err := run(t, start(t, f), "drain", "eu")
+	out, err := run(t, operatortest.Serve(t, f), "drain", "eu")
 	if err != nil || !strings.Contains(out, "has not received the change yet") || !strings.Contains(out, "eu is drained") {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -231,7 +187,7 @@ func TestDrainAsksANodeThatIsBehind(t *testing.T) {
 func TestDrainThatDoesNotEnd(t *testing.T) {
 	f := newFleet()
 	f.stuck, f.voters = true, []string{"c-eu"}
-	flags := start(t, f)
+	flags := operatortest.Serve(t, f)
 	if out, err := run(t, flags, "drain", "eu", "--no-wait"); err != nil || !strings.Contains(out, "eu is being drained") {
 		t.Errorf("%v: %s", err, out)
 	}
@@ -246,7 +202,7 @@ func TestDrainThatDoesNotEnd(t *testing.T) {
 
 func TestARegionReturnsAndIsGivenUp(t *testing.T) {
 	f := newFleet()
-	flags := start(t, f)
+	flags := operatortest.Serve(t, f)
 	for _, c := range []struct {
 		args []string
 		want *rpc.PutRegion
@@ -267,7 +223,7 @@ func TestARegionReturnsAndIsGivenUp(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	f := newFleet()
-	flags := start(t, f)
+	flags := operatortest.Serve(t, f)
 	for _, args := range [][]string{
 		{"remove", "eu"},
 		{"drain"},

@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 
 // warden is a core node that records moderation. Shards 1 and 2 have rooms.
@@ -83,7 +84,7 @@ func TestModeratingAsOperator(t *testing.T) {
 		{[]string{"slow", "lobby", "off"}, &rpc.Moderate{Action: "slow"}, "lobby now has the slow mode of its policy\n"},
 	} {
 		w := &warden{}
-		out, err := run(t, start(t, w), c.args...)
+		out, err := run(t, operatortest.Serve(t, w), c.args...)
 		if err != nil {
 			t.Errorf("%q: %v", c.args, err)
 			continue
@@ -97,7 +98,7 @@ func TestModeratingAsOperator(t *testing.T) {
 
 func TestAUserWhoseIDLooksLikeAFlag(t *testing.T) {
 	w := &warden{}
-	flags := start(t, w)
+	flags := operatortest.Serve(t, w)
 	var out, diagnostics bytes.Buffer
 	if err := room.Run(t.Context(), slices.Concat([]string{"ban"}, flags, []string{"lobby", "--", "-x9"}), &out, &diagnostics); err != nil || out.String() != "-x9 is banned in lobby\n" {
 		t.Errorf("%v: %s", err, out.String())
@@ -109,7 +110,7 @@ func TestAUserWhoseIDLooksLikeAFlag(t *testing.T) {
 
 func TestSanctionsForAPatternOfRooms(t *testing.T) {
 	w := &warden{}
-	flags := start(t, w)
+	flags := operatortest.Serve(t, w)
 	out, err := run(t, flags, "ban", "live:*", "eve")
 	if err != nil || out != "eve is banned in live:*\n" || w.asked[0].GetRoom() != "live:*" {
 		t.Errorf("%v: %s", err, out)
@@ -132,7 +133,7 @@ func (w *warden) EraseUser(_ context.Context, r *rpc.EraseUserRequest) (*rpc.Era
 
 func TestErasingAUser(t *testing.T) {
 	w := &warden{}
-	flags := start(t, w)
+	flags := operatortest.Serve(t, w)
 	out, err := run(t, flags, "erase", "eve", "live:*", "--reason", "on request")
 	if err != nil || out != "a\nz\neverything that eve wrote was retracted in 2 rooms; 507 were searched\n" {
 		t.Errorf("%v: %s", err, out)
@@ -151,7 +152,7 @@ func TestErasingAUser(t *testing.T) {
 
 func TestModeratingRefusals(t *testing.T) {
 	w := &warden{refuse: protocol.Trimmed}
-	flags := start(t, w)
+	flags := operatortest.Serve(t, w)
 	if _, err := run(t, flags, "retract", "lobby", "9"); !errors.Is(err, &protocol.Error{Code: protocol.Trimmed}) || !strings.Contains(err.Error(), "no message 9") {
 		t.Errorf("got %v", err)
 	}
@@ -190,7 +191,7 @@ func TestModeratingRefusals(t *testing.T) {
 }
 
 func TestSanctionsAreListed(t *testing.T) {
-	flags := start(t, &warden{})
+	flags := operatortest.Serve(t, &warden{})
 	out, err := run(t, flags, "sanctions", "lobby")
 	if err != nil {
 		t.Fatal(err)
@@ -228,7 +229,7 @@ func TestAuditIsMergedByTime(t *testing.T) {
 	record(mine, 0, "ban", "room lobby, user eve")
 	record(mine, 2, "mute", "room lobby2, user ann")
 	record(mine, 4, "slow", "room lobby")
-	flags := start(t, w)
+	flags := operatortest.Serve(t, w)
 	var views []struct {
 		Time   time.Time
 		Shard  uint32

@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 
 // keeper is a core node that stores policies as control does.
@@ -47,7 +48,7 @@ func file(t *testing.T, text string) string {
 
 func TestPoliciesAreSetAndShownAsTheSameFile(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 4}}
-	flags := start(t, k)
+	flags := operatortest.Serve(t, k)
 	out, err := run(t, flags, "policy", "set", file(t, `
 policies:
   - pattern: "live:*"
@@ -100,7 +101,7 @@ policies:
 
 func TestPoliciesThatSomebodyElseChanged(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 4}}
-	_, err := run(t, start(t, k), "policy", "set", file(t, "version: 3\npolicies: []\n"))
+	_, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "version: 3\npolicies: []\n"))
 	if err == nil || !strings.Contains(err.Error(), "another user") || k.table.GetVersion() != 4 {
 		t.Errorf("got %v, version %d", err, k.table.GetVersion())
 	}
@@ -108,14 +109,14 @@ func TestPoliciesThatSomebodyElseChanged(t *testing.T) {
 
 func TestAllPoliciesAreRemovedOnPurpose(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 3, Policies: []*rpc.Policy{{Pattern: "*"}}}}
-	if out, err := run(t, start(t, k), "policy", "set", file(t, "policies: []\n")); err != nil || len(k.table.GetPolicies()) != 0 {
+	if out, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "policies: []\n")); err != nil || len(k.table.GetPolicies()) != 0 {
 		t.Errorf("%v: %s", err, out)
 	}
 }
 
 func TestBadPolicyFiles(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{}}
-	flags := start(t, k)
+	flags := operatortest.Serve(t, k)
 	for text, want := range map[string]string{
 		"policies:\n  - patern: x\n":                     ":2: policies[0].patern: unknown key; did you mean pattern?",
 		"policies:\n  - pattern: x\n    user_rate: many": ":3: policies[0].user_rate",

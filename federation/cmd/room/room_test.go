@@ -6,20 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 
 // operator is a core node with 1,200 empty rooms and one room with three messages.
@@ -74,46 +69,6 @@ func (o *operator) RoomHistory(_ context.Context, r *rpc.HistoryRequest) (*rpc.H
 
 var noon = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
 
-// start serves o with mutual TLS, and returns the flags to connect to it.
-func start(t *testing.T, o rpc.OperatorServer) []string {
-	t.Helper()
-	ca, err := pki.NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	coreCert, err := ca.Issue(pki.Core, "c1", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	creds, err := coreCert.Credentials()
-	if err != nil {
-		t.Fatal(err)
-	}
-	mine, err := ca.Issue(pki.Operator, "ann", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := filepath.Join(t.TempDir(), "operator")
-	if err := mine.Write(dir); err != nil {
-		t.Fatal(err)
-	}
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(creds.ServerConfig("h2"))))
-	rpc.RegisterOperatorServer(server, o)
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(listener) }()
-	t.Cleanup(func() {
-		server.Stop()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
-	return []string{"--server", listener.Addr().String(), "--tls", dir}
-}
-
 func run(t *testing.T, flags []string, args ...string) (string, error) {
 	t.Helper()
 	var out, diagnostics bytes.Buffer
@@ -122,7 +77,7 @@ func run(t *testing.T, flags []string, args ...string) (string, error) {
 }
 
 func TestListGoesThroughThePages(t *testing.T) {
-	flags := start(t, &operator{})
+	flags := operatortest.Serve(t, &operator{})
 	out, err := run(t, flags, "list", "-n", "1100", "-o", "json")
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +103,7 @@ func TestListGoesThroughThePages(t *testing.T) {
 }
 
 func TestShow(t *testing.T) {
-	flags := start(t, &operator{})
+	flags := operatortest.Serve(t, &operator{})
 	out, err := run(t, flags, "show", "lobby")
 	if err != nil {
 		t.Fatal(err)
@@ -166,7 +121,7 @@ func TestShow(t *testing.T) {
 
 // Texts of users cannot control the operator's terminal.
 func TestHistoryIsPrintable(t *testing.T) {
-	out, err := run(t, start(t, &operator{}), "history", "lobby")
+	out, err := run(t, operatortest.Serve(t, &operator{}), "history", "lobby")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,10 +131,10 @@ func TestHistoryIsPrintable(t *testing.T) {
 }
 
 func TestHistoryRefusals(t *testing.T) {
-	if _, err := run(t, start(t, &operator{}), "history", "lobby", "--from", "9"); !errors.Is(err, &protocol.Error{Code: protocol.Future}) {
+	if _, err := run(t, operatortest.Serve(t, &operator{}), "history", "lobby", "--from", "9"); !errors.Is(err, &protocol.Error{Code: protocol.Future}) {
 		t.Errorf("got %v", err)
 	}
-	if _, err := run(t, start(t, &operator{breakCRC: true}), "history", "lobby"); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
+	if _, err := run(t, operatortest.Serve(t, &operator{breakCRC: true}), "history", "lobby"); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
 		t.Errorf("got %v", err)
 	}
 }

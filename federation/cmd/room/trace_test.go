@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 	"github.com/barrage-im/barrage/protocol/trace"
 )
 
@@ -56,7 +57,7 @@ func TestTheWayOfAMessageIsShown(t *testing.T) {
 	k := &tracker{kept: &rpc.Spans{Unreachable: []string{"c3"}}}
 	k.record(t, "c1", commit)
 	k.record(t, "e1", publish)
-	server := start(t, k)
+	server := operatortest.Serve(t, k)
 
 	out, err := run(t, server, "trace", "lobby", "42")
 	if err != nil {

@@ -1,0 +1,56 @@
+// Package operatortest serves a fake core node to the tests of commands.
+package operatortest
+
+import (
+	"net"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Serve serves o on loopback with mutual TLS until the test ends. It returns the flags that
+// connect to it: --server ADDRESS --tls DIRECTORY.
+func Serve(t *testing.T, o rpc.OperatorServer) []string {
+	t.Helper()
+	ca, err := pki.NewCA("test", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	coreCert, err := ca.Issue(pki.Core, "c1", nil, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	creds, err := coreCert.Credentials()
+	if err != nil {
+		t.Fatal(err)
+	}
+	mine, err := ca.Issue(pki.Operator, "ann", nil, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(t.TempDir(), "operator")
+	if err := mine.Write(dir); err != nil {
+		t.Fatal(err)
+	}
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(creds.ServerConfig("h2"))))
+	rpc.RegisterOperatorServer(server, o)
+	done := make(chan error, 1)
+	go func() { done <- server.Serve(listener) }()
+	t.Cleanup(func() {
+		server.Stop()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	return []string{"--server", listener.Addr().String(), "--tls", dir}
+}
