@@ -3,13 +3,12 @@ package backend
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"net/netip"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/signature"
 )
@@ -72,17 +71,9 @@ func ValidateURL(name, address, secret string) (errs []error) {
 
 // readSecrets reads the secrets that sign requests, one a line.
 func readSecrets(path string) (secrets []signature.Pair, err error) {
-	file, err := os.Open(path)
+	text, err := textfile.ReadFile(path, maxSecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("%w; make the file with: %s", err, makeSecret)
-	}
-	defer func() { _ = file.Close() }()
-	text, err := io.ReadAll(io.LimitReader(file, maxSecretFile+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(text) > maxSecretFile {
-		return nil, fmt.Errorf("%s has more than %d bytes; make the file with: %s", path, maxSecretFile, makeSecret)
 	}
 	for line := range bytes.Lines(text) {
 		if line = bytes.TrimSpace(line); len(line) == 0 {

@@ -195,7 +195,7 @@ func TestSecretFiles(t *testing.T) {
 		"\n":                        "is empty",
 		"password":                  "whsec_",
 		"whsec_AAAA":                "has 3 bytes",
-		strings.Repeat("\n", 1<<20): "more than 4096 bytes",
+		strings.Repeat("\n", 1<<20): "the limit is 4096 bytes",
 	} {
 		if _, err := readSecrets(secretFile(t, text)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "openssl") {
 			t.Errorf("%.20q: %v, want %q", text, err, want)

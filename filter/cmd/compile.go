@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 type compileOptions struct {
@@ -36,7 +37,7 @@ func compile(_ context.Context, s streams, args []string) error {
 	if err != nil {
 		return err
 	}
-	text, err := readFile(o.Key, maxKeyFile)
+	text, err := textfile.ReadFile(o.Key, maxKeyFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; make a pair of keys with: barrage filter key --out DIR", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -97,7 +98,7 @@ func readInputs(paths []string) ([]input, error) {
 	var all []input
 	total := 0
 	for _, path := range paths {
-		data, err := readFile(path, filter.MaxSource)
+		data, err := textfile.ReadFile(path, filter.MaxSource)
 		if err != nil {
 			return nil, err
 		}
@@ -146,7 +147,7 @@ func (o pushOptions) lists(inputs []input, remarks io.Writer) (*parcel, error) {
 		lists = append(lists, list)
 	}
 	path := first(o.Key, filepath.Join(o.TLS, "filter.key"))
-	text, err := readFile(path, maxKeyFile)
+	text, err := textfile.ReadFile(path, maxKeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the signing key: %w; choose a key with --key, or make one with barrage filter key", err)
 	}

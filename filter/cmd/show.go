@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 // bundleView describes a bundle in JSON.
@@ -45,7 +46,7 @@ func show(_ context.Context, s streams, args []string) error {
 	if err != nil {
 		return err
 	}
-	data, err := readFile(paths[0], bundle.MaxBundle)
+	data, err := textfile.ReadFile(paths[0], bundle.MaxBundle)
 	if err != nil {
 		return err
 	}

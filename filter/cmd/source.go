@@ -4,7 +4,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 // maxKeyFile is the maximum size of a key file, in bytes.
@@ -32,7 +32,7 @@ type set struct {
 func load(paths []string, pub string) (*set, error) {
 	s := &set{}
 	for _, path := range paths {
-		data, err := readFile(path, max(filter.MaxSource, bundle.MaxBundle))
+		data, err := textfile.ReadFile(path, max(filter.MaxSource, bundle.MaxBundle))
 		if err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func openBundle(data []byte, pub string) (*bundle.Bundle, error) {
 }
 
 func publicKeys(path string) ([]ed25519.PublicKey, error) {
-	text, err := readFile(path, maxKeyFile)
+	text, err := textfile.ReadFile(path, maxKeyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -130,22 +130,6 @@ func publicKeys(path string) ([]ed25519.PublicKey, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return keys, nil
-}
-
-func readFile(path string, limit int) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(data) > limit {
-		return nil, fmt.Errorf("%s is larger than the limit of %s; check that it is the right file", path, size(limit))
-	}
-	return data, nil
 }
 
 // writeNew writes a file, and fails if it already exists.

@@ -12,6 +12,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 const (
@@ -89,17 +91,12 @@ func (d *door) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func readSecret(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxToken+1))
+	b, err := textfile.ReadFile(path, maxToken)
 	if err != nil {
 		return "", err
 	}
 	token := strings.TrimSpace(string(b))
-	if token == "" || len(b) > maxToken || strings.ContainsAny(token, "\r\n") {
+	if token == "" || strings.ContainsAny(token, "\r\n") {
 		return "", fmt.Errorf("%s: want one line with the secret", path)
 	}
 	return token, nil

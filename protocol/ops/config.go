@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 const (
@@ -188,25 +189,11 @@ func loadFlags(fields []field, flags map[string][]string, origins Origins) (prob
 }
 
 func readSecret(path string) (string, error) {
-	b, err := readBounded(path, maxSecretFile)
+	b, err := textfile.ReadFile(path, maxSecretFile)
 	if err != nil {
 		return "", err
 	}
 	return strings.TrimRight(string(b), "\r\n"), nil
-}
-
-func readBounded(path string, limit int64) ([]byte, error) {
-	st, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if st.IsDir() {
-		return nil, fmt.Errorf("%s is a directory", path)
-	}
-	if st.Size() > limit {
-		return nil, fmt.Errorf("%s has %d bytes; at most %d are read", path, st.Size(), limit)
-	}
-	return os.ReadFile(path)
 }
 
 // validate calls Validate on every section, innermost first.

@@ -9,6 +9,8 @@ import (
 	"reflect"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 // ReadYAML fills v, a pointer to a struct, from a YAML file by the rules of Load: it
@@ -30,7 +32,7 @@ func ParseYAML(name string, text []byte, v any) (Lines, error) {
 
 // loadFile fills cfg from a YAML file and records the line of every key.
 func loadFile(path string, cfg any, origins Origins) []error {
-	text, err := readBounded(path, maxConfigFile)
+	text, err := textfile.ReadFile(path, maxConfigFile)
 	if err != nil {
 		return []error{fmt.Errorf("read YAML file: %w", err)}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -117,7 +118,7 @@ func sign(args []string, stdout io.Writer, now time.Time) error {
 	if o.Admin != "" && !slices.Contains(token.AdminRoles(), o.Admin) {
 		return ops.Usagef("--admin %q: use one of %s", o.Admin, strings.Join(token.AdminRoles(), ", "))
 	}
-	text, err := readFile(o.Key)
+	text, err := textfile.ReadFile(o.Key, maxInput)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; make a key with: barrage token new-key --out %s", err, o.Key)
 	}
@@ -233,15 +234,6 @@ func validity(claims map[string]any, now time.Time) string {
 		return fmt.Sprintf(" It expires in %s, at %s.", left.Round(time.Second), ops.Time(at))
 	}
 	return fmt.Sprintf(" It expired at %s.", ops.Time(at))
-}
-
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, maxInput))
 }
 
 func noArguments(rest []string, err error) error {

@@ -1,11 +1,13 @@
 // Package textfile reads text files in whatever encoding an editor, spreadsheet or shell
-// saved them. Only commands that read users' files need it.
+// saved them. It also limits how much of a file is read.
 package textfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
@@ -113,6 +115,22 @@ func ReadAll(r io.Reader, limit int64) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if err == nil && int64(len(raw)) > limit {
 		return nil, &TooLarge{limit}
+	}
+	return raw, err
+}
+
+// ReadFile reads a file of at most limit bytes, so that a wrong path cannot fill the
+// memory. The limit also holds for a pipe, whose size is not known in advance. The bytes
+// are not decoded.
+func ReadFile(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	raw, err := ReadAll(f, limit)
+	if large := (*TooLarge)(nil); errors.As(err, &large) {
+		return nil, fmt.Errorf("%s is too large: the limit is %d bytes; check that it is the right file", path, limit)
 	}
 	return raw, err
 }

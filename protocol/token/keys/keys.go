@@ -5,12 +5,12 @@ package keys
 import (
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -58,9 +58,9 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 		if err != nil {
 			return nil, err
 		}
-		content, err := readFile(path)
+		content, err := textfile.ReadFile(path, token.MaxKeySet)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("key file: %w", err)
 		}
 		material, err := token.ParsePublic(content, algorithm)
 		if err != nil {
@@ -71,9 +71,9 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 	if set == "" {
 		return all, nil
 	}
-	content, err := readFile(set)
+	content, err := textfile.ReadFile(set, token.MaxKeySet)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("key file: %w", err)
 	}
 	more, skipped, err := ParseSet(content, true)
 	if err != nil {
@@ -83,15 +83,4 @@ func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 		log.Warn("key not used", "file", set, "reason", why)
 	}
 	return append(all, more...), nil
-}
-
-func readFile(path string) ([]byte, error) {
-	st, err := os.Stat(path)
-	if err != nil {
-		return nil, fmt.Errorf("key file: %w", err)
-	}
-	if st.Size() > token.MaxKeySet {
-		return nil, fmt.Errorf("key file %s has %d bytes; the limit is %d", path, st.Size(), token.MaxKeySet)
-	}
-	return os.ReadFile(path)
 }
