@@ -2,12 +2,11 @@ package core_test
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -83,7 +82,7 @@ func BenchmarkPublish(b *testing.B) {
 		}
 	}
 	done, frames = 0, 0
-	used := cpu(b)
+	used := proc.CPUTime()
 	for b.Loop() {
 		for done == 0 {
 			s, n := receive()
@@ -93,14 +92,6 @@ func BenchmarkPublish(b *testing.B) {
 		}
 		done--
 	}
-	b.ReportMetric(float64((cpu(b)-used).Microseconds())/float64(b.N), "cpu-µs/op")
+	b.ReportMetric(float64((proc.CPUTime()-used).Microseconds())/float64(b.N), "cpu-µs/op")
 	b.ReportMetric(float64(b.N)/float64(max(frames, 1)), "op/frame")
-}
-
-func cpu(tb testing.TB) time.Duration {
-	var ru syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err != nil {
-		tb.Fatal(err)
-	}
-	return time.Duration(ru.Utime.Nano() + ru.Stime.Nano())
 }

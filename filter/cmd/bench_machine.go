@@ -14,19 +14,11 @@ type watch struct {
 	wall time.Time
 }
 
-func startWatch() watch { return watch{processorTime(), time.Now()} }
+func startWatch() watch { return watch{proc.CPUTime(), time.Now()} }
 
 func (w watch) elapsed() time.Duration {
 	if w.cpu == 0 {
 		return time.Since(w.wall)
 	}
-	return max(processorTime()-w.cpu, time.Nanosecond)
-}
-
-func processorTime() time.Duration {
-	used, err := proc.Self()
-	if err != nil {
-		return 0
-	}
-	return used.CPU
+	return max(proc.CPUTime()-w.cpu, time.Nanosecond)
 }

@@ -68,7 +68,7 @@ func TestFromKeyToBundle(t *testing.T) {
 	if st, err := os.Stat(private); err != nil || st.Mode().Perm() != 0o600 {
 		t.Errorf("private key: %v, %v", st, err)
 	}
-	if _, _, err := invoke(t, "", "key", "--out", filepath.Join(dir, "keys")); err == nil || !strings.Contains(err.Error(), "exists already") {
+	if _, _, err := invoke(t, "", "key", "--out", filepath.Join(dir, "keys")); err == nil || !strings.Contains(err.Error(), "already exists") {
 		t.Errorf("a second key overwrites the first one: %v", err)
 	}
 

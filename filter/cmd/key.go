@@ -46,10 +46,10 @@ func key(_ context.Context, s streams, args []string) error {
 	}
 	keyPath, pubPath := filepath.Join(o.Out, filePrivate), filepath.Join(o.Out, filePublic)
 	// Never overwrite a key: edges that trust it would refuse all later bundles.
-	if err := writeNew(keyPath, secret, 0o600); err != nil {
+	if err := ops.WriteKey(keyPath, secret, 0o600); err != nil {
 		return err
 	}
-	if err := writeNew(pubPath, open, 0o644); err != nil {
+	if err := ops.WriteKey(pubPath, open, 0o644); err != nil {
 		return errors.Join(err, os.Remove(keyPath)) // a private key without its public key would block the next attempt
 	}
 	_, err = fmt.Fprintf(s.out, "key id:      %s\nprivate key: %s\npublic key:  %s\nnext: barrage filter compile words.txt --key %s -o rules.bundle\n",

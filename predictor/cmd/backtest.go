@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/plot"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 const (
@@ -83,7 +84,7 @@ func (o *backtestOptions) judge(ctx context.Context, s streams, name string) (re
 	if err != nil {
 		return report, err
 	}
-	t := backtest.Options{Horizon: o.Horizon, Test: o.Test, Stride: o.Stride, Clock: processorTime}
+	t := backtest.Options{Horizon: o.Horizon, Test: o.Test, Stride: o.Stride, Clock: proc.CPUTime}
 	if t.Test == 0 {
 		t.Test = len(y.Values) / testShare
 	}

@@ -61,7 +61,7 @@ func newKey(args []string, stdout io.Writer) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	if err := writeNew(o.Out, private, 0o600); err != nil {
+	if err := ops.WriteKey(o.Out, private, 0o600); err != nil {
 		return err
 	}
 	if public == nil {
@@ -69,7 +69,7 @@ func newKey(args []string, stdout io.Writer) error {
 		return err
 	}
 	pub := publicPath(o.Out)
-	if err := writeNew(pub, public, 0o644); err != nil {
+	if err := ops.WriteKey(pub, public, 0o644); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(stdout, "private key: %s\npublic key:  %s\nnext: barrage edge-node --auth-keys %s:%s …\n", o.Out, pub, o.Alg, pub)
@@ -81,20 +81,6 @@ func publicPath(private string) string {
 		return base + ".pub.pem"
 	}
 	return private + ".pub"
-}
-
-// writeNew never replaces a key, because tokens that were signed with the old one
-// would become invalid.
-func writeNew(path string, content []byte, mode os.FileMode) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%s already exists; choose another --out", path)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	return errors.Join(err, f.Close())
 }
 
 func sign(args []string, stdout io.Writer, now time.Time) error {
