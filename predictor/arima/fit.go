@@ -377,7 +377,7 @@ func (f *fitting) arma() []float64 {
 	for i := range k {
 		copy(work, hess)
 		copy(x, jac[i*k:(i+1)*k])
-		if !solve(work, x) {
+		if !Solve(work, x, minPivot) {
 			continue
 		}
 		v := 0.0

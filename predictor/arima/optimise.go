@@ -74,7 +74,7 @@ func (s *search) learn(g func(u []float64) float64, u []float64) {
 		copy(work, a)
 		clear(x)
 		x[i] = 1
-		if !solve(work, x) {
+		if !Solve(work, x, minPivot) {
 			return
 		}
 		copy(s.h[i*n:], x)

@@ -102,7 +102,7 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 		}
 		rhs[a] = weighted(lagged[a], w[from:], nil)
 	}
-	if !solve(gram, rhs) {
+	if !Solve(gram, rhs, minPivot) {
 		return nil, false
 	}
 	ar, ma, sar, sma := o.parts(rhs)
@@ -141,44 +141,4 @@ func inside(c []float64, sign float64) {
 		}
 		c[i] = min(max(v, -maxStart), maxStart)
 	}
-}
-
-// solve overwrites b with the solution of a symmetric positive definite system. a has the
-// lower triangle of its matrix.
-func solve(a, b []float64) bool {
-	n := len(b)
-	for j := range n {
-		d := a[j*n+j]
-		whole := d
-		for k := range j {
-			d -= a[j*n+k] * a[j*n+k]
-		}
-		if !(d > 1e-12*whole) {
-			return false
-		}
-		d = math.Sqrt(d)
-		a[j*n+j] = d
-		for i := j + 1; i < n; i++ {
-			v := a[i*n+j]
-			for k := range j {
-				v -= a[i*n+k] * a[j*n+k]
-			}
-			a[i*n+j] = v / d
-		}
-	}
-	for i := range n {
-		v := b[i]
-		for k := range i {
-			v -= a[i*n+k] * b[k]
-		}
-		b[i] = v / a[i*n+i]
-	}
-	for i := n - 1; i >= 0; i-- {
-		v := b[i]
-		for k := i + 1; k < n; k++ {
-			v -= a[k*n+i] * b[k]
-		}
-		b[i] = v / a[i*n+i]
-	}
-	return true
 }

@@ -15,7 +15,7 @@ import (
 // samples weigh more, because too high an estimate hurts users, and too low a one
 // only costs pods. The configured load counts as samples on both of its sides, so
 // that a few real samples change the estimate only a little. The estimate always
-// stays within a factor of maxFactor of the configured load. If no pod was ever
+// stays within a factor of 9.7 of the configured load. If no pod was ever
 // overloaded, it is not known how much more a pod could carry. The estimate then only
 // grows to loads that were observed.
 type PerPod struct {
@@ -26,9 +26,8 @@ type PerPod struct {
 }
 
 const (
-	podBins    = 231 // maxFactor down, the configured one, maxFactor up
+	podBins    = 231 // 115 below the configured load, and 115 above; podRatio^115 is 9.7
 	podRatio   = 1.02
-	maxFactor  = 9.7    // podRatio^115
 	overWeight = 5.0    // good samples that weigh as much as one overloaded sample
 	priorPods  = 20.0   // weight of the configured load, in samples on each side
 	keepPods   = 0.9999 // halves a sample's weight after 29 hours of ticks

@@ -59,9 +59,6 @@ func (p *Policy) SetPerPod(load float64) {
 	}
 }
 
-// Price returns the current price of a minute with too few pods, in pods.
-func (p *Policy) Price() float64 { return p.bank.choosers[0].price }
-
 // A PolicySet is several policies that share one forecast. Studies use it to compare
 // many prices.
 type PolicySet struct {

@@ -79,10 +79,6 @@ func CEEMDAN(x []float64, o Options, seed uint64) (modes [][]float64, residue []
 	return new(Workspace).CEEMDAN(x, o, seed)
 }
 
-// UseNoise gives w a noise for the next call of CEEMDAN. It is used only if it has the
-// same length, Trials, Sifts and seed; otherwise CEEMDAN makes its own.
-func (w *Workspace) UseNoise(v *Noise) { w.noise = v }
-
 // CEEMDAN is like the function CEEMDAN. The result is valid until the next call on w. The
 // noise is reused for signals of the same length.
 func (w *Workspace) CEEMDAN(x []float64, o Options, seed uint64) (modes [][]float64, residue []float64, err error) {

@@ -267,7 +267,7 @@ func daily(part []float64, season float64, n int) ([]float64, error) {
 			}
 		}
 	}
-	if !solve(moments, weights) {
+	if !arima.Solve(moments, weights, 0) {
 		return nil, errors.New("emdarima: could not fit the daily course")
 	}
 	course := make([]float64, len(rows))

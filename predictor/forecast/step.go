@@ -187,22 +187,6 @@ func (f *Forecaster) Weights() []Weight {
 	return w
 }
 
-// Experts copies each expert's forecasts from the newest sample, in the order of
-// Weights and without the guest: expert × step.
-func (f *Forecaster) Experts() [][]float64 {
-	k := len(f.experts)
-	out := rows(k, f.cfg.Horizon)
-	if f.n > 0 {
-		pred := f.pred[((f.n-1)%f.ring)*f.cfg.Horizon*k:]
-		for i := range out {
-			for h := range out[i] {
-				out[i][h] = pred[h*k+i]
-			}
-		}
-	}
-	return out
-}
-
 // Stats returns the counts so far.
 func (f *Forecaster) Stats() Stats {
 	return Stats{Samples: f.n, Missing: f.missing, Changes: f.guard.changes}
