@@ -23,7 +23,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestStrangersDoNotGetThroughTheDoor(t *testing.T) { // B72
+func TestListenerRefusesStrangers(t *testing.T) { // B72
 	c := startCluster(t, 1)
 	address := c.nodes[0].cfg.Advertise
 	closes := func(name string, conn net.Conn, send string) {

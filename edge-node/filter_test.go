@@ -21,9 +21,9 @@ import (
 // theKey signs the rules in these tests.
 var theKey = ed25519.NewKeyFromSeed([]byte(strings.Repeat("k", ed25519.SeedSize)))
 
-// screened starts an edge that accepts rules signed by theKey. One word for each verdict
+// startWithRules starts an edge that accepts rules signed by theKey. One word for each verdict
 // is in force: blockword, holdword and so on.
-func screened(t *testing.T, core *coretest.Core, change ...func(*Config)) *Edge {
+func startWithRules(t *testing.T, core *coretest.Core, change ...func(*Config)) *Edge {
 	t.Helper()
 	text, err := bundle.MarshalPublicKey(theKey.Public().(ed25519.PublicKey))
 	if err != nil {
@@ -92,11 +92,11 @@ func item(t *testing.T, core *coretest.Core, feed string, n int) (m *wire.Messag
 	return m, data
 }
 
-func TestVerdictsAtTheDoor(t *testing.T) {
+func TestVerdictsOfTheFilter(t *testing.T) {
 	for name := range formats {
 		t.Run(name, func(t *testing.T) {
 			core := startCore(t)
-			e := screened(t, core)
+			e := startWithRules(t, core)
 			ann := enter(t, e, name, "ann")
 			say := func(key, text string) *wire.ServerFrame { return ann.call(publish("lobby", key, text)) }
 
@@ -142,7 +142,7 @@ func TestVerdictsAtTheDoor(t *testing.T) {
 
 func TestVerdictAndRulesTravelInTheCommand(t *testing.T) {
 	core := startCore(t)
-	e := screened(t, core)
+	e := startWithRules(t, core)
 	got := make(chan *rpc.Publish, 16)
 	core.Refuse(func(p *rpc.Publish) protocol.Code {
 		if p.GetRoom() == "lobby" {
@@ -163,7 +163,7 @@ func TestVerdictAndRulesTravelInTheCommand(t *testing.T) {
 // accept it, the sender gets a temporary error and can retry.
 func TestHeldIsToldOnceTheFeedHasIt(t *testing.T) {
 	core := startCore(t)
-	e := screened(t, core)
+	e := startWithRules(t, core)
 	refusals := 2
 	core.Refuse(func(p *rpc.Publish) protocol.Code {
 		if protocol.IsFeed(p.GetRoom()) && refusals > 0 {
@@ -212,7 +212,7 @@ func TestHeldIsToldOnceTheFeedHasIt(t *testing.T) {
 
 func TestARefusedMessageKeepsTheOrder(t *testing.T) {
 	core := startCore(t)
-	e := screened(t, core)
+	e := startWithRules(t, core)
 	ann := enter(t, e, "ws-json", "ann")
 	var last uint64
 	for n, text := range []string{"one", "blockword", "three", "holdword", "five"} {
@@ -228,7 +228,7 @@ func TestARefusedMessageKeepsTheOrder(t *testing.T) {
 
 func TestBlockedFloodsDoNotFloodModerators(t *testing.T) {
 	core := startCore(t)
-	e := screened(t, core)
+	e := startWithRules(t, core)
 	ann := enter(t, e, "tcp", "ann")
 	var last uint64
 	const flood = 300
@@ -251,7 +251,7 @@ func TestBlockedFloodsDoNotFloodModerators(t *testing.T) {
 
 func TestLargeItemsAreCut(t *testing.T) {
 	core := startCore(t)
-	e := screened(t, core)
+	e := startWithRules(t, core)
 	ann := enter(t, e, "tcp", "ann")
 	for i, c := range []struct {
 		text, data string
@@ -278,7 +278,7 @@ func TestLargeItemsAreCut(t *testing.T) {
 
 func TestReportModeAndPolicies(t *testing.T) {
 	core := startCore(t)
-	e := screened(t, core)
+	e := startWithRules(t, core)
 	ann := enter(t, e, "tcp", "ann")
 	feed := protocol.FeedRoom("lobby")
 
@@ -314,7 +314,7 @@ func TestReportModeAndPolicies(t *testing.T) {
 
 func TestARefusedVersionIsReportedToCore(t *testing.T) {
 	core := startCore(t)
-	e := screened(t, core)
+	e := startWithRules(t, core)
 	putRules(t, core, e, &rpc.FilterStage{Version: 8, Mode: "enforce"}, filter.Entry{Word: "e", Severity: 1, Action: filter.Block}, filter.Entry{Word: "的", Severity: 1, Action: filter.Block})
 	r := reportOf(core, e)
 	if r.GetVersion() != 7 || r.GetRefused() != 8 || !strings.Contains(r.GetProblem(), "ordinary messages") {
@@ -328,7 +328,7 @@ func TestARefusedVersionIsReportedToCore(t *testing.T) {
 // If the current node does not have a bundle, it is fetched from another node.
 func TestRulesComeFromTheNodeThatHasThem(t *testing.T) {
 	empty, full := startCore(t), startCore(t)
-	e := screened(t, full) // stores the bundle on full
+	e := startWithRules(t, full) // stores the bundle on full
 	stages := e.core.State().GetFilters()
 	other := startEdge(t, empty, func(c *Config) {
 		c.Name, c.Core, c.Filter.Keys = "edge-2", []string{empty.Address(), full.Address()}, e.cfg.Filter.Keys

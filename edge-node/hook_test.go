@@ -49,7 +49,7 @@ func checked(t *testing.T, mode string, check func(context.Context, *rpc.CheckRe
 	}()
 	t.Cleanup(func() { server.Stop(); <-served })
 	core := startCore(t)
-	e := screened(t, core, append([]func(*Config){func(c *Config) {
+	e := startWithRules(t, core, append([]func(*Config){func(c *Config) {
 		c.Filter.Hook.Address, c.Filter.Hook.Deadline = ln.Addr().String(), 4*time.Second
 	}}, change...)...)
 	setPolicy(t, core, e, func(p *rpc.Policy) { p.Hook = mode })

@@ -135,12 +135,12 @@ func run(t *testing.T, cfg Config) *running {
 	ended := make(chan error, 1)
 	go func() { ended <- p.run(ctx) }()
 	r := &running{t: t, p: p, ops: "http://" + status.Addr().String() + "/metrics"}
-	conn, err := grpc.NewClient(p.doors[0].(*keda.Server).Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(p.listeners[0].(*keda.Server).Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.keda = keda.NewExternalScalerClient(conn)
-	r.adapter = "https://" + p.doors[1].(*adapter.Server).Addr().String()
+	r.adapter = "https://" + p.listeners[1].(*adapter.Server).Addr().String()
 	stopped := false
 	r.stop = func() {
 		if stopped {

@@ -51,15 +51,15 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 
 // process is a predictor with open listeners. run closes it.
 type process struct {
-	service  *service
-	source   demand.Source
-	elector  *lease.Elector
-	deletion *deletion // nil: Kubernetes chooses which edge goes
-	doors    []door
+	service   *service
+	source    demand.Source
+	elector   *lease.Elector
+	deletion  *deletion // nil: Kubernetes chooses which edge goes
+	listeners []listener
 }
 
-// A door serves autoscalers until ctx ends.
-type door interface {
+// A listener serves autoscalers until ctx ends.
+type listener interface {
 	Serve(ctx context.Context) error
 }
 
@@ -92,18 +92,18 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 		return nil, fmt.Errorf("deletion_cost: %w", err)
 	}
 	if cfg.KEDA.Listen != "" {
-		d, err := keda.Listen(ctx, cfg.KEDA, cfg.Region, p.service.published, log, status.Registry())
+		l, err := keda.Listen(ctx, cfg.KEDA, cfg.Region, p.service.published, log, status.Registry())
 		if err != nil {
 			return nil, err
 		}
-		p.doors = append(p.doors, d)
+		p.listeners = append(p.listeners, l)
 	}
 	if cfg.Adapter.Listen != "" {
-		d, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, adapter.Published{Predicted: p.service.published, Load: p.service.current}, log)
+		l, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, adapter.Published{Predicted: p.service.published, Load: p.service.current}, log)
 		if err != nil {
 			return nil, err
 		}
-		p.doors = append(p.doors, d)
+		p.listeners = append(p.listeners, l)
 	}
 	if cfg.Mode == ForecastOnly {
 		log.Info("mode forecast-only: autoscalers get 0; check barrage_predictor_wanted_load, then set mode to publish")
@@ -116,8 +116,8 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 func (p *process) abandon(ctx context.Context) {
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	for _, d := range p.doors {
-		_ = d.Serve(ended)
+	for _, l := range p.listeners {
+		_ = l.Serve(ended)
 	}
 	if p.source != nil {
 		p.source.Close()
@@ -135,9 +135,9 @@ func (p *process) run(ctx context.Context) error {
 	defer p.source.Close()
 	defer p.service.fleet.Close()
 	group, inner := errgroup.WithContext(ctx)
-	for _, d := range p.doors {
+	for _, l := range p.listeners {
 		group.Go(func() error {
-			if err := d.Serve(inner); err != nil {
+			if err := l.Serve(inner); err != nil {
 				return err
 			}
 			if inner.Err() == nil {

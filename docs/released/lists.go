@@ -38,7 +38,7 @@ func (t *Tree) Lists() (map[string][]string, error) {
 // json lists the members of what is written and read as JSON: by commands, in files, in
 // tokens.
 func (t *Tree) json() (lines []string) {
-	for _, v := range t.values(jsonDoors) {
+	for _, v := range t.values(jsonCodecs) {
 		if !strings.HasPrefix(v.owner, "github.com/") { // others keep what is theirs
 			lines = append(lines, v.members(inJSON)...)
 		}
@@ -51,7 +51,7 @@ func (t *Tree) json() (lines []string) {
 // configuration lists the keys of processes, by their names, and of files that people
 // write, by the types that hold them.
 func (t *Tree) configuration() (lines []string) {
-	for _, v := range t.values(yamlDoors) {
+	for _, v := range t.values(yamlCodecs) {
 		lines = append(lines, v.members(inYAML)...)
 	}
 	t.calls(func(s *source, _ *ast.FuncDecl, call *ast.CallExpr, callee *types.Func) {

@@ -6,22 +6,22 @@ import (
 	"strings"
 )
 
-// doors are functions that write or read a value whose type says what people see. The
+// codecs are functions that write or read a value whose type says what people see. The
 // number is the position of that value among the arguments.
-type doors map[string]int
+type codecs map[string]int
 
 const jwt = "github.com/golang-jwt/jwt/v5"
 
 var (
-	jsonDoors = doors{
+	jsonCodecs = codecs{
 		"encoding/json.Marshal": 0, "encoding/json.MarshalIndent": 0, "(*encoding/json.Encoder).Encode": 0,
 		"encoding/json.Unmarshal": 1, "(*encoding/json.Decoder).Decode": 0,
 		jwt + ".NewWithClaims": 1, "(*" + jwt + ".Parser).ParseWithClaims": 1,
 	}
-	yamlDoors = doors{module + "/protocol/ops.ReadYAML": 1, module + "/protocol/ops.ParseYAML": 2}
+	yamlCodecs = codecs{module + "/protocol/ops.ReadYAML": 1, module + "/protocol/ops.ParseYAML": 2}
 )
 
-// A value is something that goes through a door: a type, or a map that is written with
+// A value is something that goes through a codec: a type, or a map that is written with
 // its members in place.
 type value struct {
 	owner   string // the type's name, or that of the function where it has none
@@ -30,9 +30,9 @@ type value struct {
 	in      *source
 }
 
-// values finds what goes through the doors, also by way of helpers that take anything.
-func (t *Tree) values(through doors) []value {
-	f := &finder{t: t, through: doors{}, seen: map[ast.Expr]bool{}}
+// values finds what goes through the codecs, also by way of helpers that take anything.
+func (t *Tree) values(through codecs) []value {
+	f := &finder{t: t, through: codecs{}, seen: map[ast.Expr]bool{}}
 	for name, at := range through {
 		f.through[name] = at
 	}
@@ -53,7 +53,7 @@ func (t *Tree) values(through doors) []value {
 
 type finder struct {
 	t       *Tree
-	through doors
+	through codecs
 	seen    map[ast.Expr]bool
 	found   []value
 }

@@ -29,41 +29,41 @@ func (d doubt) silence(proven millis) millis { return proven >> (again - d) }
 var ages = [...]time.Duration{6 * time.Hour, 12 * time.Hour, 24 * time.Hour}
 
 // due reports whether the bracket has to be tested again.
-func (l *Link) due(now time.Time) bool {
-	if l.guess {
+func (t *Tracker) due(now time.Time) bool {
+	if t.guess {
 		return true
 	}
-	age := ages[min(int(l.held), len(ages)-1)]
-	return now.Unix()-int64(l.tested) >= int64(age/time.Second)
+	age := ages[min(int(t.held), len(ages)-1)]
+	return now.Unix()-int64(t.tested) >= int64(age/time.Second)
 }
 
 // holds records that a test has confirmed the bracket.
-func (l *Link) holds(now time.Time) {
-	l.tested, l.told, l.guess = unix(now), false, false
-	l.held = min(l.held+1, uint8(len(ages)-1))
+func (t *Tracker) holds(now time.Time) {
+	t.tested, t.told, t.guess = unix(now), false, false
+	t.held = min(t.held+1, uint8(len(ages)-1))
 }
 
 // survived updates the bracket after an answered heartbeat.
-func (l *Link) survived(r Rules, silence millis, now time.Time) {
+func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 	longest := inMillis(r.Cap)
 	switch {
-	case l.doubt == sure || silence < l.doubt.silence(l.proven):
-	case l.doubt < again:
-		l.doubt++
+	case t.doubt == sure || silence < t.doubt.silence(t.proven):
+	case t.doubt < again:
+		t.doubt++
 	default:
-		l.doubt = sure
-		if l.dead == 0 && silence < longest {
-			l.dead, l.guess = silence.times(near), true
+		t.doubt = sure
+		if t.dead == 0 && silence < longest {
+			t.dead, t.guess = silence.times(near), true
 		}
 	}
-	if silence > l.proven {
-		l.proven, l.told = silence, false
+	if silence > t.proven {
+		t.proven, t.told = silence, false
 	}
-	if l.dead != 0 && silence >= l.dead {
-		l.dead, l.held, l.guess = 0, 0, false
+	if t.dead != 0 && silence >= t.dead {
+		t.dead, t.held, t.guess = 0, 0, false
 	}
-	if l.proven >= longest && silence >= longest.times(shortest) && l.due(now) {
-		l.holds(now)
+	if t.proven >= longest && silence >= longest.times(shortest) && t.due(now) {
+		t.holds(now)
 	}
 }
 
@@ -71,32 +71,32 @@ func (l *Link) survived(r Rules, silence millis, now time.Time) {
 // was longer than proven, one loss closes the bracket: if that is wrong, it costs a few
 // more heartbeats until the next test. If the silence was proven, two losses in a row are
 // needed, because a router that restarts has not changed its timeout.
-func (l *Link) died(r Rules, silence millis, now time.Time) {
+func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 	floor := inMillis(r.Floor)
 	switch {
-	case silence > l.proven && l.dead != 0 && silence >= l.dead:
-		l.holds(now)
-	case silence > l.proven:
-		l.dead, l.held, l.tested, l.told, l.guess = silence, 0, unix(now), false, false
-	case l.proven <= floor: // shorter silences are not tested
-	case l.doubt == sure:
-		l.doubt = quarter
+	case silence > t.proven && t.dead != 0 && silence >= t.dead:
+		t.holds(now)
+	case silence > t.proven:
+		t.dead, t.held, t.tested, t.told, t.guess = silence, 0, unix(now), false, false
+	case t.proven <= floor: // shorter silences are not tested
+	case t.doubt == sure:
+		t.doubt = quarter
 	default:
 		safe := floor
-		if l.doubt > quarter {
-			safe = max((l.doubt - 1).silence(l.proven), floor)
+		if t.doubt > quarter {
+			safe = max((t.doubt - 1).silence(t.proven), floor)
 		}
-		l.restart(safe, now)
+		t.restart(safe, now)
 		if silence > safe {
-			l.dead = silence
+			t.dead = silence
 		}
 	}
 }
 
 // restart discards the bracket. safe is the silence that is still considered proven.
-func (l *Link) restart(safe millis, now time.Time) {
-	l.proven, l.dead, l.tested = safe, 0, unix(now)
-	l.doubt, l.guess, l.told, l.held = sure, false, false, 0
+func (t *Tracker) restart(safe millis, now time.Time) {
+	t.proven, t.dead, t.tested = safe, 0, unix(now)
+	t.doubt, t.guess, t.told, t.held = sure, false, false, 0
 }
 
 func (m millis) times(f float64) millis { return millis(float64(m) * f) }

@@ -20,10 +20,10 @@ type client struct {
 	user     uint64
 	rand     *rand.Rand
 
-	now    time.Time
-	link   heartbeat.Link
-	saved  heartbeat.Saved
-	deaths int
+	now     time.Time
+	tracker heartbeat.Tracker
+	saved   heartbeat.Saved
+	deaths  int
 }
 
 func newClient(patience time.Duration) *client {
@@ -36,33 +36,33 @@ func newClient(patience time.Duration) *client {
 
 func (c *client) connect(failures ...heartbeat.Failure) {
 	e, prober := c.classes.Join(idle.Class{}, c.now, c.rand.Float64())
-	c.link = heartbeat.Begin(c.rules, e, c.saved, prober, c.now)
+	c.tracker = heartbeat.Begin(c.rules, e, c.saved, prober, c.now)
 	for _, f := range failures {
-		_, o := c.link.Failed(c.rules, f, c.now)
+		_, o := c.tracker.Failed(c.rules, f, c.now)
 		c.classes.Observe(idle.Class{}, c.user, o, c.now)
 	}
 	c.plan(e)
 }
 
 func (c *client) plan(e heartbeat.Estimate) {
-	c.link.Plan(c.rules, e, c.now, c.rand.Float64())
-	c.saved = c.link.Saved(c.rules, c.now)
+	c.tracker.Plan(c.rules, e, c.now, c.rand.Float64())
+	c.saved = c.tracker.Saved(c.rules, c.now)
 }
 
 // beat lets the interval pass.
 func (c *client) beat() (alive bool) {
-	interval := c.link.Interval()
+	interval := c.tracker.Interval()
 	if interval >= c.patience {
 		c.deaths++
-		c.now = c.now.Add(c.link.Watchdog() + 10*time.Second)
+		c.now = c.now.Add(c.tracker.Watchdog() + 10*time.Second)
 		c.classes.Leave(idle.Class{}, c.now)
 		c.connect(heartbeat.Failure{Silence: interval, Ping: heartbeat.Silent, Reconnect: 2 * time.Second})
 		return false
 	}
 	c.now = c.now.Add(interval)
-	c.link.Sent(interval)
+	c.tracker.Sent(interval)
 	c.plan(c.classes.Estimate(idle.Class{}, c.now))
-	c.classes.Observe(idle.Class{}, c.user, c.link.Answered(c.rules, 0, c.now), c.now)
+	c.classes.Observe(idle.Class{}, c.user, c.tracker.Answered(c.rules, 0, c.now), c.now)
 	return true
 }
 
@@ -81,13 +81,13 @@ func (c *client) settle(t *testing.T) {
 func (c *client) near(t *testing.T, want time.Duration) {
 	t.Helper()
 	want = min(want, c.rules.Cap)
-	if got := c.link.Interval(); got < want*85/100 || got >= want {
+	if got := c.tracker.Interval(); got < want*85/100 || got >= want {
 		t.Errorf("the interval is %v, want up to 15 %% less than %v", got, want)
 	}
 }
 
 func TestALinkIsSmall(t *testing.T) {
-	if size := unsafe.Sizeof(heartbeat.Link{}); size > 32 {
+	if size := unsafe.Sizeof(heartbeat.Tracker{}); size > 32 {
 		t.Errorf("%d bytes", size)
 	}
 }

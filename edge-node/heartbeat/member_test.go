@@ -13,16 +13,16 @@ func TestAMemberGoesWithItsClass(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	for _, interval := range []time.Duration{900 * time.Second, 5 * time.Hour, time.Second, known280} {
 		w.e.Interval = interval
-		w.link.Plan(w.r, w.e, w.now, 1)
+		w.tracker.Plan(w.r, w.e, w.now, 1)
 		want := min(max(interval, w.r.Floor), w.r.Cap)
 		w.is("the class says "+interval.String(), want*98/100, want)
-		if kept := w.link.Saved(w.r, w.now).Proven; kept != want {
+		if kept := w.tracker.Saved(w.r, w.now).Proven; kept != want {
 			t.Errorf("the client keeps %v, want %v", kept, want)
 		}
 	}
 	w.dies()
 	w.e.Interval = 1200 * time.Second
-	w.link.Plan(w.r, w.e, w.now, 1)
+	w.tracker.Plan(w.r, w.e, w.now, 1)
 	w.is("it died a moment ago", w.r.Floor, known280/4)
 }
 
@@ -32,7 +32,7 @@ func TestAMemberThatIsNotLikeItsClassLeavesIt(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	deaths := 0
 	for range 60 {
-		if w.link.Interval() >= home {
+		if w.tracker.Interval() >= home {
 			w.dies()
 			deaths++
 			continue
@@ -56,7 +56,7 @@ func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
 
 	w = newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	w.e.Probe = true // the class needs somebody
-	if w.link.Plan(w.r, w.e, w.now, 1); !w.link.Prober() {
+	if w.tracker.Plan(w.r, w.e, w.now, 1); !w.tracker.Prober() {
 		t.Error("a member that is asked to probe does not")
 	}
 	w.e.Probe = false
@@ -68,17 +68,17 @@ func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
 func TestWhatAMemberSays(t *testing.T) {
 	held, fell, nothing := heartbeat.Observation{Held: true}, heartbeat.Observation{Fell: true}, heartbeat.Observation{}
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
-	w.link.Sent(time.Minute)
-	if o := w.link.Answered(w.r, 0, w.now); o != nothing {
+	w.tracker.Sent(time.Minute)
+	if o := w.tracker.Answered(w.r, 0, w.now); o != nothing {
 		t.Errorf("an answer after a short silence says %+v", o)
 	}
 	if o := w.lives(); o != held {
 		t.Errorf("an answer after the whole silence says %+v", o)
 	}
-	if o := w.link.Answered(w.r, 0, w.now); o != nothing {
+	if o := w.tracker.Answered(w.r, 0, w.now); o != nothing {
 		t.Errorf("the same answer again says %+v", o)
 	}
-	longer := w.link
+	longer := w.tracker
 	if _, o := longer.Failed(w.r, heartbeat.Failure{Silence: known280 * 2, Ping: heartbeat.Silent}, w.now); o != nothing {
 		t.Errorf("a death after more than the class says is %+v", o)
 	}
@@ -98,7 +98,7 @@ func TestWhatAMemberSays(t *testing.T) {
 	if o := w.lives(); o != held {
 		t.Errorf("an answer of a prober that has found its bracket says %+v", o)
 	}
-	if o := w.link.Rebound(w.r, 100*time.Second, w.now); o != fell {
+	if o := w.tracker.Rebound(w.r, 100*time.Second, w.now); o != fell {
 		t.Errorf("another port after a silence that was safe says %+v", o)
 	}
 }
@@ -107,14 +107,14 @@ func TestWhatAMemberSays(t *testing.T) {
 func TestAMissedBeatProvesNothing(t *testing.T) {
 	for name, fails := range map[string]func(w *walk){
 		"the client asks": func(w *walk) {
-			w.link.Failed(w.r, heartbeat.Failure{Silence: 100 * time.Second, Ping: heartbeat.Answered}, w.now)
+			w.tracker.Failed(w.r, heartbeat.Failure{Silence: 100 * time.Second, Ping: heartbeat.Answered}, w.now)
 		},
-		"the port is other": func(w *walk) { w.link.Rebound(w.r, 100*time.Second, w.now) },
+		"the port is other": func(w *walk) { w.tracker.Rebound(w.r, 100*time.Second, w.now) },
 	} {
 		w := newWalk(t, heartbeat.Estimate{}, true)
-		w.link.Sent(100 * time.Second)
+		w.tracker.Sent(100 * time.Second)
 		fails(w)
-		w.link.Plan(w.r, w.e, w.now, 1)
+		w.tracker.Plan(w.r, w.e, w.now, 1)
 		w.is(name, w.r.Floor, 99*time.Second)
 	}
 }
@@ -123,7 +123,7 @@ func TestAMissedBeatProvesNothing(t *testing.T) {
 func TestDoubtHoldsWhereNothingIsProbed(t *testing.T) {
 	for mode, known := range map[heartbeat.Mode]time.Duration{heartbeat.Foreground: 2 * time.Minute, heartbeat.SideFlow: 1200 * time.Second} {
 		w := newWalk(t, heartbeat.Estimate{Interval: known}, false)
-		w.link.SetMode(mode)
+		w.tracker.SetMode(mode)
 		w.dies()
 		w.is("after a death", known/4*94/100, known/4)
 	}
@@ -132,8 +132,8 @@ func TestDoubtHoldsWhereNothingIsProbed(t *testing.T) {
 func TestEachBeatMayBeRepeatedOnce(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, false)
 	for range 2 {
-		w.link.Sent(time.Minute)
-		if !w.link.Unanswered() || w.link.Unanswered() {
+		w.tracker.Sent(time.Minute)
+		if !w.tracker.Unanswered() || w.tracker.Unanswered() {
 			t.Error("it is not repeated just once")
 		}
 	}
@@ -145,18 +145,18 @@ func TestAnAlarmIsTheEndOfWhatWasKnown(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)
 	w.now = w.now.Add(time.Minute)
-	w.link.Sent(w.link.Interval())
+	w.tracker.Sent(w.tracker.Interval())
 	w.e = heartbeat.Estimate{Since: uint32(w.now.Unix()), Alarm: true}
-	if w.link.Plan(w.r, w.e, w.now, 1); w.link.Prober() {
+	if w.tracker.Plan(w.r, w.e, w.now, 1); w.tracker.Prober() {
 		t.Error("it still probes")
 	}
 	w.is("at the alarm", w.r.Floor*98/100, w.r.Floor)
 	w.e.Alarm, w.e.Probe = false, true
-	w.link.Answered(w.r, 0, w.now)
+	w.tracker.Answered(w.r, 0, w.now)
 	w.now = w.now.Add(time.Minute)
-	w.link.Plan(w.r, w.e, w.now, 1)
+	w.tracker.Plan(w.r, w.e, w.now, 1)
 	for w.e.Probe = false; w.now.Unix() < int64(w.e.Since)+3*3600; {
-		if w.link.Interval() >= known280 {
+		if w.tracker.Interval() >= known280 {
 			w.dies()
 		} else {
 			w.lives()

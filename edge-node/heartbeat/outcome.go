@@ -15,58 +15,58 @@ type Observation struct {
 
 // Sent records that a heartbeat is sent after this silence in both directions. Call it
 // before Plan.
-func (l *Link) Sent(silence time.Duration) { l.tried, l.repeated = inMillis(silence), false }
+func (t *Tracker) Sent(silence time.Duration) { t.tried, t.repeated = inMillis(silence), false }
 
 // Counts reports whether a silence that ends now can prove anything. A silence that began
 // before an alarm of the class cannot, because the network may have applied its old
 // timeout to it.
-func (l *Link) Counts(silence time.Duration, now time.Time) bool {
-	return now.Add(time.Second-silence).Unix() >= int64(l.since)
+func (t *Tracker) Counts(silence time.Duration, now time.Time) bool {
+	return now.Add(time.Second-silence).Unix() >= int64(t.since)
 }
 
 // Unanswered records that the answer is late. It returns true if the heartbeat must be
 // sent again. If it returns false, the session waits for the client's watchdog, and then
 // calls Failed.
-func (l *Link) Unanswered() (repeat bool) {
-	repeat = !l.repeated
-	l.repeated = true
+func (t *Tracker) Unanswered() (repeat bool) {
+	repeat = !t.repeated
+	t.repeated = true
 	return repeat
 }
 
 // Answered records that the client has answered the heartbeat, which arrived late by this
 // much by the client's clock. If the client sends another frame instead of an answer,
 // late is 0.
-func (l *Link) Answered(r Rules, late time.Duration, now time.Time) (o Observation) {
-	l.late = uint8(min(max(late, 0), maxLate) / time.Second)
-	silence := l.tried
-	l.tried = 0
+func (t *Tracker) Answered(r Rules, late time.Duration, now time.Time) (o Observation) {
+	t.late = uint8(min(max(late, 0), maxLate) / time.Second)
+	silence := t.tried
+	t.tried = 0
 	if silence == 0 {
 		return Observation{}
 	}
-	l.survived(r, silence, now)
-	if silence < l.proven.times(shortest) {
+	t.survived(r, silence, now)
+	if silence < t.proven.times(shortest) {
 		return Observation{}
 	}
-	o.Held = l.member()
-	if _, open := l.probe(r, now); l.prober && !open && !l.told {
-		l.told = true
-		o.Survived, o.Dead = l.proven.duration(), l.dead.duration()
+	o.Held = t.member()
+	if _, open := t.probe(r, now); t.prober && !open && !t.told {
+		t.told = true
+		o.Survived, o.Dead = t.proven.duration(), t.dead.duration()
 	}
 	return o
 }
 
 // member reports whether the connection behaves like its class, so that the class can
 // learn from it.
-func (l *Link) member() bool { return l.prober || l.dead == 0 }
+func (t *Tracker) member() bool { return t.prober || t.dead == 0 }
 
 // Failed applies the verdict of a failure. A client that reconnects reports the failure
 // of its last connection: then call Begin with what the client has saved, then Failed,
 // then Plan.
-func (l *Link) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observation) {
+func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observation) {
 	v = f.Judge()
-	l.tried = 0
+	t.tried = 0
 	if v.Dead() {
-		o = l.dies(r, f.Silence, now)
+		o = t.dies(r, f.Silence, now)
 	}
 	return v, o
 }
@@ -74,33 +74,33 @@ func (l *Link) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observati
 // Rebound records that the first packet after a silence came from another port of the
 // same address (QUIC), so the NAT had dropped the connection's state. If a ping comes
 // from another port because a heartbeat was missed, call only Failed.
-func (l *Link) Rebound(r Rules, silence time.Duration, now time.Time) Observation {
-	l.tried = 0
-	return l.dies(r, silence, now)
+func (t *Tracker) Rebound(r Rules, silence time.Duration, now time.Time) Observation {
+	t.tried = 0
+	return t.dies(r, silence, now)
 }
 
-func (l *Link) dies(r Rules, silence time.Duration, now time.Time) (o Observation) {
+func (t *Tracker) dies(r Rules, silence time.Duration, now time.Time) (o Observation) {
 	s := inMillis(min(silence, r.Cap))
-	o.Fell = s <= l.proven && l.proven > inMillis(r.Floor) && l.member()
-	l.died(r, s, now)
+	o.Fell = s <= t.proven && t.proven > inMillis(r.Floor) && t.member()
+	t.died(r, s, now)
 	return o
 }
 
 // Probe returns the silence to test next on a separate connection (mode SideFlow). ok is
 // false if there is nothing to test.
-func (l *Link) Probe(r Rules, now time.Time) (silence time.Duration, ok bool) {
-	if !r.Search || l.mode != SideFlow {
+func (t *Tracker) Probe(r Rules, now time.Time) (silence time.Duration, ok bool) {
+	if !r.Search || t.mode != SideFlow {
 		return 0, false
 	}
-	s, ok := l.probe(r, now)
+	s, ok := t.probe(r, now)
 	return s.duration(), ok
 }
 
 // Probed records whether the separate connection has survived the silence.
-func (l *Link) Probed(r Rules, silence time.Duration, alive bool, now time.Time) Observation {
+func (t *Tracker) Probed(r Rules, silence time.Duration, alive bool, now time.Time) Observation {
 	if !alive {
-		return l.dies(r, silence, now)
+		return t.dies(r, silence, now)
 	}
-	l.survived(r, inMillis(silence), now)
+	t.survived(r, inMillis(silence), now)
 	return Observation{}
 }

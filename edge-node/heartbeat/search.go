@@ -23,67 +23,67 @@ const (
 )
 
 // next returns the silence after which the next heartbeat is due.
-func (l *Link) next(r Rules, now time.Time, random float64) time.Duration {
-	limit := inMillis(r.limit(l.mode))
-	if silence, ok := l.probe(r, now); ok && r.probes(l.mode) {
+func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
+	limit := inMillis(r.limit(t.mode))
+	if silence, ok := t.probe(r, now); ok && r.probes(t.mode) {
 		return min(silence, limit).duration()
 	}
-	steady := l.proven
-	if l.doubt != sure {
-		steady = max(l.doubt.silence(l.proven), inMillis(r.Floor))
+	steady := t.proven
+	if t.doubt != sure {
+		steady = max(t.doubt.silence(t.proven), inMillis(r.Floor))
 	}
 	return time.Duration(float64(min(steady, limit).duration()) * (shortest + (longest-shortest)*random))
 }
 
 // probe returns the silence whose test gives the most information now. ok is false if
 // there is nothing to test.
-func (l *Link) probe(r Rules, now time.Time) (silence millis, ok bool) {
+func (t *Tracker) probe(r Rules, now time.Time) (silence millis, ok bool) {
 	floor, longest := inMillis(r.Floor), inMillis(r.Cap)
 	switch {
-	case l.doubt != sure:
-		return max(l.doubt.silence(l.proven), floor), true
-	case l.proven >= longest || !l.searches():
+	case t.doubt != sure:
+		return max(t.doubt.silence(t.proven), floor), true
+	case t.proven >= longest || !t.searches():
 		return 0, false
-	case l.dead == 0 && l.proven <= floor:
+	case t.dead == 0 && t.proven <= floor:
 		return min(floor.times(first), longest), true
-	case l.dead == 0:
-		return min(l.proven.times(grow), longest), true
-	case l.dead > l.proven.times(tight):
-		part := math.Pow(float64(l.dead)/float64(l.proven), lean)
-		return min(l.proven.times(part), longest), true
-	case l.due(now):
-		return min(l.dead, longest), true
+	case t.dead == 0:
+		return min(t.proven.times(grow), longest), true
+	case t.dead > t.proven.times(tight):
+		part := math.Pow(float64(t.dead)/float64(t.proven), lean)
+		return min(t.proven.times(part), longest), true
+	case t.due(now):
+		return min(t.dead, longest), true
 	}
 	return 0, false
 }
 
 // searches reports whether the connection finds its own interval: its class has chosen it
 // as a prober, or its network differs from the rest of its class.
-func (l *Link) searches() bool { return l.prober || l.dead != 0 }
+func (t *Tracker) searches() bool { return t.prober || t.dead != 0 }
 
 // learn applies the class's estimate.
-func (l *Link) learn(r Rules, e Estimate, now time.Time) {
+func (t *Tracker) learn(r Rules, e Estimate, now time.Time) {
 	switch {
-	case l.since < e.Since: // the state is older than the class's last alarm, and invalid
-		l.restart(inMillis(r.Floor), now)
-		l.prober, l.tried, l.since = false, 0, unix(now)
-		l.follow(r, e)
-	case l.searches():
+	case t.since < e.Since: // the state is older than the class's last alarm, and invalid
+		t.restart(inMillis(r.Floor), now)
+		t.prober, t.tried, t.since = false, 0, unix(now)
+		t.follow(r, e)
+	case t.searches():
 	case e.Probe:
-		l.prober = true
-		l.follow(r, e)
-	case l.doubt == sure:
-		l.follow(r, e)
+		t.prober = true
+		t.follow(r, e)
+	case t.doubt == sure:
+		t.follow(r, e)
 	}
 }
 
 // follow sets proven to the class's interval. A prober tests that interval first.
-func (l *Link) follow(r Rules, e Estimate) {
+func (t *Tracker) follow(r Rules, e Estimate) {
 	if e.Interval <= 0 {
 		return
 	}
-	l.proven = inMillis(min(max(e.Interval, r.Floor), r.Cap))
-	if l.prober {
-		l.doubt = again
+	t.proven = inMillis(min(max(e.Interval, r.Floor), r.Cap))
+	if t.prober {
+		t.doubt = again
 	}
 }

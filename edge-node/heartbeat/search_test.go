@@ -8,41 +8,41 @@ import (
 	"github.com/barrage-im/barrage/protocol/idle"
 )
 
-// A walk is a link whose beats a test answers or not.
+// A walk is a tracker whose beats a test answers or not.
 type walk struct {
-	t    *testing.T
-	r    heartbeat.Rules
-	e    heartbeat.Estimate
-	link heartbeat.Link
-	now  time.Time
+	t       *testing.T
+	r       heartbeat.Rules
+	e       heartbeat.Estimate
+	tracker heartbeat.Tracker
+	now     time.Time
 }
 
 func newWalk(t *testing.T, e heartbeat.Estimate, prober bool) *walk {
 	r := heartbeat.RulesFor(idle.TCP, false, 0, 0)
-	w := &walk{t: t, r: r, e: e, link: heartbeat.Begin(r, e, heartbeat.Saved{}, prober, start), now: start}
-	w.link.Plan(r, e, start, 1)
+	w := &walk{t: t, r: r, e: e, tracker: heartbeat.Begin(r, e, heartbeat.Saved{}, prober, start), now: start}
+	w.tracker.Plan(r, e, start, 1)
 	return w
 }
 
 func (w *walk) lives() heartbeat.Observation {
-	silence := w.link.Interval()
+	silence := w.tracker.Interval()
 	w.now = w.now.Add(silence)
-	w.link.Sent(silence)
-	w.link.Plan(w.r, w.e, w.now, 1)
-	return w.link.Answered(w.r, 0, w.now)
+	w.tracker.Sent(silence)
+	w.tracker.Plan(w.r, w.e, w.now, 1)
+	return w.tracker.Answered(w.r, 0, w.now)
 }
 
 func (w *walk) dies() heartbeat.Observation {
-	w.now = w.now.Add(w.link.Interval())
-	_, o := w.link.Failed(w.r, heartbeat.Failure{Silence: w.link.Interval(), Ping: heartbeat.Silent}, w.now)
-	w.link.Plan(w.r, w.e, w.now, 1)
+	w.now = w.now.Add(w.tracker.Interval())
+	_, o := w.tracker.Failed(w.r, heartbeat.Failure{Silence: w.tracker.Interval(), Ping: heartbeat.Silent}, w.now)
+	w.tracker.Plan(w.r, w.e, w.now, 1)
 	return o
 }
 
 // is checks the next interval.
 func (w *walk) is(what string, least, most time.Duration) {
 	w.t.Helper()
-	if got := w.link.Interval(); got < least || got > most {
+	if got := w.tracker.Interval(); got < least || got > most {
 		w.t.Errorf("%s: the interval is %v, want %v to %v", what, got, least, most)
 	}
 }
@@ -51,13 +51,13 @@ func (w *walk) is(what string, least, most time.Duration) {
 func (w *walk) until(patience time.Duration) (o heartbeat.Observation) {
 	w.t.Helper()
 	for end := w.now.Add(48 * time.Hour); w.now.Before(end); {
-		if w.link.Interval() >= patience {
+		if w.tracker.Interval() >= patience {
 			w.dies()
 		} else if o = w.lives(); o.Survived > 0 {
 			return o
 		}
 	}
-	w.t.Fatalf("nothing is heard of an interval of %v", w.link.Interval())
+	w.t.Fatalf("nothing is heard of an interval of %v", w.tracker.Interval())
 	return o
 }
 
@@ -70,11 +70,11 @@ func TestDoubtEndsStepByStep(t *testing.T) {
 	w.lives()
 	w.dies()
 	for range 5 {
-		w.link.Sent(time.Minute)
-		w.link.Answered(w.r, 0, w.now)
+		w.tracker.Sent(time.Minute)
+		w.tracker.Answered(w.r, 0, w.now)
 	}
 	for _, part := range []time.Duration{4, 2, 1} {
-		w.link.Plan(w.r, w.e, w.now, 1)
+		w.tracker.Plan(w.r, w.e, w.now, 1)
 		w.is("in doubt", follows.Interval/part*99/100, follows.Interval/part)
 		w.lives()
 	}
@@ -103,8 +103,8 @@ func TestAMemberThatWasInDoubtLooksHowNearItIs(t *testing.T) {
 		w.lives()
 	}
 	w.is("a little longer", 281*time.Second, 310*time.Second)
-	back := heartbeat.Begin(w.r, w.e, w.link.Saved(w.r, w.now), false, w.now)
-	if got := back.Plan(w.r, w.e, w.now, 1); got != w.link.Interval() {
+	back := heartbeat.Begin(w.r, w.e, w.tracker.Saved(w.r, w.now), false, w.now)
+	if got := back.Plan(w.r, w.e, w.now, 1); got != w.tracker.Interval() {
 		t.Errorf("after a new connection it is %v", got)
 	}
 	w.lives()
@@ -125,7 +125,7 @@ func TestAClassHearsOfEachBracket(t *testing.T) {
 		t.Errorf("after %v of %+v", w.now.Sub(closed), o)
 	}
 	w.now = w.now.Add(24 * time.Hour)
-	w.link.Plan(w.r, w.e, w.now, 1)
+	w.tracker.Plan(w.r, w.e, w.now, 1)
 	closed = w.now
 	if o := w.until(24 * time.Hour); o.Survived != w.r.Cap || o.Dead != 0 || w.now.Sub(closed) > 3*time.Hour {
 		t.Errorf("when it has become patient, after %v of %+v", w.now.Sub(closed), o)

@@ -39,7 +39,7 @@ func TestOnlyDeathsMoveTheBracket(t *testing.T) {
 	c := newClient(280 * time.Second)
 	c.settle(t)
 	for range 5 {
-		f := heartbeat.Failure{Silence: c.link.Interval(), Ping: heartbeat.Silent, Reconnect: time.Minute}
+		f := heartbeat.Failure{Silence: c.tracker.Interval(), Ping: heartbeat.Silent, Reconnect: time.Minute}
 		c.connect(f) // the network was away
 		c.near(t, c.patience)
 	}

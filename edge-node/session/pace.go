@@ -21,7 +21,7 @@ import (
 type pace struct {
 	// The fields that every visit needs come first, in 64 bytes (one cache line): with a
 	// million sessions, most of the time is spent on loading them.
-	link     heartbeat.Link
+	link     heartbeat.Tracker
 	rules    *heartbeat.Rules
 	early    time.Duration  // silence before the first heartbeat; 0: that one was sent
 	repeat   time.Duration  // time after which an unanswered heartbeat is sent again

@@ -10,7 +10,7 @@ import (
 const (
 	// chunk is the size of one read, in bytes.
 	chunk = 64 << 10
-	// inFlight limits the chunks that are under way in one direction. A link
+	// inFlight limits the chunks that are under way in one direction. A connection
 	// therefore buffers at most 4 MiB in each direction, enough for 100 MB/s at 40
 	// ms. Beyond that the sender waits, as on a real line.
 	inFlight = 64
@@ -53,12 +53,12 @@ func (w *wan) dialer(region string) func(context.Context, string) (net.Conn, err
 		if local || w.delay == 0 {
 			return far, nil
 		}
-		return w.link(far), nil
+		return w.withDelay(far), nil
 	}
 }
 
-// link returns the near end of a delayed connection to far.
-func (w *wan) link(far net.Conn) net.Conn {
+// withDelay returns the near end of a delayed connection to far.
+func (w *wan) withDelay(far net.Conn) net.Conn {
 	near, end := net.Pipe()
 	w.mu.Lock()
 	defer w.mu.Unlock()

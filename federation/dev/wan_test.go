@@ -13,7 +13,7 @@ func TestLineDelaysAndKeepsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWAN(50 * time.Millisecond)
 		far, remote := net.Pipe()
-		near := w.link(far)
+		near := w.withDelay(far)
 		began := time.Now()
 		go func() {
 			for i := range 20 {
@@ -45,7 +45,7 @@ func TestLineEndsWithEitherSide(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWAN(50 * time.Millisecond)
 				far, remote := net.Pipe()
-				near := w.link(far)
+				near := w.withDelay(far)
 				end(near, remote)
 				for _, c := range []net.Conn{near, remote} {
 					if _, err := c.Read(make([]byte, 1)); err == nil {
@@ -64,7 +64,7 @@ func TestLineCarriesMuch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWAN(50 * time.Millisecond)
 		far, remote := net.Pipe()
-		near := w.link(far)
+		near := w.withDelay(far)
 		const size = 3 << 20
 		began := time.Now()
 		send := func(c net.Conn) { c.Write(bytes.Repeat([]byte{7}, size)) } //nolint:errcheck // seen by the reader

@@ -37,7 +37,7 @@ type decider struct {
 	trials [len(manners)]*trial
 }
 
-func newChooser(cfg Config) *decider {
+func newDecider(cfg Config) *decider {
 	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cfg.ShortageCost}
 	if c.price == 0 {
 		c.price = firstPrice

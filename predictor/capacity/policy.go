@@ -27,7 +27,7 @@ type Decision struct {
 
 // A Policy makes one decision in each tick. It is not safe for concurrent use.
 type Policy struct {
-	bank PolicySet
+	set PolicySet
 }
 
 // New returns a policy without any samples. Until it has enough of them, it follows
@@ -42,20 +42,20 @@ func New(cfg Config) (*Policy, error) {
 
 // Fit learns from a history. Its last step ends where the tick of the first Decide
 // begins. NaN means missing.
-func (p *Policy) Fit(history []float64) { p.bank.Fit(history) }
+func (p *Policy) Fit(history []float64) { p.set.Fit(history) }
 
 // Decide adds one tick and returns a decision. It never scales down because of a load
 // that is unknown, negative or infinite.
 func (p *Policy) Decide(t Tick) Decision {
-	p.bank.Observe(t.Load)
-	return p.bank.Decide(0, t)
+	p.set.Observe(t.Load)
+	return p.set.Decide(0, t)
 }
 
 // SetPerPod sets the load that one pod can carry from now on. Invalid values are
 // ignored.
 func (p *Policy) SetPerPod(load float64) {
 	if usable(load) && load > 0 {
-		p.bank.choosers[0].perPod = load
+		p.set.deciders[0].perPod = load
 	}
 }
 
@@ -65,7 +65,7 @@ type PolicySet struct {
 	f               *forecaster
 	up, hold, again tail
 	fresh           bool // the tails are up to date
-	choosers        []*decider
+	deciders        []*decider
 }
 
 // NewBank returns a set with the policy of cfg, and one more policy for each further
@@ -77,27 +77,27 @@ func NewBank(cfg Config, prices ...float64) (*PolicySet, error) {
 	lead := int((cfg.Startup + cfg.Tick - 1) / cfg.Tick)
 	back := lead + int((cfg.Drain+cfg.Tick-1)/cfg.Tick)
 	b := &PolicySet{f: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
-	b.choosers = append(b.choosers, newChooser(cfg))
+	b.deciders = append(b.deciders, newDecider(cfg))
 	for _, price := range prices {
 		cfg.ShortageCost = price
 		if err := cfg.Validate(); err != nil {
 			return nil, err
 		}
-		b.choosers = append(b.choosers, newChooser(cfg))
+		b.deciders = append(b.deciders, newDecider(cfg))
 	}
 	return b, nil
 }
 
 // Fit learns from a history, like Policy.Fit.
 func (b *PolicySet) Fit(history []float64) {
-	steps, cfg := repaired(history), b.choosers[0].cfg
+	steps, cfg := repaired(history), b.deciders[0].cfg
 	recalled := len(steps)*b.f.perStep - int(recall/cfg.Tick)
 	b.f.seed(steps, cfg.Noise, func(i int, load float64) {
 		if i < recalled {
 			return
 		}
 		if b.see(); b.fresh {
-			for _, c := range b.choosers {
+			for _, c := range b.deciders {
 				c.try(b, load)
 			}
 		}
@@ -121,7 +121,7 @@ func (b *PolicySet) see() {
 }
 
 // Decide returns the decision of policy i. t.Load must be the observed load.
-func (b *PolicySet) Decide(i int, t Tick) Decision { return b.choosers[i].decide(b, t) }
+func (b *PolicySet) Decide(i int, t Tick) Decision { return b.deciders[i].decide(b, t) }
 
 // repaired replaces missing values by the last one before them. Missing values at the
 // beginning are dropped.

@@ -20,18 +20,18 @@ const atOnce = 64
 
 // edges reads the connections of every edge.
 type edges struct {
-	cfg    Config
-	door   *door
-	client *http.Client
-	lookup func(ctx context.Context, host string) ([]string, error)
+	cfg       Config
+	transport *transport
+	client    *http.Client
+	lookup    func(ctx context.Context, host string) ([]string, error)
 }
 
 func newEdges(cfg Config) (*edges, error) {
-	door, err := newDoor(cfg)
+	transport, err := newTransport(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &edges{cfg, door, door.client(), net.DefaultResolver.LookupHost}, nil
+	return &edges{cfg, transport, transport.client(), net.DefaultResolver.LookupHost}, nil
 }
 
 // String does not list the edges, because the demand stays the same when an edge is
@@ -44,9 +44,9 @@ func (e *edges) String() string {
 }
 
 // Ahead implements Source.
-func (e *edges) Ahead() (time.Duration, bool) { return e.door.median() }
+func (e *edges) Ahead() (time.Duration, bool) { return e.transport.median() }
 
-func (e *edges) Close() { e.door.inner.CloseIdleConnections() }
+func (e *edges) Close() { e.transport.inner.CloseIdleConnections() }
 
 // History always returns ErrNoHistory.
 func (e *edges) History(context.Context, time.Time, time.Time, time.Duration) ([]series.Point, error) {

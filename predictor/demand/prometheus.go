@@ -20,29 +20,29 @@ const maxPoints = 11_000
 
 // prometheus reads from a Prometheus, or from another server with the same HTTP API.
 type prometheus struct {
-	cfg  Config
-	door *door
-	api  v1.API
+	cfg       Config
+	transport *transport
+	api       v1.API
 }
 
 func newPrometheus(cfg Config) (*prometheus, error) {
-	door, err := newDoor(cfg)
+	transport, err := newTransport(cfg)
 	if err != nil {
 		return nil, err
 	}
-	client, err := api.NewClient(api.Config{Address: cfg.Prometheus, Client: door.client()})
+	client, err := api.NewClient(api.Config{Address: cfg.Prometheus, Client: transport.client()})
 	if err != nil {
 		return nil, fmt.Errorf("prometheus: %w", err)
 	}
-	return &prometheus{cfg, door, v1.NewAPI(client)}, nil
+	return &prometheus{cfg, transport, v1.NewAPI(client)}, nil
 }
 
 func (p *prometheus) String() string { return p.cfg.Prometheus + " " + p.cfg.Query }
 
 // Ahead implements Source.
-func (p *prometheus) Ahead() (time.Duration, bool) { return p.door.median() }
+func (p *prometheus) Ahead() (time.Duration, bool) { return p.transport.median() }
 
-func (p *prometheus) Close() { p.door.inner.CloseIdleConnections() }
+func (p *prometheus) Close() { p.transport.inner.CloseIdleConnections() }
 
 // Now evaluates the query at a time.
 func (p *prometheus) Now(ctx context.Context, at time.Time) (float64, error) {

@@ -23,15 +23,15 @@ const (
 	maxError   = 300 // bytes of another program's error text that are included
 )
 
-// door sends requests with the configured credentials, and limits the size of the
+// transport sends requests with the configured credentials, and limits the size of the
 // answers.
-type door struct {
+type transport struct {
 	clocks
 	inner *http.Transport
 	cfg   Config
 }
 
-func newDoor(cfg Config) (*door, error) {
+func newTransport(cfg Config) (*transport, error) {
 	t := &http.Transport{
 		DialContext:            (&net.Dialer{Timeout: cfg.Timeout, KeepAlive: 30 * time.Second}).DialContext,
 		TLSHandshakeTimeout:    cfg.Timeout,
@@ -52,40 +52,40 @@ func newDoor(cfg Config) (*door, error) {
 		}
 		t.TLSClientConfig.RootCAs = pool
 	}
-	return &door{inner: t, cfg: cfg}, nil
+	return &transport{inner: t, cfg: cfg}, nil
 }
 
 // client follows no redirects, because the credentials are only for this server.
-func (d *door) client() *http.Client {
-	return &http.Client{Transport: d, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+func (t *transport) client() *http.Client {
+	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-func (d *door) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	switch {
-	case d.cfg.TokenFile != "":
-		token, err := readSecret(d.cfg.TokenFile)
+	case t.cfg.TokenFile != "":
+		token, err := readSecret(t.cfg.TokenFile)
 		if err != nil {
 			return nil, &Error{Setup, fmt.Errorf("token_file: %w", err)}
 		}
 		r.Header.Set("Authorization", "Bearer "+token)
-	case d.cfg.User != "":
-		password, err := readSecret(d.cfg.PasswordFile)
+	case t.cfg.User != "":
+		password, err := readSecret(t.cfg.PasswordFile)
 		if err != nil {
 			return nil, &Error{Setup, fmt.Errorf("password_file: %w", err)}
 		}
-		r.SetBasicAuth(d.cfg.User, password)
+		r.SetBasicAuth(t.cfg.User, password)
 	}
-	if d.cfg.Tenant != "" {
-		r.Header.Set("X-Scope-OrgID", d.cfg.Tenant) // Mimir, Cortex
-		r.Header.Set("THANOS-TENANT", d.cfg.Tenant)
+	if t.cfg.Tenant != "" {
+		r.Header.Set("X-Scope-OrgID", t.cfg.Tenant) // Mimir, Cortex
+		r.Header.Set("THANOS-TENANT", t.cfg.Tenant)
 	}
 	asked := time.Now()
-	answer, err := d.inner.RoundTrip(r)
+	answer, err := t.inner.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	d.hear(answer.Header.Get("Date"), asked, time.Now())
+	t.hear(answer.Header.Get("Date"), asked, time.Now())
 	answer.Body = &limited{answer.Body, maxAnswer}
 	return answer, nil
 }

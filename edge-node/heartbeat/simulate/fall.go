@@ -57,7 +57,7 @@ func (o *Options) Fall(rules heartbeat.Rules, together bool) Fall {
 	var deaths []int
 	var recovered, dark []time.Duration
 	for i, a := range all {
-		if l, ok := a.rule.(*learnt); ok && together && l.link.Prober() {
+		if l, ok := a.rule.(*learnt); ok && together && l.tracker.Prober() {
 			continue
 		}
 		f := a.tally.failures

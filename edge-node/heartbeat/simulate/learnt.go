@@ -25,9 +25,9 @@ type learnt struct {
 	joins   time.Duration
 	leaves  time.Duration // 0: never
 
-	joined bool
-	link   heartbeat.Link
-	saved  heartbeat.Saved // what the client stores
+	joined  bool
+	tracker heartbeat.Tracker
+	saved   heartbeat.Saved // what the client stores
 	// From the last heartbeat or connect.
 	interval, watchdog time.Duration
 
@@ -41,10 +41,10 @@ const never = 1000 * 24 * time.Hour
 func (l *learnt) connect(now time.Duration, f heartbeat.Failure) {
 	at := origin.Add(now)
 	e, prober := l.classes.Join(l.class, at, l.rand.Float64())
-	l.link = heartbeat.Begin(l.rules, e, l.saved, prober, at)
-	l.link.SetMode(l.mode)
+	l.tracker = heartbeat.Begin(l.rules, e, l.saved, prober, at)
+	l.tracker.SetMode(l.mode)
 	if f != (heartbeat.Failure{}) {
-		_, o := l.link.Failed(l.rules, f, at)
+		_, o := l.tracker.Failed(l.rules, f, at)
 		l.observe(o, at)
 	}
 	l.plan(at, e)
@@ -58,9 +58,9 @@ func (l *learnt) observe(o heartbeat.Observation, at time.Time) {
 
 // plan sets the client's next interval and watchdog.
 func (l *learnt) plan(at time.Time, e heartbeat.Estimate) {
-	l.interval = l.link.Plan(l.rules, e, at, l.rand.Float64())
-	l.watchdog = l.link.Watchdog()
-	l.saved = l.link.Saved(l.rules, at)
+	l.interval = l.tracker.Plan(l.rules, e, at, l.rand.Float64())
+	l.watchdog = l.tracker.Watchdog()
+	l.saved = l.tracker.Saved(l.rules, at)
 	l.best = max(l.best, l.saved.Proven)
 	if left := float64(l.saved.Proven) / float64(l.best); l.least == 0 || left < l.least {
 		l.least = left
@@ -79,7 +79,7 @@ func (l *learnt) idle(now time.Duration) silence {
 		l.joined, l.joins = false, never
 		return silence{lasts: never}
 	}
-	return l.net.serverBeats(now, l.interval, l.link.Repeat(), l.watchdog)
+	return l.net.serverBeats(now, l.interval, l.tracker.Repeat(), l.watchdog)
 }
 
 func (l *learnt) done(now time.Duration, s silence) {
@@ -89,11 +89,11 @@ func (l *learnt) done(now time.Duration, s silence) {
 	at := origin.Add(now)
 	switch s.ending {
 	case answered:
-		l.link.Sent(s.length)
+		l.tracker.Sent(s.length)
 		l.plan(at, l.classes.Estimate(l.class, at))
-		l.observe(l.link.Answered(l.rules, 0, at), at)
+		l.observe(l.tracker.Answered(l.rules, 0, at), at)
 	case missed, revived:
-		_, o := l.link.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Answered}, at)
+		_, o := l.tracker.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Answered}, at)
 		l.observe(o, at)
 		l.plan(at, l.classes.Estimate(l.class, at))
 	case refused, expired, broken:
@@ -120,16 +120,16 @@ const rest = 10 * time.Minute
 
 func (p *probing) idle(now time.Duration) silence {
 	var ok bool
-	if p.tries, ok = p.link.Probe(p.rules, origin.Add(now)); !ok {
+	if p.tries, ok = p.tracker.Probe(p.rules, origin.Add(now)); !ok {
 		p.tries = 0
 		return silence{lasts: rest}
 	}
-	return p.net.serverBeats(now, p.tries, p.link.Repeat(), p.tries+pingTimeout)
+	return p.net.serverBeats(now, p.tries, p.tracker.Repeat(), p.tries+pingTimeout)
 }
 
 func (p *probing) done(now time.Duration, s silence) {
 	if p.tries > 0 {
 		at := origin.Add(now)
-		p.observe(p.link.Probed(p.rules, p.tries, s.ending == answered, at), at)
+		p.observe(p.tracker.Probed(p.rules, p.tries, s.ending == answered, at), at)
 	}
 }

@@ -70,7 +70,7 @@ func (o *Options) Members(t idle.Transport, rules heartbeat.Rules) (m Members) {
 			m.Dark += y.dark.Hours() / memberStays.Hours()
 			m.Deaths += float64(y.deaths+y.revived) * 24 / memberStays.Hours()
 			m.Beats += float64(y.beats) / memberStays.Hours()
-			if l, ok := a.rule.(*learnt); ok && l.link.Prober() {
+			if l, ok := a.rule.(*learnt); ok && l.tracker.Prober() {
 				m.Probers++
 			}
 		}

@@ -50,7 +50,7 @@ func (q *queue) begin(a *actor) {
 func (q *queue) hurry(a *actor, at time.Duration) {
 	l, ok := a.rule.(*learnt)
 	if length := at - a.from; ok && l.joined && length > 0 && length < a.silence.length {
-		a.silence = l.net.serverBeats(a.from, length, l.link.Repeat(), l.watchdog)
+		a.silence = l.net.serverBeats(a.from, length, l.tracker.Repeat(), l.watchdog)
 		heap.Fix(q, a.place)
 	}
 }

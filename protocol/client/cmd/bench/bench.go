@@ -64,7 +64,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	if len(report.Problems) > 0 {
-		return fmt.Errorf("%w: %s", ledger.ErrAccount, strings.Join(report.Problems, "; "))
+		return fmt.Errorf("%w: %s", ledger.ErrDelivery, strings.Join(report.Problems, "; "))
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func bench(t *testing.T, service *clienttest.Server, args string) (Report, error
 	arguments := append(strings.Fields(args), "--server", serve(t, service))
 	err := Run(t.Context(), arguments, &out, io.Discard)
 	var report Report
-	if jerr := json.Unmarshal(out.Bytes(), &report); jerr != nil && (err == nil || errors.Is(err, ledger.ErrAccount)) {
+	if jerr := json.Unmarshal(out.Bytes(), &report); jerr != nil && (err == nil || errors.Is(err, ledger.ErrDelivery)) {
 		t.Fatalf("report %q: %v", out.String(), jerr)
 	}
 	return report, err
@@ -199,8 +199,8 @@ func TestBrokenServiceFailsTheAccount(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			report, err := bench(t, delivers(6, c.fault), "fanout --members 5 --rate 100 --warmup 100ms --duration 300ms --drain 300ms")
-			if !errors.Is(err, ledger.ErrAccount) {
-				t.Fatalf("error %v; want %v", err, ledger.ErrAccount)
+			if !errors.Is(err, ledger.ErrDelivery) {
+				t.Fatalf("error %v; want %v", err, ledger.ErrDelivery)
 			}
 			if c.problem(report) == 0 || report.AccountCloses {
 				t.Errorf("the report does not contain the fault: %+v", report.Account)

@@ -22,7 +22,7 @@ func soakAt(t *testing.T, server, args string) (soak.Report, error) {
 	var out bytes.Buffer
 	err := Run(t.Context(), append(strings.Fields("soak "+args), "--server", server), &out, io.Discard)
 	var report soak.Report
-	if jerr := json.Unmarshal(out.Bytes(), &report); jerr != nil && (err == nil || errors.Is(err, ledger.ErrAccount)) {
+	if jerr := json.Unmarshal(out.Bytes(), &report); jerr != nil && (err == nil || errors.Is(err, ledger.ErrDelivery)) {
 		t.Fatalf("report %q: %v", out.String(), jerr)
 	}
 	return report, err
@@ -59,7 +59,7 @@ func TestSoakFindsABrokenPromise(t *testing.T) {
 		return f
 	}
 	report, err := soakAt(t, serve(t, service), "--clients 3 --rate 20 --duration 600ms")
-	if !errors.Is(err, ledger.ErrAccount) || len(report.Broken) == 0 {
+	if !errors.Is(err, ledger.ErrDelivery) || len(report.Broken) == 0 {
 		t.Errorf("%v: %+v", err, report)
 	}
 }
@@ -79,7 +79,7 @@ func TestSoakReportsRefusals(t *testing.T) {
 		return clienttest.Refusal(protocol.Errorf(protocol.Forbidden, "once"))
 	}
 	report, err := soakAt(t, serve(t, service), "--clients 2 --rate 10 --duration 700ms")
-	if !errors.Is(err, ledger.ErrAccount) || len(report.Errors) != 1 || len(report.Broken) != 0 || report.Acknowledged != report.Sent-1 {
+	if !errors.Is(err, ledger.ErrDelivery) || len(report.Errors) != 1 || len(report.Broken) != 0 || report.Acknowledged != report.Sent-1 {
 		t.Errorf("%v: %+v", err, report)
 	}
 }

@@ -61,8 +61,8 @@ func (c *Conn) Cut() {
 	c.net.Shutdown()
 }
 
-// feed passes data to the handler, together with the bytes that the last call left.
-func (c *Conn) feed(data []byte) error {
+// deliver passes data to the handler, together with the bytes that the last call left.
+func (c *Conn) deliver(data []byte) error {
 	if len(c.rest) > 0 {
 		c.rest = append(c.rest, data...)
 		data = c.rest
@@ -151,11 +151,11 @@ func (l *Loop) forget(c *Conn) {
 // read is the portable way to read: one goroutine for each connection.
 func (l *Loop) read(c *Conn, nc net.Conn) {
 	buffer := make([]byte, 16<<10)
-	err := c.feed(nil)
+	err := c.deliver(nil)
 	for err == nil {
 		var n int
 		if n, err = nc.Read(buffer); n > 0 {
-			if ferr := c.feed(buffer[:n]); ferr != nil {
+			if ferr := c.deliver(buffer[:n]); ferr != nil {
 				err = ferr
 			}
 		}

@@ -123,7 +123,7 @@ func (p *poller) ready(l *Loop, event unix.EpollEvent, buffer []byte) {
 			p.drop(l, c, fd, err)
 			return
 		}
-		if err := c.feed(nil); err != nil {
+		if err := c.deliver(nil); err != nil {
 			p.drop(l, c, fd, err)
 			return
 		}
@@ -131,7 +131,7 @@ func (p *poller) ready(l *Loop, event unix.EpollEvent, buffer []byte) {
 	n, err := unix.Read(fd, buffer)
 	switch {
 	case n > 0:
-		if err := c.feed(buffer[:n]); err != nil {
+		if err := c.deliver(buffer[:n]); err != nil {
 			p.drop(l, c, fd, err)
 		}
 	case errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR):

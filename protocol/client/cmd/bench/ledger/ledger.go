@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// ErrAccount means that the account of a run does not close.
-var ErrAccount = errors.New("messages were lost, duplicated, reordered or never answered")
+// ErrDelivery means that not every message of a run was answered, and delivered once and in order.
+var ErrDelivery = errors.New("messages were lost, duplicated, reordered or never answered")
 
 // A Ledger records one run. All methods may be called by any goroutine.
 type Ledger struct {

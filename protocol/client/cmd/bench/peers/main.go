@@ -111,7 +111,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	if len(result.Problems) > 0 {
-		return fmt.Errorf("%s: %w: %s", args[0], ledger.ErrAccount, strings.Join(result.Problems, "; "))
+		return fmt.Errorf("%s: %w: %s", args[0], ledger.ErrDelivery, strings.Join(result.Problems, "; "))
 	}
 	return nil
 }

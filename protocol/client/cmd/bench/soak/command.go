@@ -73,7 +73,7 @@ func Command(ctx context.Context, args []string, stdout, stderr io.Writer, token
 		return err
 	}
 	if len(report.Broken)+len(report.Errors) > 0 {
-		return fmt.Errorf("%w: %d promises broken, %d errors", ledger.ErrAccount, len(report.Broken), len(report.Errors))
+		return fmt.Errorf("%w: %d promises broken, %d errors", ledger.ErrDelivery, len(report.Broken), len(report.Errors))
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func TestAFewBeatsAreEnough(t *testing.T) {
 		c := newClient(test.patience)
 		c.connect()
 		n := 1
-		for ; !c.beat() || c.link.Saved(c.rules, c.now).Proven < min(c.patience, c.rules.Cap)*9/10; n++ {
+		for ; !c.beat() || c.tracker.Saved(c.rules, c.now).Proven < min(c.patience, c.rules.Cap)*9/10; n++ {
 		}
 		if n > test.beats {
 			t.Errorf("%v: %d beats, want %d at most", test.patience, n, test.beats)
@@ -44,7 +44,7 @@ func TestFloorAndCapAreKept(t *testing.T) {
 		c.rules = heartbeat.RulesFor(idle.TCP, false, limit[0], limit[1])
 		c.connect()
 		for range 30 {
-			if got := c.link.Interval(); got < limit[0]*9/10 || got > limit[1] {
+			if got := c.tracker.Interval(); got < limit[0]*9/10 || got > limit[1] {
 				t.Errorf("between %v and %v the interval is %v", limit[0], limit[1], got)
 			}
 			c.beat()
@@ -57,13 +57,13 @@ func TestAConnectionThatIsWatchedBeatsEachMinute(t *testing.T) {
 	for _, mode := range []heartbeat.Mode{heartbeat.Foreground, heartbeat.Presence, heartbeat.Presence | heartbeat.SideFlow} {
 		c := newClient(2 * time.Hour)
 		c.settle(t)
-		c.link.SetMode(mode)
+		c.tracker.SetMode(mode)
 		for range 10 {
 			c.plan(heartbeat.Estimate{})
 			c.near(t, time.Minute)
 			c.beat()
 		}
-		c.link.SetMode(0)
+		c.tracker.SetMode(0)
 		c.plan(heartbeat.Estimate{})
 		c.near(t, c.rules.Cap) // nothing was forgotten
 	}
@@ -86,8 +86,8 @@ func TestOneDeathChangesNothingForLong(t *testing.T) {
 	c.patience = 0 // a router restarts
 	c.beat()
 	c.patience = 280 * time.Second
-	if c.link.Interval() > c.patience/2 {
-		t.Errorf("after a death it risks %v at once", c.link.Interval())
+	if c.tracker.Interval() > c.patience/2 {
+		t.Errorf("after a death it risks %v at once", c.tracker.Interval())
 	}
 	for range 4 {
 		c.beat()
@@ -121,7 +121,7 @@ func TestANetworkThatBecomesPatient(t *testing.T) {
 	settled := c.now
 	c.patience = 2 * time.Hour
 	for c.now.Sub(settled) < 4*time.Hour {
-		if c.link.Interval() > 300*time.Second {
+		if c.tracker.Interval() > 300*time.Second {
 			t.Fatalf("tested again after %v already", c.now.Sub(settled))
 		}
 		c.beat()
@@ -152,9 +152,9 @@ func TestIntervalsDifferAndStayBelowWhatIsProven(t *testing.T) {
 	seen := map[time.Duration]bool{}
 	for range 100 {
 		c.plan(heartbeat.Estimate{})
-		seen[c.link.Interval()] = true
-		if c.link.Interval() >= c.saved.Proven {
-			t.Fatalf("%v is not below %v", c.link.Interval(), c.saved.Proven)
+		seen[c.tracker.Interval()] = true
+		if c.tracker.Interval() >= c.saved.Proven {
+			t.Fatalf("%v is not below %v", c.tracker.Interval(), c.saved.Proven)
 		}
 	}
 	if len(seen) < 90 {

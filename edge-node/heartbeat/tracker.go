@@ -4,10 +4,10 @@ import (
 	"time"
 )
 
-// A Link is what is known about one connection's network: a bracket around the silence
+// A Tracker is what is known about one connection's network: a bracket around the silence
 // after which the network drops the connection. It has 32 bytes and no pointers. It is
 // not safe for concurrent use.
-type Link struct {
+type Tracker struct {
 	proven   millis // the longest silence that the connection has survived, or is assumed to survive; at least the floor
 	dead     millis // the shortest silence that it did not survive; more than proven; 0: none
 	interval millis // the last result of Plan
@@ -54,32 +54,32 @@ const (
 // Begin returns the state of a new connection. It starts from what the client has saved,
 // otherwise from the class's estimate, otherwise from the floor. prober is the result of
 // Classes.Join.
-func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Link {
-	l := Link{proven: inMillis(r.Floor), prober: prober, tested: unix(now), since: unix(now)}
+func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
+	t := Tracker{proven: inMillis(r.Floor), prober: prober, tested: unix(now), since: unix(now)}
 	if s.Proven <= 0 {
-		l.follow(r, e)
-		return l
+		t.follow(r, e)
+		return t
 	}
-	l.proven = inMillis(min(max(s.Proven, r.Floor), r.Cap))
-	if dead := inMillis(s.Dead); dead > l.proven {
-		l.dead = dead
+	t.proven = inMillis(min(max(s.Proven, r.Floor), r.Cap))
+	if dead := inMillis(s.Dead); dead > t.proven {
+		t.dead = dead
 	}
 	if s.State != 0 {
-		l.doubt = min(doubt(s.State&stateDoubt), again)
-		l.prober = prober || s.State&stateProber != 0
-		l.told = s.State&stateTold != 0
-		l.guess = s.State&stateGuess != 0 && l.dead > 0
-		l.held = uint8(s.State >> stateHeld & 3)
-		l.tested = uint32(min(uint64(l.tested), uint64(s.State>>stateTested)*testedUnit))
-		l.since = l.tested
+		t.doubt = min(doubt(s.State&stateDoubt), again)
+		t.prober = prober || s.State&stateProber != 0
+		t.told = s.State&stateTold != 0
+		t.guess = s.State&stateGuess != 0 && t.dead > 0
+		t.held = uint8(s.State >> stateHeld & 3)
+		t.tested = uint32(min(uint64(t.tested), uint64(s.State>>stateTested)*testedUnit))
+		t.since = t.tested
 	}
-	return l
+	return t
 }
 
 // Saved returns what the client should store now. It assumes that the unanswered
 // heartbeat arrives, because that heartbeat carries this state to the client.
-func (l *Link) Saved(r Rules, now time.Time) Saved {
-	after := l.ifAnswered(r, now)
+func (t *Tracker) Saved(r Rules, now time.Time) Saved {
+	after := t.ifAnswered(r, now)
 	state := uint32(after.doubt) | uint32(after.held)<<stateHeld | after.tested/testedUnit<<stateTested
 	if after.prober {
 		state |= stateProber
@@ -94,30 +94,30 @@ func (l *Link) Saved(r Rules, now time.Time) Saved {
 }
 
 // ifAnswered returns the state for the case that the unanswered heartbeat arrives.
-func (l *Link) ifAnswered(r Rules, now time.Time) Link {
-	after := *l
-	if l.tried > 0 {
-		after.survived(r, l.tried, now)
+func (t *Tracker) ifAnswered(r Rules, now time.Time) Tracker {
+	after := *t
+	if t.tried > 0 {
+		after.survived(r, t.tried, now)
 	}
 	return after
 }
 
 // SetMode changes the mode. Call Plan after it.
-func (l *Link) SetMode(m Mode) { l.mode = m }
+func (t *Tracker) SetMode(m Mode) { t.mode = m }
 
 // Plan returns the silence after which the next heartbeat is due, with jitter. Call it
 // when a connection starts, when the mode or the class has changed, and when a heartbeat
 // is sent. The heartbeat carries the new interval to the client, so Plan assumes that it
 // arrives. random is in [0, 1).
-func (l *Link) Plan(r Rules, e Estimate, now time.Time, random float64) time.Duration {
-	l.learn(r, e, now)
-	after := l.ifAnswered(r, now)
-	l.interval = inMillis(after.next(r, now, random))
-	return l.interval.duration()
+func (t *Tracker) Plan(r Rules, e Estimate, now time.Time, random float64) time.Duration {
+	t.learn(r, e, now)
+	after := t.ifAnswered(r, now)
+	t.interval = inMillis(after.next(r, now, random))
+	return t.interval.duration()
 }
 
 // Interval returns the last result of Plan.
-func (l *Link) Interval() time.Duration { return l.interval.duration() }
+func (t *Tracker) Interval() time.Duration { return t.interval.duration() }
 
 // Limits for slack and Repeat.
 const (
@@ -130,20 +130,20 @@ const (
 
 // slack is how much longer than the interval the client waits for a heartbeat. The server
 // can send the heartbeat twice in that time.
-func (l *Link) slack() time.Duration {
-	return min(max(l.Interval()/4, minSlack), maxSlack) + time.Duration(l.late)*time.Second
+func (t *Tracker) slack() time.Duration {
+	return min(max(t.Interval()/4, minSlack), maxSlack) + time.Duration(t.late)*time.Second
 }
 
 // Watchdog returns the silence after which the client assumes that a heartbeat was lost,
 // and sends a ping on the connection.
-func (l *Link) Watchdog() time.Duration { return l.Interval() + l.slack() }
+func (t *Tracker) Watchdog() time.Duration { return t.Interval() + t.slack() }
 
 // Repeat returns how long a heartbeat may stay unanswered before Unanswered is called. It
 // is short, because a heartbeat that was lost on the way has not renewed the connection's
 // state in the network.
-func (l *Link) Repeat() time.Duration { return min(l.slack()/2, maxRepeat) }
+func (t *Tracker) Repeat() time.Duration { return min(t.slack()/2, maxRepeat) }
 
 // Prober reports whether the connection searches for its class.
-func (l *Link) Prober() bool { return l.prober }
+func (t *Tracker) Prober() bool { return t.prober }
 
 func unix(now time.Time) uint32 { return uint32(max(now.Unix(), 0)) }
