@@ -4,35 +4,18 @@
 //   node browser.mjs http://127.0.0.1:8080/ [screenshot.png]
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
-import { chromium } from "playwright-core";
+import { confine, launch, passed, step } from "./harness.mjs";
 
 const [url, screenshot] = process.argv.slice(2);
 assert.ok(url, "usage: node browser.mjs URL [screenshot.png]");
 const room = `browser-${Date.now()}`;
 
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: [
-    "--no-sandbox",
-    "--disable-gpu",
-    "--disable-quic",
-    "--no-first-run",
-    "--disable-background-networking",
-    "--disable-component-update",
-    "--disable-sync",
-  ],
-});
+const browser = await launch("--disable-quic");
 
 const complaints = [];
 const open = async (name, options = {}, at = room) => {
   const context = await browser.newContext({ viewport: { width: 1280, height: 720 }, ...options });
-  await context.route(
-    (address) => address.host !== new URL(url).host,
-    (route) => {
-      complaints.push(`the page asked for ${route.request().url()}`);
-      return route.abort();
-    },
-  );
+  await confine(context, url, complaints);
   const page = await context.newPage();
   page.on("console", (m) => ["error", "warning"].includes(m.type()) && complaints.push(`${name}: ${m.text()}`));
   page.on("pageerror", (e) => complaints.push(`${name}: ${e.message}`));
@@ -56,7 +39,7 @@ const becomeModerator = async (page) => {
 };
 const flying = (page) =>
   page.waitForFunction(() => Number(document.getElementById("stage").dataset.flying) > 0, null, { timeout: 10_000 });
-// painted says whether anything but nothing is on the canvas of flying messages.
+// painted says whether anything is drawn on the canvas of flying messages.
 const painted = (page) =>
   page.waitForFunction(
     () => {
@@ -69,13 +52,6 @@ const painted = (page) =>
     null,
     { timeout: 10_000 },
   );
-
-const passed = [];
-const step = async (name, run) => {
-  await run();
-  passed.push(name);
-  console.log(`ok - ${name}`);
-};
 
 try {
   let ada, bob;

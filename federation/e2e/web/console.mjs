@@ -3,38 +3,21 @@
 //
 //   node console.mjs http://127.0.0.1:8070/ ROOM OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]
 //
-// ROOM is one that there is. LINK is what "barrage dev" says, with a token in it. The cluster has three regions or more.
+// ROOM must exist. LINK is what "barrage dev" prints, with a token in it. The cluster has three regions or more.
 import assert from "node:assert/strict";
-import { chromium } from "playwright-core";
+import { confine, launch, passed, step } from "./harness.mjs";
 
 const [url, room, operator, viewer, link, screenshot] = process.argv.slice(2);
 assert.ok(link, "usage: node console.mjs URL ROOM OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]");
 
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: [
-    "--no-sandbox",
-    "--disable-gpu",
-    "--disable-quic",
-    "--no-first-run",
-    "--disable-background-networking",
-    "--disable-component-update",
-    "--disable-sync",
-  ],
-});
+const browser = await launch("--disable-quic");
 
 const complaints = [];
 const open = async (token, options = {}) => {
   const context = await browser.newContext({ viewport: { width: 1280, height: 860 }, ...options });
-  await context.route(
-    (address) => address.host !== new URL(url).host,
-    (route) => {
-      complaints.push(`the page asked for ${route.request().url()}`);
-      return route.abort();
-    },
-  );
+  await confine(context, url, complaints);
   const page = await context.newPage();
-  // The browser itself complains of answers that say no; the page shows them.
+  // The browser itself logs refused requests; the page shows them.
   page.on(
     "console",
     (m) =>
@@ -48,13 +31,6 @@ const open = async (token, options = {}) => {
 };
 const region = (page, name) => page.locator(`[data-region="${name}"]`);
 const picture = (page, suffix) => screenshot && page.screenshot({ path: screenshot.replace(".png", `${suffix}.png`) });
-
-const passed = [];
-const step = async (name, run) => {
-  await run();
-  passed.push(name);
-  console.log(`ok - ${name}`);
-};
 
 try {
   let page, names;

@@ -5,29 +5,12 @@
 //
 // FINGERPRINT is the SHA-256 of the server's certificate, in hexadecimal.
 import assert from "node:assert/strict";
-import { chromium } from "playwright-core";
+import { launch, passed, step } from "./harness.mjs";
 
 const [page, url, fingerprint] = process.argv.slice(2);
 assert.match(fingerprint ?? "", /^[0-9a-f]{64}$/, "usage: node webtransport.mjs PAGE URL FINGERPRINT");
 
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: [
-    "--no-sandbox",
-    "--disable-gpu",
-    "--no-first-run",
-    "--disable-background-networking",
-    "--disable-component-update",
-    "--disable-sync",
-  ],
-});
-const passed = [];
-const step = async (name, run) => {
-  const begin = Date.now();
-  await run();
-  passed.push(name);
-  console.log(`ok - ${name}, ${Date.now() - begin} ms`);
-};
+const browser = await launch();
 
 // client is what runs in the page: as much of protobuf as is needed here.
 const client = () => {
