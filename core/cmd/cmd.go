@@ -17,7 +17,6 @@ import (
 
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/api"
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -271,10 +270,7 @@ func refused(res *rpc.ControlResult, err error) error {
 	if err != nil {
 		return err
 	}
-	if code := protocol.Code(res.GetCode()); code != protocol.OK {
-		return &protocol.Error{Code: code, Message: res.GetMessage()}
-	}
-	return nil
+	return res.Err()
 }
 
 func (c *client) json(m proto.Message) error {

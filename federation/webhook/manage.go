@@ -84,7 +84,7 @@ func (s *Service) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	s.cluster.Refresh(ctx)
-	return refusal(res)
+	return res.Err()
 }
 
 // Test sends a single event of type webhook.test, which belongs to no room. If the
@@ -131,14 +131,7 @@ func (s *Service) put(ctx context.Context, w *rpc.Webhook) error {
 	if err != nil {
 		return err
 	}
-	return refusal(res)
-}
-
-func refusal(res *rpc.ControlResult) error {
-	if code := protocol.Code(res.GetCode()); code != protocol.OK {
-		return &protocol.Error{Code: code, Message: res.GetMessage()}
-	}
-	return nil
+	return res.Err()
 }
 
 // find returns a webhook of the latest state. If it is not there, it asks core: another

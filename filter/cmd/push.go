@@ -187,12 +187,12 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 	if err != nil {
 		return err
 	}
-	switch code := protocol.Code(res.GetCode()); code {
+	switch protocol.Code(res.GetCode()) {
 	case protocol.OK:
 	case protocol.BadArgument, protocol.NotFound:
 		return ops.Usagef("%s", res.GetMessage())
 	default:
-		return &protocol.Error{Code: code, Message: res.GetMessage()}
+		return res.Err()
 	}
 	if _, err := fmt.Fprintf(stdout, "%s version %d is stored (%d bytes), mode %s\n", p.set, p.version, len(p.data), p.mode); err != nil || o.Wait == 0 {
 		return err

@@ -33,7 +33,7 @@ func remove(ctx context.Context, s streams, args []string) error {
 		case protocol.NotFound:
 			return protocol.Errorf(code, "%s; to list the sets, run barrage filter status", res.GetMessage())
 		default:
-			return &protocol.Error{Code: code, Message: res.GetMessage()}
+			return res.Err()
 		}
 		_, err = fmt.Fprintf(s.out, "%s is removed; edges stop using it within seconds\n", operator.Printable(rest[0]))
 		return err

@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/protocol"
 )
 
 // Explain turns the error of a call to a core node into a message for the user of a
@@ -48,4 +50,12 @@ func Detail(err error) string {
 		detail = strings.TrimPrefix(detail, layer)
 	}
 	return detail
+}
+
+// Err returns control's refusal as a *protocol.Error, or nil if the change was made.
+func (r *ControlResult) Err() error {
+	if code := protocol.Code(r.GetCode()); code != protocol.OK {
+		return &protocol.Error{Code: code, Message: r.GetMessage()}
+	}
+	return nil
 }

@@ -16,7 +16,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -272,8 +271,8 @@ func (d *drill) cut(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("begin the drill: %w", err)
 	}
-	if code := protocol.Code(res.GetCode()); code != protocol.OK {
-		return &protocol.Error{Code: code, Message: res.GetMessage()}
+	if err := res.Err(); err != nil {
+		return err
 	}
 	d.say("%s %s leaves the network for %v, and returns by itself", d.part, operator.Printable(d.name), d.For)
 	return nil

@@ -130,10 +130,7 @@ func (c *client) put(ctx context.Context, was regionView, state, reason string, 
 	if err != nil {
 		return err
 	}
-	if code := protocol.Code(res.GetCode()); code != protocol.OK {
-		return &protocol.Error{Code: code, Message: res.GetMessage()}
-	}
-	return nil
+	return res.Err()
 }
 
 // say prints the result of a change: the region's new state as JSON, or a sentence.

@@ -71,14 +71,14 @@ func (c *client) setPolicies(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	switch code := protocol.Code(res.GetCode()); code {
+	switch protocol.Code(res.GetCode()) {
 	case protocol.OK:
 	case protocol.EpochChanged:
 		return fmt.Errorf("%s: another user has changed the policies in the meantime: %s (barrage room policy show)", path, res.GetMessage())
 	case protocol.BadArgument:
 		return ops.Usagef("%s: %s", path, res.GetMessage())
 	default:
-		return &protocol.Error{Code: code, Message: res.GetMessage()}
+		return res.Err()
 	}
 	_, err = fmt.Fprintf(c.stdout, "%d policies are in force, version %d\n", len(put.GetPolicies()), res.GetVersion())
 	return err
