@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/federation/cmd/drill"
-	"github.com/barrage-im/barrage/protocol/client/cmd/bench"
 )
 
 // A drill cuts off the region of all leaders. Its clients and the leaders move to
@@ -24,7 +23,7 @@ func TestADrillTakesARegionAway(t *testing.T) {
 	server := serverAddress.FindStringSubmatch(dev.said())[1]
 	run := func(args ...string) (string, error) {
 		var out bytes.Buffer
-		err := drill.Command(bench.Tokens)(t.Context(), append(args, "--server", server, "--tls", filepath.Join(dir, "operator")), &out, io.Discard)
+		err := drill.Run(t.Context(), append(args, "--server", server, "--tls", filepath.Join(dir, "operator")), &out, io.Discard)
 		return out.String(), err
 	}
 	if _, err := run("region", "mars"); err == nil || !strings.Contains(err.Error(), "there are: ap, eu, us") {

@@ -16,6 +16,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/client/cmd/bench"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -102,37 +103,34 @@ type drill struct {
 	began   time.Time
 }
 
-// Command returns the command "barrage drill". tokens signs the tokens of its
-// clients.
-func Command(tokens func(soak.TokenFlags) (soak.Tokens, error)) func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	return func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-		if len(args) == 0 || args[0] == "-h" || args[0] == "--help" {
-			return &ops.HelpRequested{Text: usage}
-		}
-		if !slices.Contains([]string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge}, args[0]) {
-			return ops.Usagef("drill %s: use region, core or edge", args[0])
-		}
-		d := &drill{part: args[0], stdout: stdout, began: time.Now()}
-		d.options = options{Options: operator.Defaults(), For: 10 * time.Second, Recovery: 10 * time.Second, Clients: 2}
-		rest, err := ops.Flags("drill "+d.part+" NAME [flags]", &d.options, args[1:])
-		if err != nil {
-			return err
-		}
-		if len(rest) != 1 {
-			return ops.Usagef("usage: barrage drill %s NAME [flags]", d.part)
-		}
-		d.name = rest[0]
-		conn, err := d.Dial(stderr)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = conn.Close() }()
-		d.rpc = rpc.NewOperatorClient(conn)
-		return d.run(ctx, tokens)
+// Run runs the command "barrage drill".
+func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	if len(args) == 0 || args[0] == "-h" || args[0] == "--help" {
+		return &ops.HelpRequested{Text: usage}
 	}
+	if !slices.Contains([]string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge}, args[0]) {
+		return ops.Usagef("drill %s: use region, core or edge", args[0])
+	}
+	d := &drill{part: args[0], stdout: stdout, began: time.Now()}
+	d.options = options{Options: operator.Defaults(), For: 10 * time.Second, Recovery: 10 * time.Second, Clients: 2}
+	rest, err := ops.Flags("drill "+d.part+" NAME [flags]", &d.options, args[1:])
+	if err != nil {
+		return err
+	}
+	if len(rest) != 1 {
+		return ops.Usagef("usage: barrage drill %s NAME [flags]", d.part)
+	}
+	d.name = rest[0]
+	conn, err := d.Dial(stderr)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	d.rpc = rpc.NewOperatorClient(conn)
+	return d.run(ctx)
 }
 
-func (d *drill) run(ctx context.Context, tokens func(soak.TokenFlags) (soak.Tokens, error)) error {
+func (d *drill) run(ctx context.Context) error {
 	if err := d.look(ctx); err != nil {
 		return err
 	}
@@ -141,7 +139,7 @@ func (d *drill) run(ctx context.Context, tokens func(soak.TokenFlags) (soak.Toke
 		Room: "drill-" + rand.Text()[:6] + "-", Duration: calm + d.For + after,
 	}
 	var err error
-	if cfg.Tokens, err = tokens(soak.TokenFlags{Key: d.Key, KeyID: d.KeyID, Rooms: cfg.Room + "*"}); err != nil {
+	if cfg.Tokens, err = bench.Tokens(soak.TokenFlags{Key: d.Key, KeyID: d.KeyID, Rooms: cfg.Room + "*"}); err != nil {
 		return err
 	}
 	if d.CA != "" {

@@ -78,7 +78,7 @@ func New(heavy Heavy) *Program {
 			{Name: "room", Help: "show rooms, moderate them, change their policies", Run: room.Run},
 			{Name: "region", Help: "drain a region, return it to service, or mark it as lost", Run: region.Run},
 			{Name: "webhook", Help: "tell an application's back end what happens in rooms", Run: webhook.Run},
-			{Name: "drill", Help: "cut a part of the cluster off the network, and measure what clients notice", Run: drill.Command(bench.Tokens)},
+			{Name: "drill", Help: "cut a part of the cluster off the network, and measure what clients notice", Run: drill.Run},
 			{Name: "heartbeat", Help: "how long a silent connection survives in clients' networks", Run: heartbeat.Command(simulate.Command(heavy.HeartbeatPlot))},
 			{Name: "filter", Help: "make, check, test and roll out word lists", Run: filtercmd.Run},
 			{Name: "fleet", Help: "manage what a fleet of clusters runs, and roll out new versions", Run: orMissing(heavy.Fleet)},
