@@ -14,7 +14,6 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -362,23 +361,7 @@ func TestAnUnreliableHookKeepsPublishersInOrder(t *testing.T) {
 	for i := range publishers {
 		name := fmt.Sprint("publisher-", i)
 		c := sdk(t, name, "ws", nil, e)
-		publishing.Go(func() {
-			var open sync.WaitGroup
-			for n := range each {
-				open.Add(1)
-				if err := c.PublishAsync("lobby", client.Message{Text: fmt.Sprint(name, " ", n)}, func(_ client.Ack, err error) {
-					defer open.Done()
-					if err != nil {
-						t.Errorf("%s %d: %v", name, n, err)
-					}
-				}); err != nil {
-					t.Errorf("%s %d: %v", name, n, err)
-					open.Done()
-				}
-				time.Sleep(time.Millisecond)
-			}
-			open.Wait()
-		})
+		publishing.Go(func() { publishSteadily(t, c, name, each, time.Millisecond) })
 	}
 	publishing.Wait()
 	next := map[string]int{}

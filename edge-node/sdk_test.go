@@ -96,23 +96,8 @@ func nothingIsLost(t *testing.T, scheme string) {
 	for i := range publishers {
 		name := fmt.Sprint("publisher-", i)
 		c := sdk(t, name, scheme, roots, first, second)
-		publishing.Go(func() {
-			var open sync.WaitGroup
-			for n := range each {
-				open.Add(1)
-				if err := c.PublishAsync("lobby", client.Message{Text: fmt.Sprint(name, " ", n)}, func(_ client.Ack, err error) {
-					defer open.Done()
-					if err != nil {
-						t.Errorf("%s %d: %v", name, n, err)
-					}
-				}); err != nil {
-					t.Errorf("%s %d: %v", name, n, err)
-					open.Done()
-				}
-				time.Sleep(5 * time.Millisecond) // a steady stream, so that every fault affects some messages
-			}
-			open.Wait()
-		})
+		// A steady stream, so that every fault affects some messages.
+		publishing.Go(func() { publishSteadily(t, c, name, each, 5*time.Millisecond) })
 	}
 	reached := func(n int) {
 		t.Helper()
@@ -169,4 +154,23 @@ func TestSecondSignalDoesNotWaitForClients(t *testing.T) {
 	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("stopping took %v", took)
 	}
+}
+
+// publishSteadily sends numbered messages to the lobby, and waits for all answers.
+func publishSteadily(t *testing.T, c *client.Client, name string, count int, pause time.Duration) {
+	var open sync.WaitGroup
+	for n := range count {
+		open.Add(1)
+		if err := c.PublishAsync("lobby", client.Message{Text: fmt.Sprint(name, " ", n)}, func(_ client.Ack, err error) {
+			defer open.Done()
+			if err != nil {
+				t.Errorf("%s %d: %v", name, n, err)
+			}
+		}); err != nil {
+			t.Errorf("%s %d: %v", name, n, err)
+			open.Done()
+		}
+		time.Sleep(pause)
+	}
+	open.Wait()
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -196,9 +197,7 @@ func TestARegionThatWasLeftIsNoted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- w.Run(ctx) }()
-	for deadline := time.Now().Add(5 * time.Second); n.puts() == 0 && time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		continue
-	}
+	await.True(t, "the region is marked as drained", func() bool { return n.puts() > 0 })
 	cancel()
 	if err := <-done; err != nil || n.puts() == 0 {
 		t.Fatalf("%v; it was noted %d times", err, n.puts())
