@@ -16,7 +16,7 @@ const (
 	maxReplicas = 1_000_000
 )
 
-// ErrConfig is wrapped by the errors of New, NewBank and Validate.
+// ErrConfig is wrapped by the errors of New, NewPolicySet and Validate.
 var ErrConfig = errors.New("capacity")
 
 // Config describes a fleet of pods, and how many shortages are acceptable.

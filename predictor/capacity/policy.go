@@ -33,7 +33,7 @@ type Policy struct {
 // New returns a policy without any samples. Until it has enough of them, it follows
 // the current load.
 func New(cfg Config) (*Policy, error) {
-	b, err := NewBank(cfg)
+	b, err := NewPolicySet(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ type PolicySet struct {
 	deciders        []*decider
 }
 
-// NewBank returns a set with the policy of cfg, and one more policy for each further
+// NewPolicySet returns a set with the policy of cfg, and one more policy for each further
 // price. Everything else is the same for all of them.
-func NewBank(cfg Config, prices ...float64) (*PolicySet, error) {
+func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -376,11 +376,11 @@ func frontiers(t *testing.T, trace *sim.Trace, s sim.Settings) (hpa, own sim.Fro
 		prices = append(prices, math.Pow(10, e))
 	}
 	c.ShortageCost = prices[0]
-	bank, err := capacity.NewBank(c, prices[1:]...)
+	set, err := capacity.NewPolicySet(c, prices[1:]...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	bank.Fit(trace.History)
+	set.Fit(trace.History)
 	var policies []sim.Policy
 	var load float64
 	for i := range prices {
@@ -388,10 +388,10 @@ func frontiers(t *testing.T, trace *sim.Trace, s sim.Settings) (hpa, own sim.Fro
 			if i == 0 {
 				load = trace.Load[trace.First+v.Tick-1]
 				if v.Tick > 0 {
-					bank.Observe(load)
+					set.Observe(load)
 				}
 			}
-			return bank.Decide(i, capacity.Tick{Load: load, Replicas: v.Replicas, Ready: v.Ready}).Replicas, true
+			return set.Decide(i, capacity.Tick{Load: load, Replicas: v.Replicas, Ready: v.Ready}).Replicas, true
 		})
 	}
 	return hpa, sim.NewFrontier(trace, perPod, s, sim.ReplayAll(trace, perPod, s, policies...))

@@ -58,11 +58,11 @@ func policyOf(t *sim.Trace, perPod float64, s sim.Settings) capacity.Config {
 // own replays the capacity policy with the default configuration and at each price.
 func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (policyResult, error) {
 	r := policyResult{Name: "barrage"}
-	bank, err := capacity.NewBank(policyOf(t, perPod, s), prices()...)
+	set, err := capacity.NewPolicySet(policyOf(t, perPod, s), prices()...)
 	if err != nil {
 		return r, err
 	}
-	bank.Fit(t.History)
+	set.Fit(t.History)
 	var ticks ticksOf
 	var load float64
 	policies := make([]sim.Policy, 0, 1+len(prices()))
@@ -71,10 +71,10 @@ func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (pol
 			if i == 0 { // once per tick, for the first policy
 				load = ticks.next(v.Metric)
 				if v.Tick > 0 { // the history ends with the tick before the first
-					bank.Observe(load)
+					set.Observe(load)
 				}
 			}
-			return bank.Decide(i, capacity.Tick{Load: load, Replicas: v.Replicas, Ready: v.Ready}).Replicas, true
+			return set.Decide(i, capacity.Tick{Load: load, Replicas: v.Replicas, Ready: v.Ready}).Replicas, true
 		})
 	}
 	replays := sim.ReplayAll(t, perPod, s, policies...)
@@ -85,7 +85,7 @@ func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (pol
 
 // linePolicy answers the lines of a conversation with Trace.
 type linePolicy struct {
-	bank  *capacity.PolicySet
+	set   *capacity.PolicySet
 	ticks ticksOf
 }
 
@@ -95,12 +95,12 @@ func newLinePolicy(o lineOpening) (*linePolicy, error) {
 	c.Seasons = o.Periods
 	c.Startup, c.Drain = time.Duration(o.Startup)*time.Second, time.Duration(o.Drain)*time.Second
 	c.PerPod, c.MinReplicas = o.Capacity, o.Min
-	b, err := capacity.NewBank(c)
+	b, err := capacity.NewPolicySet(c)
 	if err != nil {
 		return nil, err
 	}
 	b.Fit(o.History)
-	return &linePolicy{bank: b}, nil
+	return &linePolicy{set: b}, nil
 }
 
 func (l *linePolicy) answer(q lineQuestion) (any, error) {
@@ -109,9 +109,9 @@ func (l *linePolicy) answer(q lineQuestion) (any, error) {
 		t.Load = l.ticks.next(*q.Metric)
 	}
 	if l.ticks.n > 1 || q.Metric == nil { // the history ends with the tick before the first
-		l.bank.Observe(t.Load)
+		l.set.Observe(t.Load)
 	}
-	d := l.bank.Decide(0, t)
+	d := l.set.Decide(0, t)
 	return struct {
 		Desired  int     `json:"desired"`
 		Forecast float64 `json:"forecast"`
