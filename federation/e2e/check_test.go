@@ -17,6 +17,7 @@ import (
 
 // TestExternalChecks lets real edges ask the checks that docs/filter.md shows, one each.
 func TestExternalChecks(t *testing.T) {
+	t.Parallel()
 	g := startTarget(t)
 	secret := "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
 	secretPath := file(t, "check.secret", secret+"\n")

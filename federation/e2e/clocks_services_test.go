@@ -145,6 +145,7 @@ func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 // A predictor with a wrong clock goes on to forecast, also when it is started again: its
 // time is that of the edges. The whole table is TestFullPredictorClocks.
 func TestPredictorClocks(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs a process for some seconds")
 	}

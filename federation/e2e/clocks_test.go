@@ -44,6 +44,7 @@ func (w wrongClock) String() string {
 // lost, no publish is refused for its time, bans last as long as they say, and no link
 // between two processes ends. The whole table is TestFullClocks.
 func TestClocks(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs a cluster for most of a minute")
 	}

@@ -125,6 +125,7 @@ func (c *composition) balance(t *testing.T) {
 
 // TestCompose runs the commands of compose.yaml, and comes in by the address that they print.
 func TestCompose(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("SKIPPED: seven processes")
 	}

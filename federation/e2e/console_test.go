@@ -13,6 +13,7 @@ import (
 // TestConsole drives the console of "barrage federation" with Chromium, over three
 // regions. With BARRAGE_CONSOLE_SCREENSHOT it also writes pictures there.
 func TestConsole(t *testing.T) {
+	t.Parallel()
 	node := browser(t)
 	d := startDev(t, "--regions", "eu,us,ap")
 	defer d.enter(t, 0, "ann", "lobby").leave()

@@ -115,6 +115,7 @@ func (k *talker) more(t *testing.T, outcome string, n int) {
 // killed: nothing of it is accepted before, while nobody leads, or afterwards,
 // whatever the edge knows of the room.
 func TestSanctionsOutliveTheLeader(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("kills a leader")
 	}

@@ -49,6 +49,7 @@ func (l *load) progress(t *testing.T, n int64) time.Duration {
 // follower, an edge and then all cores at once are killed and started again.
 // What the clients saw proves C1 and C2 (docs/reliability.md).
 func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts and kills processes for a minute")
 	}
@@ -86,10 +87,16 @@ func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
 
 // All cores lose power at once, again and again, on file systems that keep
 // only what was synced: every acknowledged message is there afterwards (C4).
-func TestPowerCutLosesNothingAcknowledged(t *testing.T) { cutPowerUnderLoad(t, 3) }
+func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
+	t.Parallel()
+	cutPowerUnderLoad(t, 3)
+}
 
 // The same, each time at another moment of the load.
-func TestLongPowerCutsLoseNothingAcknowledged(t *testing.T) { cutPowerUnderLoad(t, 20) }
+func TestLongPowerCutsLoseNothingAcknowledged(t *testing.T) {
+	t.Parallel()
+	cutPowerUnderLoad(t, 20)
+}
 
 func cutPowerUnderLoad(t *testing.T, cuts int) {
 	t.Helper()

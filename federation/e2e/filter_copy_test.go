@@ -15,6 +15,7 @@ import (
 // that it had when it ended; with the first message after core is back they
 // hold.
 func TestRulesOutliveCoreAndEdge(t *testing.T) {
+	t.Parallel()
 	g := startTarget(t)
 	keys, rules := t.TempDir(), filepath.Join(t.TempDir(), "rules")
 	o := g.command(t, 0)

@@ -119,6 +119,7 @@ func (s *shares) exchange(t *testing.T, tell []*rpc.HeartbeatClass) (classes int
 // knows when it starts, and when it starts again. Only what is new travels, a bounded
 // number of networks at a time.
 func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes two minutes, in which core nodes tell each other")
 	}

@@ -15,6 +15,7 @@ import (
 // Three regions, in which mia moderates: what the filter finds, and what
 // moderators do, looks everywhere as it should.
 func TestModerationAcrossRegions(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("three regions for some seconds")
 	}

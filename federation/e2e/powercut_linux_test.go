@@ -122,6 +122,7 @@ func cutPower(volumes []*volume, processes ...*process) error {
 // A synced file survives the cut and an unsynced one does not: without this
 // the power-cut test would prove nothing.
 func TestVolumeLosesWhatWasNotSynced(t *testing.T) {
+	t.Parallel()
 	v := newVolume(t, "probe", 32)
 	synced, unsynced := filepath.Join(v.dir, "synced"), filepath.Join(v.dir, "unsynced")
 	f, err := os.Create(synced)
@@ -168,6 +169,7 @@ const (
 // the cut: without this the power-cut test would blame the log for what the
 // file system did.
 func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
+	t.Parallel()
 	if name := os.Getenv(syncerFile); name != "" {
 		countAndSync(t, name)
 		return

@@ -14,6 +14,7 @@ import (
 )
 
 func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	o := operator{bin: barrage(t, "")}
 	dir := t.TempDir()
 	file := func(text string) string {
@@ -54,6 +55,7 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 }
 
 func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
+	t.Parallel()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "barrage_edge_connections 42")
 	}))

@@ -82,6 +82,7 @@ func guideFile(t *testing.T, page, name string) string {
 // TestTokensOfBackEnds lets a real edge judge the tokens that the guide's Node, Python and
 // PHP make with a key of "barrage token new-key".
 func TestTokensOfBackEnds(t *testing.T) {
+	t.Parallel()
 	g := startTarget(t)
 	dir := t.TempDir()
 	key, err := os.ReadFile(g.keyFile)

@@ -222,7 +222,10 @@ func (c *webCrowd) finish(t *testing.T, l *load) *history.Report {
 
 // TestSDKKeepsPromises kills an edge and a leader and drains a region under clients on
 // the JavaScript SDK.
-func TestSDKKeepsPromises(t *testing.T) { provePromises(t, 1, 0) }
+func TestSDKKeepsPromises(t *testing.T) {
+	t.Parallel()
+	provePromises(t, 1, 0)
+}
 
 // TestFullSDKKeepsPromises does so until 10,000 messages were sent.
 func TestFullSDKKeepsPromises(t *testing.T) { provePromises(t, 3, 10_000) }

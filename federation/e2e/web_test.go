@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -53,8 +54,13 @@ func need(t *testing.T, program, debian string) string {
 	return ""
 }
 
+// installing is held while a test installs packages: apt-get and npm cannot run twice at once.
+var installing sync.Mutex
+
 func install(t *testing.T, debian ...string) {
 	t.Helper()
+	installing.Lock()
+	defer installing.Unlock()
 	for _, args := range [][]string{{"update"}, append([]string{"install", "-y", "--no-install-recommends"}, debian...)} {
 		if out, err := exec.CommandContext(t.Context(), "apt-get", args...).CombinedOutput(); err != nil {
 			t.Logf("apt-get %s: %v\n%s", args[0], err, out)
@@ -71,6 +77,7 @@ func missing(t *testing.T, what string) {
 }
 
 func TestIndependentClient(t *testing.T) {
+	t.Parallel()
 	node := need(t, "node", "nodejs")
 	d := startDev(t)
 	d.moderator(t)
@@ -90,6 +97,8 @@ func browser(t *testing.T) string {
 		need(t, chromium, "chromium")
 	}
 	npm := need(t, "npm", "npm")
+	installing.Lock()
+	defer installing.Unlock()
 	if _, err := os.Stat(webDir + "/node_modules/playwright-core"); err != nil {
 		cmd := exec.CommandContext(t.Context(), npm, "ci", "--ignore-scripts", "--no-audit", "--no-fund")
 		cmd.Dir = webDir
