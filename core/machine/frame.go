@@ -51,7 +51,10 @@ const checksumBytes = 4
 
 // BeginValue begins a stored value. It overwrites dst and reuses its memory. Append the content, and then call
 // EndValue.
-func BeginValue(dst []byte) []byte { return append(dst[:0], 0, 0, 0, 0) }
+func BeginValue(dst []byte) []byte { return AppendValue(dst[:0]) }
+
+// AppendValue is BeginValue for a value that begins at the end of dst.
+func AppendValue(dst []byte) []byte { return append(dst, 0, 0, 0, 0) }
 
 // EndValue puts the CRC-32C of key and content before the content. So OpenValue detects a value with the wrong key,
 // as well as a damaged one.

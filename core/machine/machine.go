@@ -31,6 +31,17 @@ type Leveled interface {
 	Level() uint32
 }
 
+// Deferring is a Machine that can leave writes for later, and so combine those of many entries.
+type Deferring interface {
+	// ApplyDeferred is Apply, but the key space is complete only after WriteDeferred. It must then be the same as after
+	// Apply, whenever WriteDeferred is called. The replica stores both kinds of writes atomically.
+	ApplyDeferred(index uint64, payload []byte, b Batch) (effects any, err error)
+	// WriteDeferred writes what was left for later. It may overlap with readers of the machine, but with nothing else.
+	WriteDeferred(b Batch)
+	// DeferredBytes returns about how much WriteDeferred would write.
+	DeferredBytes() int
+}
+
 // Batch collects the writes of one Apply, in order. Arguments are copied.
 type Batch interface {
 	Set(key, value []byte)

@@ -34,8 +34,7 @@ type applied struct {
 	effects any
 }
 
-// ApplyBatch applies entries, and stores their writes and the last index in one batch. It does not wait for the disk:
-// after a crash, lost writes are applied again from the log.
+// ApplyBatch applies entries. Their writes are stored later: see unstored.
 func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 	s := f.Shard
 	out := make([]any, len(logs))
@@ -65,11 +64,12 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 	if s.broken != nil {
 		return nil, s.broken
 	}
-	defer func() { s.broken = err }()
+	defer func() {
+		if err != nil {
+			s.broken, s.unstored.err = err, err // the writes may end within an entry
+		}
+	}()
 	pos := s.position
-	b := s.node.store.db.NewBatch()
-	defer func() { err = errors.Join(err, b.Close()) }()
-	w := &batch{b: b, prefix: prefix(s.id, pos.generation)}
 	for i, l := range logs {
 		if l.Index <= pos.index {
 			s.metrics.skipped.Inc()
@@ -79,7 +79,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 			return nil, damaged(s.id, err)
 		}
 		if l.Type == raft.LogCommand {
-			effects, err := s.machine.Apply(l.Index, l.Data, w)
+			effects, err := s.apply(l.Index, l.Data)
 			if err != nil {
 				return nil, fmt.Errorf("shard %d cannot apply entry %d: %w; if the entry is of a newer version, upgrade this node; otherwise remove its data directory and start it again, so that it joins under a new id", s.id, l.Index, err)
 			}
@@ -91,19 +91,13 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 	if pos == s.position {
 		return nil, nil
 	}
-	w.keep(b.Set(metaKey(s.id, keyPosition), pos.append(nil), nil))
-	if w.err == nil {
-		w.err = b.Commit(pebble.NoSync)
-	}
-	if w.err != nil {
-		return nil, fmt.Errorf("shard %d: write state: %w", s.id, w.err)
-	}
+	s.unstored.entries = true
 	s.setPosition(pos)
 	s.noteTime()
-	return done, nil
+	return done, s.storeIfFull()
 }
 
-// Snapshot is cheap because the state is already in the store.
+// Snapshot is cheap because Persist only has to make the store durable.
 func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return ownSnapshot(f), f.stopped()
 }
@@ -122,6 +116,9 @@ func (o ownSnapshot) Persist(k raft.SnapshotSink) error {
 	s, ok := k.(*sink)
 	if !ok {
 		return fmt.Errorf("foreign sink %T", k)
+	}
+	if err := o.storeApplied(); err != nil {
+		return err
 	}
 	if err := o.node.store.allowTruncation(o.id, s.meta.Index); err != nil {
 		err = fmt.Errorf("shard %d: sync state: %w", o.id, err)
@@ -166,6 +163,9 @@ func (s *Shard) restore(src io.Reader) error {
 	}
 	if h.shard != s.id {
 		return fmt.Errorf("the snapshot is of shard %d, not %d: %w", h.shard, s.id, ErrCorrupt)
+	}
+	if err := s.storeApplied(); err != nil {
+		return err
 	}
 	old := s.position
 	if old.index >= h.applied {

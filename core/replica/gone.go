@@ -14,7 +14,12 @@ const flushTimeout = 20 * time.Second
 // abandons it. Nothing is lost, because the log still has the entries.
 func (n *Node) closeStore() error {
 	done := make(chan error, 1)
-	n.writing.Go(func() { done <- n.store.close() })
+	n.writing.Go(func() {
+		for _, s := range n.shards {
+			_ = s.storeApplied() // its error was reported as fatal
+		}
+		done <- n.store.close()
+	})
 	patience := time.NewTimer(flushTimeout)
 	defer patience.Stop()
 	select {

@@ -63,6 +63,10 @@ const (
 	// maxConns bounds the Raft connections to one shard. A peer uses about five.
 	maxConns = 256
 
+	// unstoredBytes bounds the writes that a node's room shards keep back from the store, together. A shard applies no
+	// entry while they are stored, which takes about 2 ms for each MiB.
+	unstoredBytes = 4 << 20
+
 	// snapshotChunk is the target size of a chunk in a snapshot stream, in bytes.
 	snapshotChunk = 256 << 10
 	// maxSnapshotChunk is the largest chunk that is accepted, in bytes.

@@ -107,7 +107,7 @@ func (s *Shard) copyTo(n *Node, move Move) error {
 	by := fresh.position.index - s.position.index
 	b := n.store.db.NewBatch()
 	w := &batch{b: b, prefix: prefix(s.id, fresh.position.generation)}
-	err = reader{s.node.store.db, prefix(s.id, s.position.generation)}.Scan(nil, nil, false, func(key, value []byte) bool {
+	err = viewReader{s}.Scan(nil, nil, false, func(key, value []byte) bool {
 		k, v, err := move(s.id, by, key, value)
 		if w.keep(err); w.err != nil {
 			return false

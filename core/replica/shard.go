@@ -44,6 +44,7 @@ type Shard struct {
 	view     sync.RWMutex
 	position position
 	broken   error // the reason why no more entries are applied
+	unstored unstored
 
 	clock   shardClock
 	applied atomic.Uint64 // position.index, for readers without the lock
@@ -305,13 +306,16 @@ func (s *Shard) ID() uint32 { return s.id }
 func (s *Shard) View(f func(m machine.Machine, r machine.Reader)) {
 	s.view.RLock()
 	defer s.view.RUnlock()
-	f(s.machine, reader{s.node.store.db, prefix(s.id, s.position.generation)})
+	f(s.machine, viewReader{s})
 }
 
 // Reader opens a consistent view of the current state, for long reads. Old files stay on the disk until it is closed.
 func (s *Shard) Reader() (machine.Reader, io.Closer) {
 	s.view.RLock()
 	defer s.view.RUnlock()
+	if err := s.storeLocked(); err != nil {
+		return failedReader{err}, failedReader{err}
+	}
 	snap := s.node.store.db.NewSnapshot()
 	r := snapshotReader{reader{snap, prefix(s.id, s.position.generation)}, snap}
 	return r, r

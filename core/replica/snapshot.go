@@ -162,6 +162,9 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 // over one consistent view.
 func (s *snapshots) stream(mark raft.SnapshotMeta) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	sh := s.shard
+	if err := sh.storeApplied(); err != nil {
+		return nil, nil, err
+	}
 	snap := sh.node.store.db.NewSnapshot()
 	v, ok, err := get(snap, metaKey(sh.id, keyPosition))
 	pos := position{}

@@ -169,14 +169,14 @@ func laneKey(kind byte, edge uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, edge)
 }
 
-func (s *Shard) storeLane(l *lane) {
+func (s *Shard) storeLane(b machine.Batch, l *lane) {
 	k := append(s.key[:0], keyLane)
 	k = binary.BigEndian.AppendUint64(k, l.edge)
 	v := appendText(appendText(machine.BeginValue(s.value), l.name), l.region)
 	for _, n := range []uint64{uint64(l.ttl), uint64(l.until), l.generation, l.next} {
 		v = binary.AppendUvarint(v, n)
 	}
-	s.batch.Set(k, machine.EndValue(k, v))
+	b.Set(k, machine.EndValue(k, v))
 	s.key, s.value = k, v
 	l.dirty = false
 }

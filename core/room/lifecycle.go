@@ -38,6 +38,8 @@ type room struct {
 	named      uint64            // sum of users' sessions
 	countsOnly bool              // whether the roster limit was exceeded
 
+	deferred int32 // position in deferred.rooms; 0: everything is written
+
 	mod         *moderation  // of the room's name; nil: no sanctions and no slow mode
 	retractions *retractions // nil: none
 	events      *roomEvents  // for webhooks; nil: none
@@ -158,7 +160,7 @@ func (s *Shard) touch(r *room) {
 }
 
 // storeRoom writes the part of the room's state that has no keys of its own.
-func (s *Shard) storeRoom(r *room) {
+func (s *Shard) storeRoom(b machine.Batch, r *room) {
 	k := append(append(s.key[:0], keyRoom), r.name...)
 	v := machine.BeginValue(s.value)
 	for _, n := range []uint64{
@@ -173,7 +175,7 @@ func (s *Shard) storeRoom(r *room) {
 		flags = 1
 	}
 	v = append(v, flags)
-	s.batch.Set(k, machine.EndValue(k, v))
+	b.Set(k, machine.EndValue(k, v))
 	s.key, s.value = k, v
 }
 
@@ -195,6 +197,7 @@ func (s *Shard) drop(r *room) {
 	delete(s.rooms, r.name)
 	s.order.remove(r)
 	s.timers.remove(r)
+	s.deferred.of(r).dropped = true
 	s.batch.Delete(append([]byte{keyRoom}, r.name...))
 	s.effects.Gone = append(s.effects.Gone, Gone{Room: r.name, Epoch: r.epoch})
 }

@@ -24,6 +24,8 @@ type blockBuilder struct {
 	traces  []*rpc.TracedMessage
 }
 
+func (m *blockBuilder) size() int { return cap(m.head) + cap(m.records) }
+
 // keyHash identifies a pair of user and message key. It is half of a SHA-256, because a user who could find
 // collisions could suppress the messages of other users.
 type keyHash [16]byte
@@ -78,9 +80,12 @@ func (r *room) append(now, day int64, h keyHash, bodyHash uint64, mark *protocol
 
 // beginBlock starts a block for the room.
 func (s *Shard) beginBlock(r *room) {
-	m := &blockBuilder{}
+	var m *blockBuilder
 	if n := len(s.spare); n > 0 {
 		m, s.spare = s.spare[n-1], s.spare[:n-1]
+		s.spareBytes -= m.size()
+	} else {
+		m = &blockBuilder{}
 	}
 	m.first = r.head + 1
 	r.entry.block = m
@@ -90,15 +95,13 @@ func (s *Shard) beginBlock(r *room) {
 // closeBlock stores the room's current block.
 func (s *Shard) closeBlock(r *room) {
 	m := r.entry.block
-	k := append(append(s.key[:0], keyBlock), r.path...)
-	k = binary.BigEndian.AppendUint64(k, m.first)
-	v := machine.BeginValue(s.value)
+	from := len(s.deferred.values)
+	v := machine.AppendValue(s.deferred.values)
 	v = binary.LittleEndian.AppendUint64(v, m.first)
 	v = binary.LittleEndian.AppendUint64(v, uint64(s.time))
 	v = binary.LittleEndian.AppendUint32(v, m.count)
-	v = append(append(v, m.head...), m.records...)
-	s.batch.Set(k, machine.EndValue(k, v))
-	s.key, s.value = k, v
+	s.deferred.values = append(append(v, m.head...), m.records...)
+	s.deferred.setBlock(r, m.first, from)
 
 	r.blocks.push(blockInfo{m.first, s.time, s.day.Of(s.time), m.count})
 	s.effects.Blocks = append(s.effects.Blocks, Block{
@@ -106,24 +109,29 @@ func (s *Shard) closeBlock(r *room) {
 		Records: bytes.Clone(m.records), CRC: protocol.CRC(m.records), Traces: m.traces,
 	})
 	r.entry.count, r.entry.bytes = m.count, len(m.records)
-	if len(s.spare) < maxSpare && cap(m.records) <= maxSpareBytes {
+	if s.spareBytes+m.size() <= maxSpareBytes {
+		s.spareBytes += m.size()
 		*m = blockBuilder{head: m.head[:0], records: m.records[:0]}
 		s.spare = append(s.spare, m)
 	}
 	r.entry.block = nil
 }
 
-// Limits of the memory that a shard keeps for the next blocks: 16 MiB at most.
-const (
-	maxSpare      = 128
-	maxSpareBytes = 128 << 10
-)
+// maxSpareBytes bounds the memory that a shard keeps for the next blocks.
+const maxSpareBytes = 4 << 20
 
 // blockOf returns the stored block that contains seq, or nil if seq was just appended.
 func (r *room) blockOf(seq uint64) *blockInfo {
 	n := r.blocks.len()
-	i := sort.Search(n, func(i int) bool { return r.blocks.at(i).last() >= seq })
-	if i == n {
+	if n == 0 {
+		return nil
+	}
+	// Every block has a record at least. So seq is in this block or in an earlier one; in a quiet room, in this one.
+	i := int(min(seq-min(seq, r.blocks.at(0).first), uint64(n-1)))
+	if r.blocks.at(i).first > seq {
+		i = sort.Search(i, func(i int) bool { return r.blocks.at(i).last() >= seq })
+	}
+	if r.blocks.at(i).last() < seq {
 		return nil
 	}
 	return r.blocks.at(i)
@@ -186,11 +194,10 @@ func (r *room) trim(now int64) {
 
 // sweep forgets expired keys and deletes unneeded blocks, together at most budget blocks. It returns the rest of the
 // budget.
-func (r *room) sweep(b machine.Batch, now int64, budget int) int {
+func (s *Shard) sweep(r *room, budget int) int {
 	for budget > 0 && r.keys.len() > 0 {
-		i := sort.Search(r.blocks.len(), func(i int) bool { return r.blocks.at(i).last() >= r.keys.first })
-		block := r.blocks.at(i)
-		if now <= block.time+keyWindowMS {
+		block := r.blockOf(r.keys.first)
+		if s.time <= block.time+keyWindowMS {
 			break
 		}
 		r.keys.forget(int(block.last() + 1 - r.keys.first))
@@ -201,8 +208,8 @@ func (r *room) sweep(b machine.Batch, now int64, budget int) int {
 		if block.last() >= r.needed() {
 			break
 		}
-		b.Delete(binary.BigEndian.AppendUint64(append([]byte{keyBlock}, r.path...), block.first))
-		r.forgetRetractions(b, *block)
+		s.deferred.deleteBlock(r, block.first)
+		r.forgetRetractions(s.batch, *block)
 		r.blocks.pop(1)
 		budget--
 	}

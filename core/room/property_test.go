@@ -84,6 +84,44 @@ func TestRandomLogs(t *testing.T) {
 	})
 }
 
+// TestDeferredWrites applies random logs to a replica that writes after every entry, and to one that writes now and
+// then. Whenever the second one has written, the stores are the same, and it can start again from its own.
+func TestDeferredWrites(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		g := &generator{t: t, lanes: map[uint64]*laneModel{}}
+		eager, lazy := newReplica(), newReplica()
+		for _, r := range []*replica{eager, lazy} {
+			r.SetLimits(4, 3, 40, 12)
+			r.SetEventLimit(2000)
+			r.must(0, section(0, 0, 0, raiseLevel(2)))
+		}
+		every := rapid.IntRange(2, 30).Draw(t, "entries between writes")
+		for n := 1; n <= 60; n++ {
+			entry := g.entry()
+			effects, err := eager.applyEntry(entry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			g.learn(effects)
+			if _, err := lazy.ApplyDeferred(eager.index, entry, &lazy.store); err != nil {
+				t.Fatal(err)
+			}
+			if n%every != 0 {
+				continue
+			}
+			lazy.WriteDeferred(&lazy.store)
+			if key := eager.store.Diff(&lazy.store); key != nil || lazy.DeferredBytes() != 0 {
+				t.Fatalf("entry %d: stores differ at %q, and %d bytes are left", n, key, lazy.DeferredBytes())
+			}
+			if rapid.Bool().Draw(t, "restart") {
+				if err := lazy.Load(&lazy.store); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	})
+}
+
 func allReset(e *room.Effects) bool {
 	for _, s := range e.Sections {
 		if s.Reset == protocol.OK {

@@ -1,7 +1,6 @@
 package room
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -55,6 +54,10 @@ type Shard struct {
 	expiries     expiries
 	sanctions    int // number of sanctions on all names
 
+	// Not written yet.
+	deferred deferred
+	dirty    []*lane
+
 	// State of the entry that is being applied, and buffers that are reused.
 	index    uint64
 	last     *room // the room of the last publish
@@ -62,7 +65,6 @@ type Shard struct {
 	effects  *Effects
 	touched  []*room // in order of first touch
 	appended []*room // in order of first append
-	dirty    []*lane
 	sections []section
 	commands []command
 	pub      publish
@@ -71,6 +73,7 @@ type Shard struct {
 
 	key, value, scratch []byte
 	spare               []*blockBuilder
+	spareBytes          int
 }
 
 var _ machine.Machine = (*Shard)(nil)
@@ -96,6 +99,15 @@ func (s *Shard) reset() {
 // Apply applies one entry and returns its *Effects. The error is ErrNewer or ErrCorrupt, and then nothing was
 // applied.
 func (s *Shard) Apply(index uint64, payload []byte, b machine.Batch) (any, error) {
+	effects, err := s.ApplyDeferred(index, payload, b)
+	if err == nil {
+		s.WriteDeferred(b)
+	}
+	return effects, err
+}
+
+// ApplyDeferred is Apply without the writes that WriteDeferred makes.
+func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (any, error) {
 	timeMS, dayMS, err := s.decodeEntry(payload)
 	if err != nil {
 		return nil, fmt.Errorf("shard %d, entry %d: %w", s.id, index, err)
@@ -232,15 +244,18 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 	}
 }
 
-// finish trims and sweeps every touched room, and stores all changes.
+// finish trims and sweeps every touched room, and notes its changes.
 func (s *Shard) finish() *Effects {
+	if len(s.appended) > 0 {
+		s.effects.Blocks = make([]Block, 0, len(s.appended))
+	}
 	for _, r := range s.appended {
 		s.closeBlock(r)
 	}
 	budget := sweepBlocks
 	for _, r := range s.touched {
 		r.trim(s.time)
-		budget = min(budget, r.sweep(s.batch, s.time, budget+2))
+		budget = min(budget, s.sweep(r, budget+2))
 		s.keepRoster(r)
 		if s.outbox.active() || r.isAway() {
 			s.noteEvents(r)
@@ -249,7 +264,7 @@ func (s *Shard) finish() *Effects {
 			s.drop(r)
 		} else {
 			s.timers.set(r, r.nextDue(s.time))
-			s.storeRoom(r)
+			s.deferred.of(r)
 			s.update(r)
 		}
 		r.entry = roomEntry{}
@@ -257,20 +272,12 @@ func (s *Shard) finish() *Effects {
 	if len(s.sanctionChanges) > 0 {
 		s.noteNames()
 	}
-	for _, l := range s.dirty {
-		if s.lanes[l.edge] == l {
-			s.storeLane(l)
-		}
-	}
-	k := []byte{keyClock}
-	s.batch.Set(k, machine.EndValue(k, s.day.Append(binary.AppendUvarint(machine.BeginValue(s.value), uint64(s.time)))))
 
 	effects := s.effects
 	clear(s.touched)
 	clear(s.appended)
-	clear(s.dirty)
 	clear(s.commands) // their slices refer to the payload
-	s.touched, s.appended, s.dirty = s.touched[:0], s.appended[:0], s.dirty[:0]
+	s.touched, s.appended = s.touched[:0], s.appended[:0]
 	s.batch, s.effects, s.pub, s.last = nil, nil, publish{}, nil
 	return effects
 }

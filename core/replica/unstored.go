@@ -1,0 +1,113 @@
+package replica
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/barrage-im/barrage/core/machine"
+)
+
+// unstored holds the writes of entries that are applied but not in the store yet. They go there in one batch with the
+// position: when there are enough of them, before anybody reads the store, and before it is made durable. A crash
+// loses them, as it loses the store's memory table, and Raft applies the entries again.
+//
+// Use it while view is held to write, or while view is held to read and mu is held.
+type unstored struct {
+	mu      sync.Mutex
+	writes  batch
+	entries bool  // whether an entry was applied since the last commit
+	err     error // why the store stays behind the machine
+}
+
+// apply applies an entry to the machine, and keeps its writes. view is held to write.
+func (s *Shard) apply(index uint64, payload []byte) (any, error) {
+	if m, ok := s.machine.(machine.Deferring); ok {
+		return m.ApplyDeferred(index, payload, s.unstoredWrites())
+	}
+	return s.machine.Apply(index, payload, s.unstoredWrites())
+}
+
+func (s *Shard) unstoredWrites() *batch {
+	w := &s.unstored.writes
+	if w.b == nil {
+		w.b = s.node.store.db.NewBatch(pebble.WithMaxRetainedSizeBytes(2 * s.maxUnstored()))
+	}
+	if w.prefix == nil {
+		w.prefix = prefix(s.id, s.position.generation)
+	}
+	return w
+}
+
+// maxUnstored returns this shard's part of unstoredBytes. The control shard writes too little to count.
+func (s *Shard) maxUnstored() int { return unstoredBytes / max(len(s.node.cfg.Shards)-1, 1) }
+
+// storeIfFull stores the writes if there are enough of them. view is held to write.
+func (s *Shard) storeIfFull() error {
+	size := s.unstoredWrites().b.Len()
+	if m, ok := s.machine.(machine.Deferring); ok {
+		size += m.DeferredBytes()
+	}
+	if size < s.maxUnstored() {
+		return nil
+	}
+	return s.storeLocked()
+}
+
+// storeApplied brings the store up to the last applied entry.
+func (s *Shard) storeApplied() error {
+	s.view.RLock()
+	defer s.view.RUnlock()
+	return s.storeLocked()
+}
+
+// storeLocked is storeApplied for callers that hold view, to read or to write.
+func (s *Shard) storeLocked() error {
+	u := &s.unstored
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.err != nil || !u.entries {
+		return u.err
+	}
+	w := s.unstoredWrites()
+	if m, ok := s.machine.(machine.Deferring); ok {
+		m.WriteDeferred(w)
+	}
+	w.keep(w.b.Set(metaKey(s.id, keyPosition), s.position.append(nil), nil))
+	if w.err == nil {
+		w.err = w.b.Commit(pebble.NoSync)
+	}
+	if w.err != nil {
+		u.err = fmt.Errorf("shard %d: write state: %w", s.id, w.err)
+		s.node.fatal(u.err)
+		return u.err
+	}
+	w.b.Reset()
+	w.prefix, u.entries = nil, false // the next entry may belong to another generation
+	return nil
+}
+
+// viewReader reads a shard's state while view is held. Most views read only the machine, so the store is brought up
+// to date at the first read.
+type viewReader struct{ s *Shard }
+
+func (v viewReader) open() machine.Reader {
+	if err := v.s.storeLocked(); err != nil {
+		return failedReader{err}
+	}
+	return reader{v.s.node.store.db, prefix(v.s.id, v.s.position.generation)}
+}
+
+func (v viewReader) Get(key []byte) ([]byte, bool, error) { return v.open().Get(key) }
+
+func (v viewReader) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
+	return v.open().Scan(lo, hi, reverse, visit)
+}
+
+// failedReader stands for a store that is behind the machine for good. Reading it would look like lost data.
+type failedReader struct{ err error }
+
+func (f failedReader) Get([]byte) ([]byte, bool, error)                         { return nil, false, f.err }
+func (f failedReader) Scan(_, _ []byte, _ bool, _ func(_, _ []byte) bool) error { return f.err }
+func (failedReader) Close() error                                               { return nil }
