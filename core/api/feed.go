@@ -46,8 +46,9 @@ type cursor struct {
 // A feed is one edge's subscriptions. The Feed call owns it: one goroutine reads subscriptions, the handler sends. A
 // slow edge blocks only its own sender, and its cursors wait.
 type feed struct {
-	s    *Server
-	wake chan struct{} // capacity 1: dirty is not empty
+	s     *Server
+	wake  chan struct{} // capacity 1: dirty is not empty
+	packs bool          // from the hello; set before the sender starts
 
 	mu      sync.Mutex // guards the fields below, and dirty and gone of every cursor
 	cursors map[string]*cursor
@@ -117,7 +118,7 @@ func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct
 			if hello || r.Hello.GetIncarnation() == 0 {
 				return status.Error(codes.InvalidArgument, "send exactly one hello, with the edge's incarnation")
 			}
-			hello = true
+			hello, f.packs = true, r.Hello.GetPacks()
 			close(greeted)
 		case *rpc.FeedRequest_Subscribe:
 			if !hello {
@@ -207,7 +208,7 @@ func (f *feed) take(empty []*cursor) []*cursor {
 
 // send owns the sending side of the stream. In each round it serves every dirty cursor once.
 func (f *feed) send(ctx context.Context, stream rpc.Core_FeedServer, broken <-chan error) error {
-	w := &feedWriter{s: f.s, stream: stream}
+	w := &feedWriter{s: f.s, stream: feedPacker{send: stream.Send, packs: f.packs}}
 	var round []*cursor
 	var later []*cursor // cursors with a delayed update, sorted by time because the delay is the same for all
 	timer := time.NewTimer(time.Hour)
@@ -230,6 +231,9 @@ func (f *feed) send(ctx context.Context, stream rpc.Core_FeedServer, broken <-ch
 			if hold {
 				later = append(later, c)
 			}
+		}
+		if err := w.stream.flush(); err != nil {
+			return err
 		}
 		if len(round) > 0 {
 			clear(round)
@@ -261,7 +265,7 @@ func (f *feed) send(ctx context.Context, stream rpc.Core_FeedServer, broken <-ch
 // feedWriter sends the data of one cursor at a time.
 type feedWriter struct {
 	s      *Server
-	stream rpc.Core_FeedServer
+	stream feedPacker
 	blocks []room.Block
 }
 
@@ -378,6 +382,7 @@ func (w *feedWriter) sendBlocks(c *cursor, blocks []room.Block) error {
 			for i := range blocks[1:n] {
 				joined = append(joined, blocks[1+i].Records...)
 				m.Count += blocks[1+i].Count
+				m.Traces = append(m.Traces, blocks[1+i].Traces...)
 			}
 			m.Records, m.Crc = joined, protocol.CRC(joined)
 		}
@@ -408,6 +413,9 @@ func (w *feedWriter) sendHistory(ctx context.Context, c *cursor, info room.Info)
 		first := c.next
 		c.tails.advance(c, info.First)
 		return w.sendGap(c, info.Epoch, first, info.First-1, "trimmed")
+	}
+	if err := w.stream.flush(); err != nil { // other rooms do not wait for the disk
+		return err
 	}
 	page, perr, err := w.s.readHistory(ctx, w.s.feedReads, c.shard, info, c.next, protocol.MaxHistory, feedRound, false)
 	switch {

@@ -53,7 +53,7 @@ func (o *outbox) mergeLocked(a answer) bool {
 		len(r.GetResults())+len(a.results.GetResults()) > maxProposalCommands {
 		return false
 	}
-	r.Results = append(r.Results[:len(r.Results):len(r.Results)], a.results.GetResults()...)
+	r.Results = append(r.Results, a.results.GetResults()...)
 	r.TimeMs = a.results.GetTimeMs()
 	last.cost += a.cost
 	return true

@@ -130,11 +130,19 @@ func (f *feeds) receive(stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.Fee
 		defer f.mu.Unlock()
 		return f.subs[room]
 	}
+	var frames []*rpc.FeedResponse
 	for {
-		m, err := stream.Recv()
-		if err != nil {
-			return fmt.Errorf("receive feed from core: %w", err)
+		if len(frames) == 0 {
+			m, err := stream.Recv()
+			if err != nil {
+				return fmt.Errorf("receive feed from core: %w", err)
+			}
+			if frames = m.GetPack(); len(frames) == 0 {
+				frames = append(frames, m)
+			}
 		}
+		m := frames[0]
+		frames = frames[1:]
 		switch r := m.GetFrame().(type) {
 		case *rpc.FeedResponse_Subscribed:
 			if feed := of(r.Subscribed.GetRoom()); feed != nil {

@@ -1613,6 +1613,7 @@ func (*FeedRequest_Unsubscribe) isFeedRequest_Frame() {}
 type FeedHello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Incarnation   uint64                 `protobuf:"fixed64,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Packs         bool                   `protobuf:"varint,15,opt,name=packs,proto3" json:"packs,omitempty"` // the edge reads FeedResponse.pack
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1652,6 +1653,13 @@ func (x *FeedHello) GetIncarnation() uint64 {
 		return x.Incarnation
 	}
 	return 0
+}
+
+func (x *FeedHello) GetPacks() bool {
+	if x != nil {
+		return x.Packs
+	}
+	return false
 }
 
 // Subscribe: after is the last seq the edge has of this epoch. With epoch 0 the
@@ -1772,6 +1780,7 @@ func (x *Unsubscribe) GetRoom() string {
 
 type FeedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
+	Pack  []*FeedResponse        `protobuf:"bytes,15,rep,name=pack,proto3" json:"pack,omitempty"` // in place of a frame: several, in order, none of them a pack
 	// Types that are valid to be assigned to Frame:
 	//
 	//	*FeedResponse_Subscribed
@@ -1812,6 +1821,13 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
 	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *FeedResponse) GetPack() []*FeedResponse {
+	if x != nil {
+		return x.Pack
+	}
+	return nil
 }
 
 func (x *FeedResponse) GetFrame() isFeedResponse_Frame {
@@ -4399,17 +4415,19 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\x19.barrage.rpc.v1.FeedHelloH\x00R\x05hello\x129\n" +
 	"\tsubscribe\x18\x02 \x01(\v2\x19.barrage.rpc.v1.SubscribeH\x00R\tsubscribe\x12?\n" +
 	"\vunsubscribe\x18\x03 \x01(\v2\x1b.barrage.rpc.v1.UnsubscribeH\x00R\vunsubscribeB\a\n" +
-	"\x05frame\"-\n" +
+	"\x05frame\"C\n" +
 	"\tFeedHello\x12 \n" +
-	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\"c\n" +
+	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x14\n" +
+	"\x05packs\x18\x0f \x01(\bR\x05packs\"c\n" +
 	"\tSubscribe\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x16\n" +
 	"\x06recent\x18\x04 \x01(\rR\x06recent\"!\n" +
 	"\vUnsubscribe\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\x97\x02\n" +
-	"\fFeedResponse\x12<\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\xc9\x02\n" +
+	"\fFeedResponse\x120\n" +
+	"\x04pack\x18\x0f \x03(\v2\x1c.barrage.rpc.v1.FeedResponseR\x04pack\x12<\n" +
 	"\n" +
 	"subscribed\x18\x01 \x01(\v2\x1a.barrage.rpc.v1.SubscribedH\x00R\n" +
 	"subscribed\x12-\n" +
@@ -4789,129 +4807,130 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	24, // 17: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
 	25, // 18: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
 	26, // 19: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
-	28, // 20: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
-	29, // 21: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
-	31, // 22: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
-	32, // 23: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
-	33, // 24: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	65, // 25: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	66, // 26: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	30, // 27: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	67, // 28: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	67, // 29: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	65, // 30: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	66, // 31: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	67, // 32: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	22, // 33: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	18, // 34: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	19, // 35: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	20, // 36: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	68, // 37: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	61, // 38: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	64, // 39: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	69, // 40: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	68, // 41: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	51, // 42: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	61, // 43: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	52, // 44: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	65, // 45: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	56, // 46: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	70, // 47: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	15, // 48: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	23, // 49: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	34, // 50: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	38, // 51: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	40, // 52: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	13, // 53: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	7,  // 54: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 55: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	0,  // 56: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	4,  // 57: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	71, // 58: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	44, // 59: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	40, // 60: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	72, // 61: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	46, // 62: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	50, // 63: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	42, // 64: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	73, // 65: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	7,  // 66: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	12, // 67: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	0,  // 68: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	50, // 69: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	50, // 70: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	74, // 71: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	54, // 72: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	55, // 73: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	40, // 74: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	34, // 75: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	38, // 76: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	50, // 77: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	75, // 78: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	76, // 79: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	77, // 80: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	58, // 81: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	73, // 82: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	40, // 83: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	71, // 84: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	36, // 85: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	49, // 86: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	78, // 87: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	79, // 88: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	80, // 89: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	81, // 90: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	50, // 91: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12, // 92: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	17, // 93: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	27, // 94: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	35, // 95: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	39, // 96: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	41, // 97: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14, // 98: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,  // 99: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11, // 100: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,  // 101: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,  // 102: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	82, // 103: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	45, // 104: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	41, // 105: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	82, // 106: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	47, // 107: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	52, // 108: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	43, // 109: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	64, // 110: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	7,  // 111: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 112: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,  // 113: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	53, // 114: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	52, // 115: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	82, // 116: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	82, // 117: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	57, // 118: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	56, // 119: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	35, // 120: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	39, // 121: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	83, // 122: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	82, // 123: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	82, // 124: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	82, // 125: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	59, // 126: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	48, // 127: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	66, // 128: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	82, // 129: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	37, // 130: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	82, // 131: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	82, // 132: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	82, // 133: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	82, // 134: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	82, // 135: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,  // 136: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 137: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	93, // [93:138] is the sub-list for method output_type
-	48, // [48:93] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	27, // 20: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
+	28, // 21: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
+	29, // 22: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
+	31, // 23: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
+	32, // 24: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
+	33, // 25: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
+	65, // 26: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	66, // 27: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	30, // 28: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	67, // 29: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	67, // 30: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	65, // 31: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	66, // 32: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	67, // 33: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	22, // 34: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	18, // 35: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	19, // 36: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	20, // 37: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	68, // 38: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	61, // 39: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	64, // 40: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	69, // 41: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	68, // 42: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	51, // 43: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	61, // 44: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	52, // 45: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	65, // 46: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	56, // 47: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	70, // 48: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	15, // 49: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	23, // 50: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	34, // 51: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	38, // 52: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	40, // 53: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	13, // 54: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	7,  // 55: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	9,  // 56: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	0,  // 57: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	4,  // 58: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	71, // 59: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	44, // 60: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	40, // 61: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	72, // 62: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	46, // 63: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	50, // 64: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	42, // 65: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	73, // 66: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	7,  // 67: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	12, // 68: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	0,  // 69: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	50, // 70: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	50, // 71: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	74, // 72: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	54, // 73: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	55, // 74: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	40, // 75: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	34, // 76: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	38, // 77: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	50, // 78: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	75, // 79: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	76, // 80: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	77, // 81: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	58, // 82: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	73, // 83: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	40, // 84: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	71, // 85: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	36, // 86: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	49, // 87: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	78, // 88: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	79, // 89: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	80, // 90: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	81, // 91: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	50, // 92: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	12, // 93: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	17, // 94: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	27, // 95: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	35, // 96: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	39, // 97: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	41, // 98: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	14, // 99: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	7,  // 100: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	11, // 101: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	2,  // 102: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	5,  // 103: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	82, // 104: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	45, // 105: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	41, // 106: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	82, // 107: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	47, // 108: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	52, // 109: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	43, // 110: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	64, // 111: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	7,  // 112: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,  // 113: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	2,  // 114: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	53, // 115: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	52, // 116: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	82, // 117: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	82, // 118: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	57, // 119: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	56, // 120: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	35, // 121: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	39, // 122: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	83, // 123: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	82, // 124: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	82, // 125: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	82, // 126: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	59, // 127: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	48, // 128: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	66, // 129: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	82, // 130: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	37, // 131: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	82, // 132: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	82, // 133: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	82, // 134: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	82, // 135: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	82, // 136: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	7,  // 137: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,  // 138: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	94, // [94:139] is the sub-list for method output_type
+	49, // [49:94] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
