@@ -34,6 +34,18 @@ const (
 	// would contain only the first publish.
 	gatherMin = time.Millisecond
 	gatherMax = 5 * time.Millisecond
+	// paceEvery is the time between two entries of less than paceBytes, while the pacer is on. So a shard with a
+	// thousand messages a second writes 200 entries, and a message waits 2.5 ms on average.
+	paceEvery = 5 * time.Millisecond
+	paceBytes = 8 << 10
+	// paceSlack is how much longer a paced entry waits for a section to wake the proposer. A timer costs more.
+	paceSlack = time.Millisecond
+	// paceSections is how many sections a paced entry must have for the wait to have paid: about 500 a second.
+	paceSections = 3
+	// paceCredit bounds the waits in a row that may not pay. The pacer is then off for at least paceRest entries, so
+	// that its trials delay less than one entry in a hundred.
+	paceCredit = 6
+	paceRest   = 128
 	// busyBytes is the size of an entry from which a shard counts as busy: about six chat messages.
 	busyBytes = 1 << 10
 	// quietFor is how long nothing must have been proposed before the followers of a busy shard are notified of the

@@ -21,6 +21,8 @@ import (
 //   - Other entries are in flight, and the previous one was proposed batchDelayFar ago, or batchDelayNear within a
 //     region.
 //
+// While the pacer is on, a small entry also waits until paceEvery has passed since the previous one.
+//
 // Its two goroutines run from start until wait returns.
 type proposer struct {
 	shard *Shard
@@ -32,8 +34,11 @@ type proposer struct {
 	inFlight   int // entries that were proposed and have no outcome yet
 	leading    bool
 	closed     bool
-	last       time.Time     // when an entry was last proposed
+	last       time.Time // when an entry was last proposed
+	arrived    time.Time // when a section was last queued
+	pacer      pacer
 	busy       bool          // whether the last entry had busyBytes or more
+	large      bool          // whether it had paceBytes or more
 	ended      time.Time     // when the last entry had its outcome
 	avgCommit  time.Duration // average duration of a commit, smoothed
 	bestCommit time.Duration // shortest duration of a commit; it slowly increases again
@@ -131,7 +136,10 @@ func (p *proposer) submit(sec section) error {
 	case p.bytes+len(sec.bytes) > maxPending:
 		return ErrOverloaded
 	}
-	p.queue = append(p.queue, sec)
+	if p.inFlight > 0 {
+		p.pacer.overlap()
+	}
+	p.queue, p.arrived = append(p.queue, sec), time.Now()
 	p.grow(len(sec.bytes))
 	p.wakeIfReady()
 	return nil
@@ -152,10 +160,17 @@ func (p *proposer) due() time.Duration {
 		return max(0, batchDelayNear-time.Since(p.last))
 	case p.inFlight > 0:
 		return max(0, batchDelayFar-time.Since(p.last))
+	case p.paced():
+		return max(0, paceEvery-time.Since(p.last))
 	case p.busy:
 		return max(0, min(max(p.avgCommit/2, gatherMin), gatherMax)-time.Since(p.ended))
 	}
 	return 0
+}
+
+// paced reports whether the next entry waits for the pacer.
+func (p *proposer) paced() bool {
+	return p.pacer.on() && p.inFlight == 0 && p.bytes < paceBytes && !p.large
 }
 
 // committed updates the durations of a commit.
@@ -198,6 +213,8 @@ func (p *proposer) wakeIfReady() (ready bool) {
 		return true
 	case !p.notifyAt.IsZero() && p.quiet():
 		p.wakeAt(p.notifyAt)
+	case len(p.queue) > 0 && p.paced() && !p.closed:
+		p.wakeAt(p.last.Add(paceEvery + paceSlack))
 	case len(p.queue) > 0 && p.inFlight < maxInFlight && !p.closed:
 		p.wakeAt(time.Now().Add(p.due()))
 	}
@@ -270,6 +287,9 @@ func (p *proposer) next() ([]section, bool) {
 		}
 	}
 	p.notifyAt = time.Time{} // this entry notifies them
+	if p.timer.Stop() {
+		p.timerAt = time.Time{}
+	}
 	n, size := 0, 0
 	for n < len(p.queue) && size < entryBytes {
 		size += len(p.queue[n].bytes)
@@ -280,7 +300,8 @@ func (p *proposer) next() ([]section, bool) {
 	p.grow(-size)
 	p.inFlight++
 	p.last = time.Now()
-	p.busy = size >= busyBytes
+	p.busy, p.large = size >= busyBytes, size >= paceBytes
+	p.pacer.proposed(n, p.last.Sub(p.arrived))
 	return take, true
 }
 
@@ -340,7 +361,9 @@ func (p *proposer) finish() {
 		}
 		if err == nil && peers && p.quiet() {
 			p.notifyAt = time.Now()
-			if p.busy {
+			if p.paced() {
+				p.notifyAt = p.last.Add(paceEvery + paceSlack)
+			} else if p.busy {
 				p.notifyAt = p.notifyAt.Add(quietFor)
 			}
 		}

@@ -1,0 +1,34 @@
+package replica
+
+import "time"
+
+// A pacer decides whether small entries are kept paceEvery apart. An entry costs the same syncs and messages however
+// little it holds, so that pays when many senders publish independently of each other. It does not pay in a quiet
+// shard, or when the senders wait for their answers. The pacer tells these apart by what waiting has brought.
+type pacer struct {
+	credit int // how many more waits may bring nothing; 0: entries are not paced
+	rest   int // entries until the next trial
+}
+
+// on reports whether entries are paced.
+func (p *pacer) on() bool { return p.credit > 0 }
+
+// overlap is called when a section arrives while an entry is in flight. That starts a trial.
+func (p *pacer) overlap() {
+	if p.credit == 0 && p.rest == 0 {
+		p.credit = 1
+	}
+}
+
+// proposed is called for each entry, with its number of sections, and the time since the last of them arrived.
+func (p *pacer) proposed(sections int, silence time.Duration) {
+	switch {
+	case !p.on():
+		p.rest = max(p.rest-1, 0)
+	case sections >= paceSections && silence < paceEvery/2:
+		p.credit = min(p.credit+1, paceCredit)
+	default:
+		p.credit--
+		p.rest = paceRest
+	}
+}
