@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/peer/socket"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -154,7 +155,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		}
 	}
 	power := &outage.Switch{}
-	ln, opts.Dial = power.Listener(ln), power.Dial(opts.Dial)
+	ln, opts.Dial = power.Listener(socket.Listener(ln)), power.Dial(opts.Dial)
 	c := &Core{
 		cfg: cfg, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, secure: opts.Credentials,
 		fatal: make(chan error, 1), cancel: func() {},
@@ -192,7 +193,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	})
 	c.wg.Go(func() { c.becomeMember(life) })
 	c.wg.Go(func() {
-		power.Follow(life, cfg.Region, rpc.PartCore, self.GetId(), func() *rpc.ControlState { s, _ := c.State(); return s }, c.controlTime, opts.Log)
+		power.Follow(life, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
 	})
 	c.log.Info("core node serves", "node", self.GetId(), "region", self.GetRegion(), "address", c.address, "shards", len(c.member.Shards))
 	return c, nil

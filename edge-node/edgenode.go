@@ -257,7 +257,9 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e.cancel = cancel
 	e.following.Go(func() {
-		e.outage.Follow(life, cfg.Region, rpc.PartEdge, cfg.Name, e.core.State, e.core.ControlTime, opts.Log)
+		changed := e.core.Watch()
+		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
+		e.outage.Follow(life, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
 	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
 	return e, nil

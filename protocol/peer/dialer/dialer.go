@@ -10,6 +10,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/peer/socket"
 )
 
 // AttemptDelay is how long an address is tried alone before the next one is tried in
@@ -22,7 +24,8 @@ type Dial = func(ctx context.Context, address string) (net.Conn, error)
 
 // TCP is the default Dial.
 func TCP(ctx context.Context, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	return socket.Direct(conn), err
 }
 
 // Race returns the connection that is established first. The addresses are tried in

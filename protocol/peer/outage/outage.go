@@ -75,22 +75,26 @@ func (s *Switch) on() {
 	}
 }
 
-const (
-	// checkEvery is how often the control state is checked for a new drill.
-	checkEvery = 100 * time.Millisecond
-	// maxLead bounds the wait for the start of a drill, in case a clock is wrong.
-	maxLead = 2 * time.Second
-)
+// maxLead bounds the wait for the start of a drill, in case a clock is wrong.
+const maxLead = 2 * time.Second
+
+// A Watch returns the control state, and a channel that is ready when it may have changed.
+type Watch func() (*rpc.ControlState, <-chan struct{})
 
 // Follow cuts the process off from the network during each drill that includes it, until
 // ctx ends. now returns core's time in Unix milliseconds. The process cannot hear from
 // core during an outage, so it measures the duration with its own clock.
-func (s *Switch) Follow(ctx context.Context, region, part, name string, state func() *rpc.ControlState, now func() int64, log *slog.Logger) {
+func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Watch, now func() int64, log *slog.Logger) {
 	defer s.on()
 	var done int64 // start of the last drill that included this process
-	for pause(ctx, checkEvery) {
-		d, now := state().GetDrill(), now()
+	for ctx.Err() == nil {
+		state, changed := watch()
+		d, now := state.GetDrill(), now()
 		if d.GetBeginsMs() == done || now >= rpc.DrillEnd(d) || !rpc.DrillHits(d, region, part, name) {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
 			continue
 		}
 		done = d.GetBeginsMs()

@@ -129,19 +129,23 @@ func TestFollowMeasuresTheOutageWithItsOwnClock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
+				const checkEvery = 100 * time.Millisecond
 				var s Switch
 				var state atomic.Pointer[rpc.ControlState]
+				changed := make(chan struct{}, 1)
+				watch := func() (*rpc.ControlState, <-chan struct{}) { return state.Load(), changed }
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				ended := make(chan struct{})
 				go func() {
 					defer close(ended)
-					s.Follow(ctx, "eu", rpc.PartEdge, "e1", state.Load, func() int64 { return time.Now().UnixMilli() }, slog.New(slog.DiscardHandler))
+					s.Follow(ctx, "eu", rpc.PartEdge, "e1", watch, func() int64 { return time.Now().UnixMilli() }, slog.New(slog.DiscardHandler))
 				}()
 				time.Sleep(checkEvery)
 				began := time.Now()
 				c.drill.BeginsMs += began.UnixMilli()
 				state.Store(&rpc.ControlState{Drill: c.drill})
+				changed <- struct{}{}
 				var from, to time.Duration
 				for t := time.Duration(0); t < 20*time.Second; t += checkEvery / 2 {
 					time.Sleep(checkEvery / 2)

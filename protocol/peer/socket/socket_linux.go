@@ -1,0 +1,88 @@
+//go:build !race
+
+package socket
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"unsafe"
+)
+
+// maxCall bounds the bytes of one system call, because the goroutine cannot be preempted during it.
+const maxCall = 256 << 10
+
+// Direct returns a connection that behaves like c. Anything but a TCP connection is returned as it is.
+func Direct(c net.Conn) net.Conn {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return c
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return c
+	}
+	return &conn{tcp, raw}
+}
+
+type conn struct {
+	*net.TCPConn
+	raw syscall.RawConn
+}
+
+func (c *conn) Read(p []byte) (int, error) {
+	if len(p) == 0 {
+		return c.TCPConn.Read(p)
+	}
+	var n int
+	var errno syscall.Errno
+	err := c.raw.Read(func(fd uintptr) bool {
+		n, errno = call(syscall.SYS_READ, fd, p)
+		return errno != syscall.EAGAIN
+	})
+	if err == nil && errno == 0 && n == 0 {
+		return 0, io.EOF
+	}
+	return n, c.failure("read", err, errno)
+}
+
+func (c *conn) Write(p []byte) (int, error) {
+	var written int
+	var errno syscall.Errno
+	err := c.raw.Write(func(fd uintptr) bool {
+		for errno = 0; written < len(p) && errno == 0; {
+			var n int
+			n, errno = call(syscall.SYS_WRITE, fd, p[written:])
+			written += n
+		}
+		return errno != syscall.EAGAIN
+	})
+	return written, c.failure("write", err, errno)
+}
+
+// call reads or writes once. p is not empty.
+func call(trap, fd uintptr, p []byte) (int, syscall.Errno) {
+	for {
+		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&p[0])), uintptr(min(len(p), maxCall)))
+		if errno == 0 {
+			return int(n), 0
+		}
+		if errno != syscall.EINTR {
+			return 0, errno
+		}
+	}
+}
+
+// failure returns the error that package net would return, or nil. waiting is the error of a deadline or of Close.
+func (c *conn) failure(op string, waiting error, errno syscall.Errno) error {
+	if waiting == nil && errno == 0 {
+		return nil
+	}
+	cause := errors.Unwrap(waiting)
+	if cause == nil {
+		cause = os.NewSyscallError(op, errno)
+	}
+	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: cause}
+}
