@@ -61,7 +61,7 @@ func Default() Config {
 		Region:    "local",
 		Data:      "core-data",
 		Listen:    "127.0.0.1:7000",
-		Shards:    8,
+		Shards:    1,
 		Survive:   "region",
 		TLS:       "core-tls",
 		Heartbeat: time.Second,

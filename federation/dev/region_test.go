@@ -139,7 +139,7 @@ func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three core nodes, and clients that take their time")
 	}
-	const talkers, shards = 12, 8 // and control, which has no home
+	const talkers, shards = 12, 1 // and control, which has no home
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms", "--data", dir)
 	hosts := dev.hosts()

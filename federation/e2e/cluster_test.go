@@ -37,6 +37,7 @@ type cluster struct {
 type clusterOptions struct {
 	tags    string   // of the build
 	program string   // that is run instead of a build
+	shards  int      // 0: the default
 	edge    []string // further flags of the edges
 	regions []string // of the core nodes and of the edges, by their number; empty: all stand in one
 
@@ -99,6 +100,9 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 		}
 		if i == 0 {
 			args = append(args, "--bootstrap")
+		}
+		if o.shards > 0 {
+			args = append(args, "--shards", fmt.Sprint(o.shards))
 		}
 		args = append(args, o.region(i)...)
 		c.cores = append(c.cores, newProcess(t, name, bin, ops, args...))

@@ -167,7 +167,7 @@ func TestCompose(t *testing.T) {
 		return nil
 	})
 
-	const shards = 9 // with the control shard
+	const shards = 2 // with the control shard
 	nodes := operator{bin: barrage(t, ""), server: c.address("core-2") + ":7000", dir: filepath.Join(c.dir, "keys", "operator")}
 	within(t, "every shard is on three nodes", func() error {
 		out, err := nodes.try(t, "core", "status")

@@ -55,7 +55,7 @@ func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
 	}
 	s := seed(t)
 	source := rand.New(rand.NewPCG(s, 1))
-	c := startCluster(t, clusterOptions{})
+	c := startCluster(t, clusterOptions{shards: 8})
 	l := startLoad(t, c, loadOptions{rooms: 50, perRoom: 4, pause: 200 * time.Millisecond, seed: s})
 	l.progress(t, 500)
 
@@ -111,7 +111,7 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 		v := newVolume(t, "c"+strconv.Itoa(i+1), 1500)
 		volumes, dirs = append(volumes, v), append(dirs, v.dir)
 	}
-	c := startCluster(t, clusterOptions{data: dirs})
+	c := startCluster(t, clusterOptions{data: dirs, shards: 3})
 	l := startLoad(t, c, loadOptions{rooms: 20, perRoom: 2, pause: 20 * time.Millisecond, seed: s})
 	for cut := range cuts {
 		l.progress(t, 300)

@@ -215,7 +215,7 @@ func defaults() Fleet {
 		Git:        Git{Branch: "main", Interval: time.Minute},
 		Flux:       Flux{Registry: "ghcr.io/fluxcd", Timeout: 5 * time.Minute},
 		Secrets:    Secrets{Certificates: BySecret},
-		Core:       Core{Shards: 8, Survive: "region", Storage: 20 << 30, CPU: "1", Memory: 2 << 30},
+		Core:       Core{Shards: 1, Survive: "region", Storage: 20 << 30, CPU: "1", Memory: 2 << 30},
 		Edge:       Edge{PerPod: 20_000, CPU: "1", Memory: 2 << 30, Drain: 20 * time.Second, TLS: true, Service: "LoadBalancer"},
 		Federation: Federation{Replicas: 1},
 		Predictor:  Predictor{Mode: "forecast-only", Autoscaler: Adapter, Lead: 90 * time.Second},

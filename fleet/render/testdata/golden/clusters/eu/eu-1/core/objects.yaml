@@ -51,7 +51,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 3cca651e20f769d8
+        barrage.im/config: 07f65786ff684d02
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"
         prometheus.io/scrape: "true"
@@ -253,7 +253,7 @@ data:
     log:
       format: json
     region: eu
-    shards: 8
+    shards: 1
     storage:
       ballast: 256MiB
       cache: 512MiB

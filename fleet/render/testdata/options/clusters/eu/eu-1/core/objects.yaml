@@ -51,7 +51,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 8cf1ada678bf9d59
+        barrage.im/config: 3b45accf4b34a5b5
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
@@ -256,7 +256,7 @@ data:
     log:
       format: json
     region: eu
-    shards: 8
+    shards: 1
     storage:
       ballast: 256MiB
       cache: 512MiB
