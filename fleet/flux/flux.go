@@ -1,57 +1,79 @@
-// Package flux generates the manifests of Flux's own components, of the release in
-// go.mod. It needs no network. No other package imports flux2.
+// Package flux has the manifests of Flux's own components, of the release in go.mod. It
+// needs no network.
+//
+// Flux's generator runs ahead of time, in the command gen. It executes templates, and the
+// linker keeps every exported method in a program that does so (ADR 33).
 package flux
 
 import (
 	"bytes"
+	"cmp"
+	"compress/gzip"
 	_ "embed"
 	"fmt"
-	"os"
-	"slices"
-
-	"github.com/fluxcd/flux2/v2/pkg/manifestgen/install"
-	"github.com/fluxcd/pkg/tar"
+	"io"
+	"regexp"
+	"strings"
 )
 
 //go:generate go run ./gen
 
-// version of Flux.
-const version = "v2.9.5"
+// The embedded manifests have these words in place of the options.
+const (
+	RegistryPlaceholder = "registry.placeholder.invalid"
+	PullPlaceholder     = "pull.placeholder.invalid"
+)
 
-// namespace of Flux.
-const namespace = "flux-system"
+// pullLines name the Secret in a Deployment.
+const pullLines = "      imagePullSecrets:\n      - name: " + PullPlaceholder + "\n"
 
-//go:embed manifests.tar.gz
-var bundle []byte
+var (
+	//go:embed usual.yaml.gz
+	usual []byte
+	//go:embed images.yaml.gz
+	withImages []byte
+)
 
 // Options of the components.
 type Options struct {
-	Registry string // where the images come from
+	Registry string // where the images come from; empty: Docker Hub
 	Pull     string // Secret with which they are pulled; empty: none
 	Images   bool   // include the two controllers that look for new images
 }
 
-// Components returns gotk-components.yaml. It needs a temporary directory, because
-// install.Generate writes to one.
+// Components returns gotk-components.yaml.
 func Components(o Options) ([]byte, error) {
-	dir, err := os.MkdirTemp("", "flux-")
-	if err != nil {
-		return nil, err
+	if !plain(o.Registry) {
+		return nil, fmt.Errorf("flux.registry %q is not the name of a registry: use a host and a path, such as ghcr.io/fluxcd", o.Registry)
 	}
-	defer os.RemoveAll(dir)
-	if err := tar.Untar(bytes.NewReader(bundle), dir, tar.WithMaxUntarSize(-1)); err != nil {
+	if !plain(o.Pull) {
+		return nil, fmt.Errorf("flux.pull %q is not the name of a Secret: use small letters, digits, hyphens and dots", o.Pull)
+	}
+	packed := usual
+	if o.Images {
+		packed = withImages
+	}
+	text, err := unpack(packed)
+	if err != nil {
 		return nil, fmt.Errorf("unpack Flux's manifests: %w", err)
 	}
-	g := install.MakeDefaultOptions()
-	g.Version, g.Namespace, g.Registry, g.ImagePullSecret = version, namespace, o.Registry, o.Pull
-	g.Components = []string{"source-controller", "kustomize-controller", "notification-controller"}
-	g.ComponentsExtra = nil
-	if o.Images {
-		g.Components = slices.Concat(g.Components, []string{"image-reflector-controller", "image-automation-controller"})
+	if o.Pull == "" {
+		text = strings.ReplaceAll(text, pullLines, "")
 	}
-	m, err := install.Generate(g, dir)
+	options := strings.NewReplacer(RegistryPlaceholder, cmp.Or(o.Registry, "fluxcd"), PullPlaceholder, o.Pull)
+	return []byte(options.Replace(text)), nil
+}
+
+// plain says whether an option can be written into YAML without quotes.
+func plain(option string) bool {
+	return regexp.MustCompile(`^(\w([\w.:/-]*[\w./-])?)?$`).MatchString(option)
+}
+
+func unpack(packed []byte) (string, error) {
+	z, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
-		return nil, fmt.Errorf("generate Flux's components: %w", err)
+		return "", err
 	}
-	return []byte(m.Content), nil
+	text, err := io.ReadAll(z)
+	return string(text), err
 }

@@ -1,7 +1,6 @@
 package flux
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -27,9 +26,12 @@ func TestComponentsAreWhole(t *testing.T) {
 	}
 }
 
-func TestTheVersionIsThatOfTheModule(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Version}}", "github.com/fluxcd/flux2/v2").Output()
-	if err != nil || strings.TrimSpace(string(out)) != version {
-		t.Errorf("go.mod has %s, the bundle is of %s: %v", out, version, err)
+func TestOptionsCannotChangeTheYAML(t *testing.T) {
+	for _, bad := range []string{"a\nb: c", "a #b", "{a}", "a:", "-", "*a"} {
+		for key, o := range map[string]Options{"flux.registry": {Registry: bad}, "flux.pull": {Pull: bad}} {
+			if _, err := Components(o); err == nil || !strings.Contains(err.Error(), key) {
+				t.Errorf("%s %q: %v", key, bad, err)
+			}
+		}
 	}
 }

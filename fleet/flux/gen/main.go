@@ -1,7 +1,8 @@
-// Command gen builds the bundle of manifests from which package flux generates Flux's
-// own components. It reads the Go modules of Flux's release, not the release page.
+// Command gen generates the components that package flux embeds. It reads the Go modules
+// of Flux's release, not the release page. The bundle of manifests that it builds from
+// them is kept, so that tests can run Flux's generator without a network.
 //
-//	go generate ./fleet/flux    # writes fleet/flux/manifests.tar.gz
+//	go generate ./fleet/flux    # writes *.yaml.gz and gen/testdata/manifests.tar.gz
 package main
 
 import (
@@ -31,7 +32,7 @@ var modules = map[string]string{
 }
 
 func main() {
-	if err := run("manifests.tar.gz"); err != nil {
+	if err := run("gen/testdata/manifests.tar.gz"); err != nil {
 		fmt.Fprintln(os.Stderr, "gen:", err)
 		os.Exit(1)
 	}
@@ -62,7 +63,10 @@ func run(out string) error {
 			return err
 		}
 	}
-	return write(out, files)
+	if err := write(out, files); err != nil {
+		return err
+	}
+	return writeComponents(out)
 }
 
 // component builds the manifests of one controller. The kustomization is from flux2;
