@@ -13,6 +13,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -221,7 +222,9 @@ type target struct {
 	size size
 }
 
-var nameForm = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_-]{0,99}$`)
+var nameForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_-]{0,99}$`)
+})
 
 // target reads a trigger's metadata. It ignores scalerAddress and other keys that are
 // only for KEDA.
@@ -234,7 +237,7 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 	if name := data["metricName"]; name != "" {
 		t.name = name
 	}
-	if !nameForm.MatchString(t.name) {
+	if !nameForm().MatchString(t.name) {
 		return bad("metricName %q: use letters, digits, _ and -, 100 at most", t.name)
 	}
 	if region := data["region"]; region != "" && region != s.region {
