@@ -269,7 +269,8 @@ func (c *Client) begin(l *link) {
 		ln.restart(c.lease(), now)
 	}
 	c.mu.Unlock()
-	c.expire() // answers the commands that restart gave up
+	c.watchers.wake() // ControlTime is known from here on
+	c.expire()        // answers the commands that restart gave up
 	if before != nil {
 		before.conn.release()
 		c.met.handovers.Inc()
