@@ -40,6 +40,7 @@ type Policy struct {
 	FilterSeverity uint32   `json:"filter_severity,omitempty" yaml:"filter_severity"`
 	Hook           string   `json:"hook,omitempty" yaml:"hook"`
 	Admission      string   `json:"admission,omitempty" yaml:"admission"`
+	Reactions      []string `json:"reactions,omitempty" yaml:"reactions"`
 }
 
 // Size is a number of bytes. In a file it may have a unit, such as 8MiB.

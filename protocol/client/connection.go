@@ -225,6 +225,7 @@ func (c *Client) dropLocked(l *connection, err error) {
 	}
 	l.err = err
 	c.recordLossLocked(l, err)
+	l.endSingleCalls()
 	close(l.done)
 	c.wg.Go(func() { l.conn.Close() }) // Close may block until a write has finished
 	c.lostLocked(l)
@@ -260,6 +261,9 @@ func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
 	l.heard = now
 	if p := f.GetHeartbeatPolicy(); p != nil {
 		c.applyPolicyLocked(l, p)
+	}
+	if m := f.GetReactions(); m != nil { // a reply or a push
+		c.reactionsLocked(l, m, size)
 	}
 	if f.GetId() != 0 {
 		return c.replyLocked(l, f, size)

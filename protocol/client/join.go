@@ -90,6 +90,7 @@ func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size
 	if lost {
 		r.gapEventLocked(gap)
 	}
+	r.watchReactionsLocked(l)
 	if r.first != nil {
 		r.first <- nil
 		r.first = nil

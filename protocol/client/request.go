@@ -15,13 +15,15 @@ import (
 const defaultHistoryLimit = 100
 
 // A call is a command whose caller waits for the reply. If the connection breaks, it is
-// repeated on the next one, which is harmless.
+// repeated on the next one, unless it is single.
 type call struct {
 	frame *wire.ClientFrame
 	once  sync.Once
 	done  chan struct{}
 	reply *wire.ServerFrame
 	err   error
+
+	single bool // a repeat would have a second effect, so the call ends with its connection
 }
 
 func (cl *call) finish(reply *wire.ServerFrame, err error) {
@@ -44,7 +46,10 @@ func (c *Client) call(ctx context.Context, f *wire.ClientFrame) (*wire.ServerFra
 		c.sendLocked(c.current, f, answer{call: cl})
 	}
 	c.mu.Unlock()
+	return c.awaitReply(ctx, cl)
+}
 
+func (c *Client) awaitReply(ctx context.Context, cl *call) (*wire.ServerFrame, error) {
 	select {
 	case <-cl.done:
 		return cl.reply, cl.err

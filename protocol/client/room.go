@@ -43,6 +43,8 @@ type Room struct {
 	role         string     // as of the last join
 	first        chan error // receives the result of the first join; nil afterwards
 
+	reactions reactionTotals // guarded by Client.mu
+
 	mu        sync.Mutex // guards the field below
 	delivered Position   // passed to the application
 }

@@ -207,6 +207,9 @@ type Events struct {
 	// OnSanction: the user was muted, unmuted or banned. After a ban the room is lost,
 	// and OnState is called too.
 	OnSanction func(Sanction)
+	// OnReactions gets the room's totals after the join, and then their changes, at most
+	// twice a second. Without it the server sends none.
+	OnReactions func([]Reaction)
 }
 
 // HistoryOptions select a page. From is inclusive; 0 means the oldest message, or the

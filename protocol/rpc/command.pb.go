@@ -280,6 +280,7 @@ type Command struct {
 	//	*Command_Presence
 	//	*Command_Release
 	//	*Command_Moderate
+	//	*Command_React
 	//	*Command_Tick
 	//	*Command_Term
 	//	*Command_Policies
@@ -374,6 +375,15 @@ func (x *Command) GetModerate() *Moderate {
 	return nil
 }
 
+func (x *Command) GetReact() *React {
+	if x != nil {
+		if x, ok := x.Op.(*Command_React); ok {
+			return x.React
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetTick() *Tick {
 	if x != nil {
 		if x, ok := x.Op.(*Command_Tick); ok {
@@ -462,6 +472,10 @@ type Command_Moderate struct {
 	Moderate *Moderate `protobuf:"bytes,5,opt,name=moderate,proto3,oneof"` // of an edge, or of the leader for an operator
 }
 
+type Command_React struct {
+	React *React `protobuf:"bytes,6,opt,name=react,proto3,oneof"` // from level 2 on
+}
+
 type Command_Tick struct {
 	// From the leader itself (edge 0).
 	Tick *Tick `protobuf:"bytes,16,opt,name=tick,proto3,oneof"`
@@ -500,6 +514,8 @@ func (*Command_Presence) isCommand_Op() {}
 func (*Command_Release) isCommand_Op() {}
 
 func (*Command_Moderate) isCommand_Op() {}
+
+func (*Command_React) isCommand_Op() {}
 
 func (*Command_Tick) isCommand_Op() {}
 
@@ -1197,6 +1213,121 @@ func (x *UserPresence) GetSessions() uint32 {
 	return 0
 }
 
+// React adds the reactions that an edge has counted in a room during half a second.
+type React struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Room   string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Counts []*ReactionCount       `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty"`
+	// All reactions that the edge incarnation has sent to this shard, including these. The
+	// shard ignores a command that does not raise the number, so a repeat counts nothing.
+	Cumulative    uint64 `protobuf:"varint,3,opt,name=cumulative,proto3" json:"cumulative,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *React) Reset() {
+	*x = React{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *React) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*React) ProtoMessage() {}
+
+func (x *React) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use React.ProtoReflect.Descriptor instead.
+func (*React) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *React) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *React) GetCounts() []*ReactionCount {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *React) GetCumulative() uint64 {
+	if x != nil {
+		return x.Cumulative
+	}
+	return 0
+}
+
+type ReactionCount struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReactionCount) Reset() {
+	*x = ReactionCount{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReactionCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReactionCount) ProtoMessage() {}
+
+func (x *ReactionCount) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReactionCount.ProtoReflect.Descriptor instead.
+func (*ReactionCount) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ReactionCount) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ReactionCount) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // Release lets a lane publish to rooms again after one of its publishes was
 // refused there for now (Result.code rate_limited and the like): until then the
 // lane's later publishes to that room are refused too, so that nothing
@@ -1210,7 +1341,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	mi := &file_protocol_rpc_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1353,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	mi := &file_protocol_rpc_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1366,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Release) GetRooms() []string {
@@ -1255,7 +1386,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	mi := &file_protocol_rpc_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1398,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	mi := &file_protocol_rpc_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1411,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{16}
 }
 
 // Term is a new leader's first command: every lease is renewed once, so that an
@@ -1294,7 +1425,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[15]
+	mi := &file_protocol_rpc_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1306,7 +1437,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[15]
+	mi := &file_protocol_rpc_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1319,7 +1450,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Term) GetNode() string {
@@ -1340,7 +1471,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[16]
+	mi := &file_protocol_rpc_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1483,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[16]
+	mi := &file_protocol_rpc_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1496,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -1390,7 +1521,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[17]
+	mi := &file_protocol_rpc_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1533,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[17]
+	mi := &file_protocol_rpc_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1546,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Webhook) GetName() string {
@@ -1471,7 +1602,7 @@ type Webhooks struct {
 
 func (x *Webhooks) Reset() {
 	*x = Webhooks{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[18]
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1614,7 @@ func (x *Webhooks) String() string {
 func (*Webhooks) ProtoMessage() {}
 
 func (x *Webhooks) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[18]
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1627,7 @@ func (x *Webhooks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhooks.ProtoReflect.Descriptor instead.
 func (*Webhooks) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Webhooks) GetVersion() uint64 {
@@ -1523,7 +1654,7 @@ type EventsDelivered struct {
 
 func (x *EventsDelivered) Reset() {
 	*x = EventsDelivered{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[19]
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1666,7 @@ func (x *EventsDelivered) String() string {
 func (*EventsDelivered) ProtoMessage() {}
 
 func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[19]
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1679,7 @@ func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsDelivered.ProtoReflect.Descriptor instead.
 func (*EventsDelivered) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EventsDelivered) GetCursors() []*EventsCursor {
@@ -1569,7 +1700,7 @@ type EventsCursor struct {
 
 func (x *EventsCursor) Reset() {
 	*x = EventsCursor{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1712,7 @@ func (x *EventsCursor) String() string {
 func (*EventsCursor) ProtoMessage() {}
 
 func (x *EventsCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1725,7 @@ func (x *EventsCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsCursor.ProtoReflect.Descriptor instead.
 func (*EventsCursor) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *EventsCursor) GetWebhook() string {
@@ -1629,7 +1760,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1772,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1785,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Policies) GetVersion() uint64 {
@@ -1697,13 +1828,14 @@ type Policy struct {
 	FilterSeverity uint32                 `protobuf:"varint,20,opt,name=filter_severity,json=filterSeverity,proto3" json:"filter_severity,omitempty"` // entries of a lower severity do not count; 0 and 1: all count
 	Hook           string                 `protobuf:"bytes,21,opt,name=hook,proto3" json:"hook,omitempty"`                                            // the external check: off (also when empty), open: pass when it does not answer, closed: refuse then
 	Admission      string                 `protobuf:"bytes,22,opt,name=admission,proto3" json:"admission,omitempty"`                                  // whether the application's back end is asked who may join: off (also when empty), open: everybody may when it does not answer, closed: nobody then
+	Reactions      []string               `protobuf:"bytes,23,rep,name=reactions,proto3" json:"reactions,omitempty"`                                  // the kinds that members may react with; empty: the built-in ones; only "off": none
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1715,7 +1847,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1728,7 +1860,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Policy) GetPattern() string {
@@ -1885,6 +2017,13 @@ func (x *Policy) GetAdmission() string {
 	return ""
 }
 
+func (x *Policy) GetReactions() []string {
+	if x != nil {
+		return x.Reactions
+	}
+	return nil
+}
+
 // Result answers one command of a Section. code is a row of the code table, 0
 // for done.
 type Result struct {
@@ -1902,7 +2041,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1914,7 +2053,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1927,7 +2066,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Result) GetCode() uint32 {
@@ -1998,13 +2137,14 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\";\n" +
 	"\x05Trace\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x04R\aordinal\x12\x18\n" +
-	"\acontext\x18\x02 \x01(\fR\acontext\"\xbe\x05\n" +
+	"\acontext\x18\x02 \x01(\fR\acontext\"\xed\x05\n" +
 	"\aCommand\x12-\n" +
 	"\x05lease\x18\x01 \x01(\v2\x15.barrage.rpc.v1.LeaseH\x00R\x05lease\x123\n" +
 	"\apublish\x18\x02 \x01(\v2\x17.barrage.rpc.v1.PublishH\x00R\apublish\x126\n" +
 	"\bpresence\x18\x03 \x01(\v2\x18.barrage.rpc.v1.PresenceH\x00R\bpresence\x123\n" +
 	"\arelease\x18\x04 \x01(\v2\x17.barrage.rpc.v1.ReleaseH\x00R\arelease\x126\n" +
-	"\bmoderate\x18\x05 \x01(\v2\x18.barrage.rpc.v1.ModerateH\x00R\bmoderate\x12*\n" +
+	"\bmoderate\x18\x05 \x01(\v2\x18.barrage.rpc.v1.ModerateH\x00R\bmoderate\x12-\n" +
+	"\x05react\x18\x06 \x01(\v2\x15.barrage.rpc.v1.ReactH\x00R\x05react\x12*\n" +
 	"\x04tick\x18\x10 \x01(\v2\x14.barrage.rpc.v1.TickH\x00R\x04tick\x12*\n" +
 	"\x04term\x18\x11 \x01(\v2\x14.barrage.rpc.v1.TermH\x00R\x04term\x126\n" +
 	"\bpolicies\x18\x12 \x01(\v2\x18.barrage.rpc.v1.PoliciesH\x00R\bpolicies\x12=\n" +
@@ -2071,7 +2211,16 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\fUserPresence\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
-	"\bsessions\x18\x03 \x01(\rR\bsessions\"\x1f\n" +
+	"\bsessions\x18\x03 \x01(\rR\bsessions\"r\n" +
+	"\x05React\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x125\n" +
+	"\x06counts\x18\x02 \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\x06counts\x12\x1e\n" +
+	"\n" +
+	"cumulative\x18\x03 \x01(\x04R\n" +
+	"cumulative\"9\n" +
+	"\rReactionCount\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x1f\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05rooms\x18\x01 \x03(\tR\x05rooms\"\x06\n" +
 	"\x04Tick\"\x1a\n" +
@@ -2098,7 +2247,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x06cursor\x18\x03 \x01(\x04R\x06cursor\"X\n" +
 	"\bPolicies\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xb5\x05\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xd3\x05\n" +
 	"\x06Policy\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x1c\n" +
 	"\tplacement\x18\x02 \x01(\tR\tplacement\x12'\n" +
@@ -2126,7 +2275,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x06filter\x18\x13 \x01(\tR\x06filter\x12'\n" +
 	"\x0ffilter_severity\x18\x14 \x01(\rR\x0efilterSeverity\x12\x12\n" +
 	"\x04hook\x18\x15 \x01(\tR\x04hook\x12\x1c\n" +
-	"\tadmission\x18\x16 \x01(\tR\tadmission\"\xc3\x01\n" +
+	"\tadmission\x18\x16 \x01(\tR\tadmission\x12\x1c\n" +
+	"\treactions\x18\x17 \x03(\tR\treactions\"\xc3\x01\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -2156,7 +2306,7 @@ func file_protocol_rpc_command_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_protocol_rpc_command_proto_goTypes = []any{
 	(Rank)(0),                // 0: barrage.rpc.v1.Rank
 	(*Entry)(nil),            // 1: barrage.rpc.v1.Entry
@@ -2172,17 +2322,19 @@ var file_protocol_rpc_command_proto_goTypes = []any{
 	(*Presence)(nil),         // 11: barrage.rpc.v1.Presence
 	(*RoomPresence)(nil),     // 12: barrage.rpc.v1.RoomPresence
 	(*UserPresence)(nil),     // 13: barrage.rpc.v1.UserPresence
-	(*Release)(nil),          // 14: barrage.rpc.v1.Release
-	(*Tick)(nil),             // 15: barrage.rpc.v1.Tick
-	(*Term)(nil),             // 16: barrage.rpc.v1.Term
-	(*RaiseLevel)(nil),       // 17: barrage.rpc.v1.RaiseLevel
-	(*Webhook)(nil),          // 18: barrage.rpc.v1.Webhook
-	(*Webhooks)(nil),         // 19: barrage.rpc.v1.Webhooks
-	(*EventsDelivered)(nil),  // 20: barrage.rpc.v1.EventsDelivered
-	(*EventsCursor)(nil),     // 21: barrage.rpc.v1.EventsCursor
-	(*Policies)(nil),         // 22: barrage.rpc.v1.Policies
-	(*Policy)(nil),           // 23: barrage.rpc.v1.Policy
-	(*Result)(nil),           // 24: barrage.rpc.v1.Result
+	(*React)(nil),            // 14: barrage.rpc.v1.React
+	(*ReactionCount)(nil),    // 15: barrage.rpc.v1.ReactionCount
+	(*Release)(nil),          // 16: barrage.rpc.v1.Release
+	(*Tick)(nil),             // 17: barrage.rpc.v1.Tick
+	(*Term)(nil),             // 18: barrage.rpc.v1.Term
+	(*RaiseLevel)(nil),       // 19: barrage.rpc.v1.RaiseLevel
+	(*Webhook)(nil),          // 20: barrage.rpc.v1.Webhook
+	(*Webhooks)(nil),         // 21: barrage.rpc.v1.Webhooks
+	(*EventsDelivered)(nil),  // 22: barrage.rpc.v1.EventsDelivered
+	(*EventsCursor)(nil),     // 23: barrage.rpc.v1.EventsCursor
+	(*Policies)(nil),         // 24: barrage.rpc.v1.Policies
+	(*Policy)(nil),           // 25: barrage.rpc.v1.Policy
+	(*Result)(nil),           // 26: barrage.rpc.v1.Result
 }
 var file_protocol_rpc_command_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
@@ -2190,27 +2342,29 @@ var file_protocol_rpc_command_proto_depIdxs = []int32{
 	5,  // 2: barrage.rpc.v1.Command.lease:type_name -> barrage.rpc.v1.Lease
 	6,  // 3: barrage.rpc.v1.Command.publish:type_name -> barrage.rpc.v1.Publish
 	11, // 4: barrage.rpc.v1.Command.presence:type_name -> barrage.rpc.v1.Presence
-	14, // 5: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
+	16, // 5: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
 	7,  // 6: barrage.rpc.v1.Command.moderate:type_name -> barrage.rpc.v1.Moderate
-	15, // 7: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
-	16, // 8: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
-	22, // 9: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
-	17, // 10: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	19, // 11: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	20, // 12: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
-	9,  // 13: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	8,  // 14: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
-	8,  // 15: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
-	12, // 16: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
-	13, // 17: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
-	18, // 18: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
-	21, // 19: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
-	23, // 20: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	14, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
+	17, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
+	18, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
+	24, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
+	19, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	21, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	22, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
+	9,  // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	8,  // 15: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
+	8,  // 16: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
+	12, // 17: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
+	13, // 18: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
+	15, // 19: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
+	20, // 20: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
+	23, // 21: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
+	25, // 22: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }
@@ -2224,6 +2378,7 @@ func file_protocol_rpc_command_proto_init() {
 		(*Command_Presence)(nil),
 		(*Command_Release)(nil),
 		(*Command_Moderate)(nil),
+		(*Command_React)(nil),
 		(*Command_Tick)(nil),
 		(*Command_Term)(nil),
 		(*Command_Policies)(nil),
@@ -2238,7 +2393,7 @@ func file_protocol_rpc_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_command_proto_rawDesc), len(file_protocol_rpc_command_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

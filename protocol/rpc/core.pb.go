@@ -1927,6 +1927,7 @@ type Subscribed struct {
 	Survive       string                 `protobuf:"bytes,7,opt,name=survive,proto3" json:"survive,omitempty"`
 	Start         uint64                 `protobuf:"varint,8,opt,name=start,proto3" json:"start,omitempty"`          // the feed's first block begins after this seq
 	Moderation    *Moderation            `protobuf:"bytes,9,opt,name=moderation,proto3" json:"moderation,omitempty"` // all of it; unset: none
+	Reactions     []*ReactionCount       `protobuf:"bytes,10,rep,name=reactions,proto3" json:"reactions,omitempty"`  // the totals
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2020,6 +2021,13 @@ func (x *Subscribed) GetStart() uint64 {
 func (x *Subscribed) GetModeration() *Moderation {
 	if x != nil {
 		return x.Moderation
+	}
+	return nil
+}
+
+func (x *Subscribed) GetReactions() []*ReactionCount {
+	if x != nil {
+		return x.Reactions
 	}
 	return nil
 }
@@ -2258,6 +2266,7 @@ type RoomUpdate struct {
 	Policy        *Policy                `protobuf:"bytes,6,opt,name=policy,proto3" json:"policy,omitempty"` // set when it changed
 	Survive       string                 `protobuf:"bytes,7,opt,name=survive,proto3" json:"survive,omitempty"`
 	Moderation    *Moderation            `protobuf:"bytes,8,opt,name=moderation,proto3" json:"moderation,omitempty"` // all of it, set when it changed
+	Reactions     []*ReactionCount       `protobuf:"bytes,9,rep,name=reactions,proto3" json:"reactions,omitempty"`   // all totals, set when one changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2344,6 +2353,13 @@ func (x *RoomUpdate) GetSurvive() string {
 func (x *RoomUpdate) GetModeration() *Moderation {
 	if x != nil {
 		return x.Moderation
+	}
+	return nil
+}
+
+func (x *RoomUpdate) GetReactions() []*ReactionCount {
+	if x != nil {
+		return x.Reactions
 	}
 	return nil
 }
@@ -4435,7 +4451,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03gap\x18\x03 \x01(\v2\x17.barrage.rpc.v1.FeedGapH\x00R\x03gap\x124\n" +
 	"\x06update\x18\x04 \x01(\v2\x1a.barrage.rpc.v1.RoomUpdateH\x00R\x06update\x12.\n" +
 	"\x04gone\x18\x05 \x01(\v2\x18.barrage.rpc.v1.RoomGoneH\x00R\x04goneB\a\n" +
-	"\x05frame\"\x96\x02\n" +
+	"\x05frame\"\xd3\x02\n" +
 	"\n" +
 	"Subscribed\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -4448,7 +4464,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05start\x18\b \x01(\x04R\x05start\x12:\n" +
 	"\n" +
 	"moderation\x18\t \x01(\v2\x1a.barrage.rpc.v1.ModerationR\n" +
-	"moderation\"\xc0\x01\n" +
+	"moderation\x12;\n" +
+	"\treactions\x18\n" +
+	" \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\"\xc0\x01\n" +
 	"\x05Block\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
@@ -4465,7 +4483,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xbe\x02\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xfb\x02\n" +
 	"\n" +
 	"RoomUpdate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -4477,7 +4495,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\asurvive\x18\a \x01(\tR\asurvive\x12:\n" +
 	"\n" +
 	"moderation\x18\b \x01(\v2\x1a.barrage.rpc.v1.ModerationR\n" +
-	"moderation\"4\n" +
+	"moderation\x12;\n" +
+	"\treactions\x18\t \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\"4\n" +
 	"\bRoomGone\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xc3\x01\n" +
@@ -4768,23 +4787,24 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*Result)(nil),                // 64: barrage.rpc.v1.Result
 	(*Policy)(nil),                // 65: barrage.rpc.v1.Policy
 	(*Moderation)(nil),            // 66: barrage.rpc.v1.Moderation
-	(*UserPresence)(nil),          // 67: barrage.rpc.v1.UserPresence
-	(*Node)(nil),                  // 68: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 69: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 70: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 71: barrage.rpc.v1.DisconnectUser
-	(*ControlCommand)(nil),        // 72: barrage.rpc.v1.ControlCommand
-	(*Moderate)(nil),              // 73: barrage.rpc.v1.Moderate
-	(*RemoveNode)(nil),            // 74: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 75: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 76: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 77: barrage.rpc.v1.RemoveWebhook
-	(*RemoveFilter)(nil),          // 78: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 79: barrage.rpc.v1.PutRegion
-	(*PutDrill)(nil),              // 80: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 81: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 82: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 83: barrage.rpc.v1.Policies
+	(*ReactionCount)(nil),         // 67: barrage.rpc.v1.ReactionCount
+	(*UserPresence)(nil),          // 68: barrage.rpc.v1.UserPresence
+	(*Node)(nil),                  // 69: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 70: barrage.rpc.v1.PutFilter
+	(*AuditRecord)(nil),           // 71: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 72: barrage.rpc.v1.DisconnectUser
+	(*ControlCommand)(nil),        // 73: barrage.rpc.v1.ControlCommand
+	(*Moderate)(nil),              // 74: barrage.rpc.v1.Moderate
+	(*RemoveNode)(nil),            // 75: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 76: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 77: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 78: barrage.rpc.v1.RemoveWebhook
+	(*RemoveFilter)(nil),          // 79: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 80: barrage.rpc.v1.PutRegion
+	(*PutDrill)(nil),              // 81: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 82: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 83: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 84: barrage.rpc.v1.Policies
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	1,  // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
@@ -4815,122 +4835,124 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	33, // 25: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
 	65, // 26: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
 	66, // 27: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	30, // 28: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	67, // 29: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	67, // 30: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	65, // 31: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	66, // 32: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	67, // 33: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	22, // 34: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	18, // 35: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	19, // 36: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	20, // 37: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	68, // 38: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	61, // 39: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	64, // 40: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	69, // 41: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	68, // 42: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	51, // 43: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	61, // 44: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	52, // 45: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	65, // 46: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	56, // 47: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	70, // 48: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	15, // 49: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	23, // 50: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	34, // 51: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	38, // 52: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	40, // 53: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	13, // 54: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	7,  // 55: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 56: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	0,  // 57: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	4,  // 58: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	71, // 59: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	44, // 60: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	40, // 61: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	72, // 62: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	46, // 63: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	50, // 64: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	42, // 65: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	73, // 66: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	7,  // 67: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	12, // 68: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	0,  // 69: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	50, // 70: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	50, // 71: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	74, // 72: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	54, // 73: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	55, // 74: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	40, // 75: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	34, // 76: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	38, // 77: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	50, // 78: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	75, // 79: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	76, // 80: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	77, // 81: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	58, // 82: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	73, // 83: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	40, // 84: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	71, // 85: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	36, // 86: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	49, // 87: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	78, // 88: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	79, // 89: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	80, // 90: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	81, // 91: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	50, // 92: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12, // 93: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	17, // 94: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	27, // 95: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	35, // 96: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	39, // 97: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	41, // 98: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14, // 99: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,  // 100: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11, // 101: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,  // 102: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,  // 103: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	82, // 104: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	45, // 105: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	41, // 106: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	82, // 107: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	47, // 108: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	52, // 109: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	43, // 110: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	64, // 111: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	7,  // 112: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 113: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,  // 114: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	53, // 115: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	52, // 116: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	82, // 117: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	82, // 118: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	57, // 119: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	56, // 120: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	35, // 121: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	39, // 122: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	83, // 123: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	82, // 124: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	82, // 125: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	82, // 126: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	59, // 127: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	48, // 128: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	66, // 129: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	82, // 130: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	37, // 131: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	82, // 132: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	82, // 133: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	82, // 134: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	82, // 135: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	82, // 136: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,  // 137: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 138: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	94, // [94:139] is the sub-list for method output_type
-	49, // [49:94] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	67, // 28: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	30, // 29: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	68, // 30: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	68, // 31: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	65, // 32: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	66, // 33: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	67, // 34: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	68, // 35: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	22, // 36: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	18, // 37: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	19, // 38: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	20, // 39: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	69, // 40: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	61, // 41: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	64, // 42: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	70, // 43: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	69, // 44: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	51, // 45: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	61, // 46: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	52, // 47: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	65, // 48: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	56, // 49: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	71, // 50: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	15, // 51: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	23, // 52: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	34, // 53: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	38, // 54: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	40, // 55: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	13, // 56: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	7,  // 57: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	9,  // 58: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	0,  // 59: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	4,  // 60: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	72, // 61: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	44, // 62: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	40, // 63: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	73, // 64: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	46, // 65: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	50, // 66: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	42, // 67: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	74, // 68: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	7,  // 69: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	12, // 70: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	0,  // 71: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	50, // 72: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	50, // 73: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	75, // 74: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	54, // 75: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	55, // 76: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	40, // 77: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	34, // 78: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	38, // 79: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	50, // 80: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	76, // 81: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	77, // 82: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	78, // 83: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	58, // 84: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	74, // 85: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	40, // 86: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	72, // 87: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	36, // 88: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	49, // 89: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	79, // 90: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	80, // 91: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	81, // 92: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	82, // 93: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	50, // 94: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	12, // 95: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	17, // 96: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	27, // 97: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	35, // 98: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	39, // 99: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	41, // 100: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	14, // 101: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	7,  // 102: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	11, // 103: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	2,  // 104: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	5,  // 105: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	83, // 106: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	45, // 107: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	41, // 108: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	83, // 109: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	47, // 110: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	52, // 111: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	43, // 112: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	64, // 113: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	7,  // 114: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,  // 115: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	2,  // 116: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	53, // 117: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	52, // 118: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	83, // 119: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	83, // 120: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	57, // 121: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	56, // 122: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	35, // 123: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	39, // 124: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	84, // 125: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	83, // 126: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	83, // 127: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	83, // 128: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	59, // 129: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	48, // 130: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	66, // 131: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	83, // 132: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	37, // 133: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	83, // 134: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	83, // 135: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	83, // 136: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	83, // 137: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	83, // 138: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	7,  // 139: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,  // 140: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	96, // [96:141] is the sub-list for method output_type
+	51, // [51:96] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }

@@ -10,7 +10,7 @@ package rpc
 // replica.Shard.Allows before writing it.
 var levels = [...]string{
 	1: "everything that the first release reads",
-	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
+	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
 }
 
 // The levels by feature, for code that checks whether a feature is allowed.
@@ -23,6 +23,7 @@ const (
 	LevelWebhooks = 2 // control and the shards know webhooks, and the shards keep events for them
 
 	LevelDisconnect = 2 // control knows disconnected users and revoked tokens
+	LevelReactions  = 2 // edges send reactions, and the shards keep their totals
 )
 
 // Level is the highest level that this version supports.

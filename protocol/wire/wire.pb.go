@@ -48,6 +48,8 @@ type ClientFrame struct {
 	//	*ClientFrame_Moderate
 	//	*ClientFrame_HeartbeatMode
 	//	*ClientFrame_HeartbeatTrial
+	//	*ClientFrame_React
+	//	*ClientFrame_WatchReactions
 	Command       isClientFrame_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -205,6 +207,24 @@ func (x *ClientFrame) GetHeartbeatTrial() *HeartbeatTrial {
 	return nil
 }
 
+func (x *ClientFrame) GetReact() *React {
+	if x != nil {
+		if x, ok := x.Command.(*ClientFrame_React); ok {
+			return x.React
+		}
+	}
+	return nil
+}
+
+func (x *ClientFrame) GetWatchReactions() *WatchReactions {
+	if x != nil {
+		if x, ok := x.Command.(*ClientFrame_WatchReactions); ok {
+			return x.WatchReactions
+		}
+	}
+	return nil
+}
+
 type isClientFrame_Command interface {
 	isClientFrame_Command()
 }
@@ -257,6 +277,14 @@ type ClientFrame_HeartbeatTrial struct {
 	HeartbeatTrial *HeartbeatTrial `protobuf:"bytes,13,opt,name=heartbeat_trial,json=heartbeatTrial,proto3,oneof"`
 }
 
+type ClientFrame_React struct {
+	React *React `protobuf:"bytes,14,opt,name=react,proto3,oneof"`
+}
+
+type ClientFrame_WatchReactions struct {
+	WatchReactions *WatchReactions `protobuf:"bytes,15,opt,name=watch_reactions,json=watchReactions,proto3,oneof"`
+}
+
 func (*ClientFrame_Connect) isClientFrame_Command() {}
 
 func (*ClientFrame_Refresh) isClientFrame_Command() {}
@@ -281,6 +309,10 @@ func (*ClientFrame_HeartbeatMode) isClientFrame_Command() {}
 
 func (*ClientFrame_HeartbeatTrial) isClientFrame_Command() {}
 
+func (*ClientFrame_React) isClientFrame_Command() {}
+
+func (*ClientFrame_WatchReactions) isClientFrame_Command() {}
+
 // ServerFrame is what the server sends: a reply, which carries the command's
 // id, or a push, whose id is 0.
 type ServerFrame struct {
@@ -299,6 +331,8 @@ type ServerFrame struct {
 	//	*ServerFrame_Pong
 	//	*ServerFrame_Moderated
 	//	*ServerFrame_HeartbeatPolicy
+	//	*ServerFrame_Reacted
+	//	*ServerFrame_Reactions
 	//	*ServerFrame_Batch
 	//	*ServerFrame_Gap
 	//	*ServerFrame_Presence
@@ -455,6 +489,24 @@ func (x *ServerFrame) GetHeartbeatPolicy() *HeartbeatPolicy {
 	return nil
 }
 
+func (x *ServerFrame) GetReacted() *Reacted {
+	if x != nil {
+		if x, ok := x.Body.(*ServerFrame_Reacted); ok {
+			return x.Reacted
+		}
+	}
+	return nil
+}
+
+func (x *ServerFrame) GetReactions() *Reactions {
+	if x != nil {
+		if x, ok := x.Body.(*ServerFrame_Reactions); ok {
+			return x.Reactions
+		}
+	}
+	return nil
+}
+
 func (x *ServerFrame) GetBatch() *Batch {
 	if x != nil {
 		if x, ok := x.Body.(*ServerFrame_Batch); ok {
@@ -576,6 +628,14 @@ type ServerFrame_HeartbeatPolicy struct {
 	HeartbeatPolicy *HeartbeatPolicy `protobuf:"bytes,12,opt,name=heartbeat_policy,json=heartbeatPolicy,proto3,oneof"` // to heartbeat_mode, and as a push when it changes
 }
 
+type ServerFrame_Reacted struct {
+	Reacted *Reacted `protobuf:"bytes,13,opt,name=reacted,proto3,oneof"`
+}
+
+type ServerFrame_Reactions struct {
+	Reactions *Reactions `protobuf:"bytes,14,opt,name=reactions,proto3,oneof"` // to watch_reactions, and from then on as a push
+}
+
 type ServerFrame_Batch struct {
 	// Pushes.
 	Batch *Batch `protobuf:"bytes,16,opt,name=batch,proto3,oneof"`
@@ -630,6 +690,10 @@ func (*ServerFrame_Pong) isServerFrame_Body() {}
 func (*ServerFrame_Moderated) isServerFrame_Body() {}
 
 func (*ServerFrame_HeartbeatPolicy) isServerFrame_Body() {}
+
+func (*ServerFrame_Reacted) isServerFrame_Body() {}
+
+func (*ServerFrame_Reactions) isServerFrame_Body() {}
 
 func (*ServerFrame_Batch) isServerFrame_Body() {}
 
@@ -3439,12 +3503,270 @@ func (x *Close) GetReconnect() *Reconnect {
 	return nil
 }
 
+// React adds to a total of a room that the connection has joined. It has no key: a
+// client does not send it again if the reply is lost.
+type React struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`    // one of those that Reactions lists
+	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"` // at most 20; 0 means 1
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *React) Reset() {
+	*x = React{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *React) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*React) ProtoMessage() {}
+
+func (x *React) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use React.ProtoReflect.Descriptor instead.
+func (*React) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *React) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *React) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *React) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+// Reacted says that the edge has counted the reaction.
+type Reacted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reacted) Reset() {
+	*x = Reacted{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reacted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reacted) ProtoMessage() {}
+
+func (x *Reacted) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reacted.ProtoReflect.Descriptor instead.
+func (*Reacted) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{40}
+}
+
+// WatchReactions asks for the totals of a room that the connection has joined, and
+// for their changes until it leaves.
+type WatchReactions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchReactions) Reset() {
+	*x = WatchReactions{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchReactions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchReactions) ProtoMessage() {}
+
+func (x *WatchReactions) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchReactions.ProtoReflect.Descriptor instead.
+func (*WatchReactions) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *WatchReactions) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+// Reactions has every kind that the room allows, with its total in this epoch.
+type Reactions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Totals        []*ReactionTotal       `protobuf:"bytes,3,rep,name=totals,proto3" json:"totals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reactions) Reset() {
+	*x = Reactions{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reactions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reactions) ProtoMessage() {}
+
+func (x *Reactions) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reactions.ProtoReflect.Descriptor instead.
+func (*Reactions) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *Reactions) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *Reactions) GetEpoch() string {
+	if x != nil {
+		return x.Epoch
+	}
+	return ""
+}
+
+func (x *Reactions) GetTotals() []*ReactionTotal {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+type ReactionTotal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Total         uint64                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReactionTotal) Reset() {
+	*x = ReactionTotal{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReactionTotal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReactionTotal) ProtoMessage() {}
+
+func (x *ReactionTotal) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReactionTotal.ProtoReflect.Descriptor instead.
+func (*ReactionTotal) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ReactionTotal) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ReactionTotal) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
 var File_protocol_wire_wire_proto protoreflect.FileDescriptor
 
 const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\n" +
 	"\x18protocol/wire/wire.proto\x12\n" +
-	"barrage.v1\"\x98\x05\n" +
+	"barrage.v1\"\x8a\x06\n" +
 	"\vClientFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12/\n" +
 	"\aconnect\x18\x02 \x01(\v2\x13.barrage.v1.ConnectH\x00R\aconnect\x12/\n" +
@@ -3459,8 +3781,10 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	" \x01(\v2\x18.barrage.v1.HeartbeatAckH\x00R\fheartbeatAck\x122\n" +
 	"\bmoderate\x18\v \x01(\v2\x14.barrage.v1.ModerateH\x00R\bmoderate\x12B\n" +
 	"\x0eheartbeat_mode\x18\f \x01(\v2\x19.barrage.v1.HeartbeatModeH\x00R\rheartbeatMode\x12E\n" +
-	"\x0fheartbeat_trial\x18\r \x01(\v2\x1a.barrage.v1.HeartbeatTrialH\x00R\x0eheartbeatTrialB\t\n" +
-	"\acommand\"\xe1\a\n" +
+	"\x0fheartbeat_trial\x18\r \x01(\v2\x1a.barrage.v1.HeartbeatTrialH\x00R\x0eheartbeatTrial\x12)\n" +
+	"\x05react\x18\x0e \x01(\v2\x11.barrage.v1.ReactH\x00R\x05react\x12E\n" +
+	"\x0fwatch_reactions\x18\x0f \x01(\v2\x1a.barrage.v1.WatchReactionsH\x00R\x0ewatchReactionsB\t\n" +
+	"\acommand\"\xc9\b\n" +
 	"\vServerFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.barrage.v1.ErrorH\x00R\x05error\x125\n" +
@@ -3474,7 +3798,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x04pong\x18\n" +
 	" \x01(\v2\x10.barrage.v1.PongH\x00R\x04pong\x125\n" +
 	"\tmoderated\x18\v \x01(\v2\x15.barrage.v1.ModeratedH\x00R\tmoderated\x12H\n" +
-	"\x10heartbeat_policy\x18\f \x01(\v2\x1b.barrage.v1.HeartbeatPolicyH\x00R\x0fheartbeatPolicy\x12)\n" +
+	"\x10heartbeat_policy\x18\f \x01(\v2\x1b.barrage.v1.HeartbeatPolicyH\x00R\x0fheartbeatPolicy\x12/\n" +
+	"\areacted\x18\r \x01(\v2\x13.barrage.v1.ReactedH\x00R\areacted\x125\n" +
+	"\treactions\x18\x0e \x01(\v2\x15.barrage.v1.ReactionsH\x00R\treactions\x12)\n" +
 	"\x05batch\x18\x10 \x01(\v2\x11.barrage.v1.BatchH\x00R\x05batch\x12#\n" +
 	"\x03gap\x18\x11 \x01(\v2\x0f.barrage.v1.GapH\x00R\x03gap\x122\n" +
 	"\bpresence\x18\x12 \x01(\v2\x14.barrage.v1.PresenceH\x00R\bpresence\x12+\n" +
@@ -3718,7 +4044,21 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x123\n" +
-	"\treconnect\x18\x04 \x01(\v2\x15.barrage.v1.ReconnectR\treconnectB-Z+github.com/barrage-im/barrage/protocol/wireb\x06proto3"
+	"\treconnect\x18\x04 \x01(\v2\x15.barrage.v1.ReconnectR\treconnect\"E\n" +
+	"\x05React\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\"\t\n" +
+	"\aReacted\"$\n" +
+	"\x0eWatchReactions\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"h\n" +
+	"\tReactions\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x121\n" +
+	"\x06totals\x18\x03 \x03(\v2\x19.barrage.v1.ReactionTotalR\x06totals\"9\n" +
+	"\rReactionTotal\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05totalB-Z+github.com/barrage-im/barrage/protocol/wireb\x06proto3"
 
 var (
 	file_protocol_wire_wire_proto_rawDescOnce sync.Once
@@ -3732,7 +4072,7 @@ func file_protocol_wire_wire_proto_rawDescGZIP() []byte {
 	return file_protocol_wire_wire_proto_rawDescData
 }
 
-var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_protocol_wire_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),     // 0: barrage.v1.ClientFrame
 	(*ServerFrame)(nil),     // 1: barrage.v1.ServerFrame
@@ -3773,6 +4113,11 @@ var file_protocol_wire_wire_proto_goTypes = []any{
 	(*HeartbeatAck)(nil),    // 36: barrage.v1.HeartbeatAck
 	(*Reconnect)(nil),       // 37: barrage.v1.Reconnect
 	(*Close)(nil),           // 38: barrage.v1.Close
+	(*React)(nil),           // 39: barrage.v1.React
+	(*Reacted)(nil),         // 40: barrage.v1.Reacted
+	(*WatchReactions)(nil),  // 41: barrage.v1.WatchReactions
+	(*Reactions)(nil),       // 42: barrage.v1.Reactions
+	(*ReactionTotal)(nil),   // 43: barrage.v1.ReactionTotal
 }
 var file_protocol_wire_wire_proto_depIdxs = []int32{
 	3,  // 0: barrage.v1.ClientFrame.connect:type_name -> barrage.v1.Connect
@@ -3787,46 +4132,51 @@ var file_protocol_wire_wire_proto_depIdxs = []int32{
 	31, // 9: barrage.v1.ClientFrame.moderate:type_name -> barrage.v1.Moderate
 	10, // 10: barrage.v1.ClientFrame.heartbeat_mode:type_name -> barrage.v1.HeartbeatMode
 	34, // 11: barrage.v1.ClientFrame.heartbeat_trial:type_name -> barrage.v1.HeartbeatTrial
-	2,  // 12: barrage.v1.ServerFrame.error:type_name -> barrage.v1.Error
-	7,  // 13: barrage.v1.ServerFrame.connected:type_name -> barrage.v1.Connected
-	12, // 14: barrage.v1.ServerFrame.refreshed:type_name -> barrage.v1.Refreshed
-	14, // 15: barrage.v1.ServerFrame.joined:type_name -> barrage.v1.Joined
-	16, // 16: barrage.v1.ServerFrame.left:type_name -> barrage.v1.Left
-	18, // 17: barrage.v1.ServerFrame.published:type_name -> barrage.v1.Published
-	20, // 18: barrage.v1.ServerFrame.messages:type_name -> barrage.v1.Messages
-	22, // 19: barrage.v1.ServerFrame.members:type_name -> barrage.v1.MembersPage
-	25, // 20: barrage.v1.ServerFrame.pong:type_name -> barrage.v1.Pong
-	32, // 21: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
-	9,  // 22: barrage.v1.ServerFrame.heartbeat_policy:type_name -> barrage.v1.HeartbeatPolicy
-	27, // 23: barrage.v1.ServerFrame.batch:type_name -> barrage.v1.Batch
-	28, // 24: barrage.v1.ServerFrame.gap:type_name -> barrage.v1.Gap
-	29, // 25: barrage.v1.ServerFrame.presence:type_name -> barrage.v1.Presence
-	30, // 26: barrage.v1.ServerFrame.room:type_name -> barrage.v1.RoomState
-	35, // 27: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
-	37, // 28: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
-	38, // 29: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
-	33, // 30: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
-	4,  // 31: barrage.v1.Connect.heartbeat:type_name -> barrage.v1.HeartbeatHello
-	5,  // 32: barrage.v1.HeartbeatHello.memory:type_name -> barrage.v1.HeartbeatMemory
-	6,  // 33: barrage.v1.HeartbeatHello.lost:type_name -> barrage.v1.HeartbeatLoss
-	8,  // 34: barrage.v1.Connected.limits:type_name -> barrage.v1.Limits
-	9,  // 35: barrage.v1.Connected.heartbeat:type_name -> barrage.v1.HeartbeatPolicy
-	5,  // 36: barrage.v1.HeartbeatPolicy.memory:type_name -> barrage.v1.HeartbeatMemory
-	28, // 37: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
-	30, // 38: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
-	26, // 39: barrage.v1.Joined.messages:type_name -> barrage.v1.Message
-	26, // 40: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
-	23, // 41: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
-	26, // 42: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
-	23, // 43: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
-	23, // 44: barrage.v1.Presence.left:type_name -> barrage.v1.Member
-	5,  // 45: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
-	37, // 46: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	39, // 12: barrage.v1.ClientFrame.react:type_name -> barrage.v1.React
+	41, // 13: barrage.v1.ClientFrame.watch_reactions:type_name -> barrage.v1.WatchReactions
+	2,  // 14: barrage.v1.ServerFrame.error:type_name -> barrage.v1.Error
+	7,  // 15: barrage.v1.ServerFrame.connected:type_name -> barrage.v1.Connected
+	12, // 16: barrage.v1.ServerFrame.refreshed:type_name -> barrage.v1.Refreshed
+	14, // 17: barrage.v1.ServerFrame.joined:type_name -> barrage.v1.Joined
+	16, // 18: barrage.v1.ServerFrame.left:type_name -> barrage.v1.Left
+	18, // 19: barrage.v1.ServerFrame.published:type_name -> barrage.v1.Published
+	20, // 20: barrage.v1.ServerFrame.messages:type_name -> barrage.v1.Messages
+	22, // 21: barrage.v1.ServerFrame.members:type_name -> barrage.v1.MembersPage
+	25, // 22: barrage.v1.ServerFrame.pong:type_name -> barrage.v1.Pong
+	32, // 23: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
+	9,  // 24: barrage.v1.ServerFrame.heartbeat_policy:type_name -> barrage.v1.HeartbeatPolicy
+	40, // 25: barrage.v1.ServerFrame.reacted:type_name -> barrage.v1.Reacted
+	42, // 26: barrage.v1.ServerFrame.reactions:type_name -> barrage.v1.Reactions
+	27, // 27: barrage.v1.ServerFrame.batch:type_name -> barrage.v1.Batch
+	28, // 28: barrage.v1.ServerFrame.gap:type_name -> barrage.v1.Gap
+	29, // 29: barrage.v1.ServerFrame.presence:type_name -> barrage.v1.Presence
+	30, // 30: barrage.v1.ServerFrame.room:type_name -> barrage.v1.RoomState
+	35, // 31: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
+	37, // 32: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
+	38, // 33: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
+	33, // 34: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
+	4,  // 35: barrage.v1.Connect.heartbeat:type_name -> barrage.v1.HeartbeatHello
+	5,  // 36: barrage.v1.HeartbeatHello.memory:type_name -> barrage.v1.HeartbeatMemory
+	6,  // 37: barrage.v1.HeartbeatHello.lost:type_name -> barrage.v1.HeartbeatLoss
+	8,  // 38: barrage.v1.Connected.limits:type_name -> barrage.v1.Limits
+	9,  // 39: barrage.v1.Connected.heartbeat:type_name -> barrage.v1.HeartbeatPolicy
+	5,  // 40: barrage.v1.HeartbeatPolicy.memory:type_name -> barrage.v1.HeartbeatMemory
+	28, // 41: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
+	30, // 42: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
+	26, // 43: barrage.v1.Joined.messages:type_name -> barrage.v1.Message
+	26, // 44: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
+	23, // 45: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
+	26, // 46: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
+	23, // 47: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
+	23, // 48: barrage.v1.Presence.left:type_name -> barrage.v1.Member
+	5,  // 49: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
+	37, // 50: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
+	43, // 51: barrage.v1.Reactions.totals:type_name -> barrage.v1.ReactionTotal
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_protocol_wire_wire_proto_init() }
@@ -3847,6 +4197,8 @@ func file_protocol_wire_wire_proto_init() {
 		(*ClientFrame_Moderate)(nil),
 		(*ClientFrame_HeartbeatMode)(nil),
 		(*ClientFrame_HeartbeatTrial)(nil),
+		(*ClientFrame_React)(nil),
+		(*ClientFrame_WatchReactions)(nil),
 	}
 	file_protocol_wire_wire_proto_msgTypes[1].OneofWrappers = []any{
 		(*ServerFrame_Error)(nil),
@@ -3860,6 +4212,8 @@ func file_protocol_wire_wire_proto_init() {
 		(*ServerFrame_Pong)(nil),
 		(*ServerFrame_Moderated)(nil),
 		(*ServerFrame_HeartbeatPolicy)(nil),
+		(*ServerFrame_Reacted)(nil),
+		(*ServerFrame_Reactions)(nil),
 		(*ServerFrame_Batch)(nil),
 		(*ServerFrame_Gap)(nil),
 		(*ServerFrame_Presence)(nil),
@@ -3876,7 +4230,7 @@ func file_protocol_wire_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_wire_wire_proto_rawDesc), len(file_protocol_wire_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -60,6 +60,7 @@ type room struct {
 
 	sanctions map[string]*wire.Sanction // by action and user
 	slowMS    uint64
+	reactions map[string]uint64 // totals by kind
 }
 
 func (r *room) head() uint64 { return r.first + uint64(len(r.log)) - 1 }
@@ -87,7 +88,7 @@ func (s *Server) Dial(ctx context.Context, endpoint string) (client.Conn, error)
 		return nil, err
 	}
 	s.nextID++
-	e := &session{s: s, id: fmt.Sprintf("s%d", s.nextID), endpoint: endpoint, orders: map[string]uint64{}, joined: map[string]bool{}}
+	e := &session{s: s, id: fmt.Sprintf("s%d", s.nextID), endpoint: endpoint, orders: map[string]uint64{}, joined: map[string]bool{}, watches: map[string]bool{}}
 	if s.JSON {
 		e.enc = protocol.JSON
 	}

@@ -26,7 +26,8 @@ type session struct {
 	greeted bool
 	orders  map[string]uint64 // last order accepted, by room
 	joined  map[string]bool
-	out     []byte // to the client
+	watches map[string]bool // rooms whose reactions it has asked for since it joined
+	out     []byte          // to the client
 	broken  bool
 	mute    bool // nothing is sent or received
 	late    bool // frames to the client are held back
@@ -157,6 +158,10 @@ func (e *session) answerLocked(f *wire.ClientFrame) *wire.ServerFrame {
 		return e.s.membersLocked(c.Members)
 	case *wire.ClientFrame_Moderate:
 		return e.moderateLocked(c.Moderate)
+	case *wire.ClientFrame_React:
+		return e.reactLocked(c.React)
+	case *wire.ClientFrame_WatchReactions:
+		return e.watchLocked(c.WatchReactions.GetRoom())
 	case *wire.ClientFrame_Ping:
 		return &wire.ServerFrame{Body: &wire.ServerFrame_Pong{Pong: &wire.Pong{TimeMs: time.Now().UnixMilli()}}}
 	}
@@ -212,6 +217,7 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 	}
 	r := e.s.roomLocked(j.GetRoom())
 	e.joined[j.GetRoom()] = true
+	delete(e.watches, j.GetRoom())
 	m := &wire.Joined{
 		Room: j.GetRoom(), Epoch: r.epoch, Head: r.head(), First: r.first, Members: e.s.countLocked(j.GetRoom()), Survive: "zone",
 		State: e.s.stateLocked(j.GetRoom()), Role: e.roleLocked(j.GetRoom()),
