@@ -343,7 +343,7 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	c.tails.place(c, info.Epoch, start+1, info.Head)
 	err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: &rpc.Subscribed{
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members,
-		Policy: info.Policy, Survive: w.s.survives(c.shard), Start: start, Moderation: info.Moderation,
+		Policy: info.Policy, Survive: w.s.survives(c.shard), Start: start, Moderation: info.Moderation, Reactions: info.Reactions,
 	}}})
 	if err != nil || ask.GetEpoch() == 0 {
 		return err
@@ -438,7 +438,7 @@ func (w *feedWriter) sendHistory(ctx context.Context, c *cursor, info room.Info)
 	})
 }
 
-// sendUpdate sends member counts, policy and moderation, at most once per updateEvery.
+// sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery.
 func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 	if !c.tails.hasUpdate(c) {
 		return false, nil
@@ -461,6 +461,7 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 			return false, nil // the room was dropped meanwhile; the tail cache has marked the cursor
 		}
 		u.epoch, u.members, u.policy, u.moderation = info.Epoch, info.Members, info.Policy, info.Moderation
+		u.reactions = info.Reactions
 		if u.moderation == nil {
 			u.moderation = &rpc.Moderation{}
 		}
@@ -468,6 +469,6 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 	c.updated = now
 	return false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: &rpc.RoomUpdate{
 		Room: c.room, Epoch: u.epoch, Members: u.members, Joined: u.joined, Left: u.left, Policy: u.policy,
-		Survive: w.s.survives(c.shard), Moderation: u.moderation,
+		Survive: w.s.survives(c.shard), Moderation: u.moderation, Reactions: u.reactions,
 	}}})
 }

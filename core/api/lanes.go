@@ -142,6 +142,9 @@ func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost 
 		if rest = after; !room.Known(command) {
 			return 0, 0, status.Error(codes.InvalidArgument, "this version does not support a command: upgrade the core nodes before the edges")
 		}
+		if !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) { // older replicas would stop
+			return 0, 0, status.Errorf(codes.FailedPrecondition, "a command needs a higher level than %d; see barrage core level", shard.Level())
+		}
 	}
 	if n > maxProposalCommands {
 		return 0, 0, status.Errorf(codes.InvalidArgument, "a proposal has %d commands; at most %d are allowed", n, maxProposalCommands)

@@ -16,6 +16,7 @@ type metrics struct {
 	relayBreaks   prometheus.Counter
 	fed           prometheus.Counter
 	fedFromStore  prometheus.Counter
+	reactCommands prometheus.Counter
 	events        prometheus.Counter
 	eventsLost    *prometheus.CounterVec
 	edges         prometheus.Gauge
@@ -54,6 +55,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		relayBreaks:   counter("relay_breaks_total", "Streams to other nodes that broke."),
 		fed:           counter("fed_messages_total", "Messages sent to feeds."),
 		fedFromStore:  counter("fed_from_store_total", "Messages sent to feeds from the store because the tail no longer had them."),
+		reactCommands: counter("reaction_commands_total", "Sums of reactions in the shards' logs, repeated ones included. Every node counts them."),
 		events:        counter("events_total", "Events of rooms that were sent to federation processes for webhooks, repeated ones included."),
 		eventsLost:    vec("events_lost_total", "References to events that were deleted before all webhooks had received them. Every node counts them."),
 		edges:         gauge("edges", "Edges attached to this node."),

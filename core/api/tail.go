@@ -239,6 +239,7 @@ type update struct {
 	joined, left []*rpc.UserPresence
 	policy       *rpc.Policy
 	moderation   *rpc.Moderation
+	reactions    []*rpc.ReactionCount
 	all          bool // the changes are unknown: send the room's current values
 }
 
@@ -253,6 +254,9 @@ func (u *update) add(n *room.Update) {
 	}
 	if n.Moderation != nil {
 		u.moderation = n.Moderation
+	}
+	if n.Reactions != nil {
+		u.reactions = n.Reactions
 	}
 	for _, p := range n.Joined {
 		u.left = without(u.left, p.GetUser())

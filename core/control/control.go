@@ -263,6 +263,9 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 	} else if err == nil {
 		err = rpc.CheckAdmission(in.Policies)
 	}
+	if err == nil && c.Level() >= rpc.LevelReactions {
+		err = rpc.CheckReactions(in.Policies)
+	}
 	if err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}

@@ -66,6 +66,7 @@ const (
 	opPresence = 3
 	opRelease  = 4
 	opModerate = 5
+	opReact    = 6
 	opTick     = 16
 	opTerm     = 17
 	opPolicies = 18
@@ -100,7 +101,7 @@ func parseCommand(cmd []byte) (command, error) {
 			return command{}, nil
 		}
 		switch num {
-		case opLease, opPublish, opPresence, opRelease, opModerate, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opPatterns:
+		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opPatterns:
 			if fields > 0 || kind != protowire.BytesType {
 				return command{}, nil
 			}

@@ -44,6 +44,8 @@ type room struct {
 	retractions *retractions // nil: none
 	events      *roomEvents  // for webhooks; nil: none
 
+	reactions []*rpc.ReactionCount // totals; replaced, never changed
+
 	policy      *effective // nil until the room is touched
 	version     uint64     // version of the table from which policy was resolved
 	fingerprint uint64     // of policy
@@ -63,6 +65,8 @@ type roomEntry struct {
 	members    uint64            // before the entry
 	was        map[string]uint64 // sessions before the entry, of the users that the entry has set
 	block      *blockBuilder     // nil if nothing was appended
+
+	reactions []*rpc.ReactionCount // nil unless they changed
 
 	// For webhooks.
 	count    uint32            // of the messages in the stored block
@@ -189,6 +193,7 @@ func (s *Shard) info(r *room) Info {
 	return Info{
 		Room: r.name, Epoch: r.epoch, First: r.first, Head: r.head, Members: r.members, Bytes: r.bytes,
 		CreatedMS: s.day.Of(r.created), ActiveMS: s.day.Of(r.active), Policy: policyOf(policy, r.mod), Moderation: r.mod.current(),
+		Reactions: r.reactions,
 	}
 }
 
@@ -198,6 +203,9 @@ func (s *Shard) drop(r *room) {
 	s.order.remove(r)
 	s.timers.remove(r)
 	s.deferred.of(r).dropped = true
+	if r.reactions != nil {
+		s.batch.Delete(r.reactionsKey())
+	}
 	s.batch.Delete(append([]byte{keyRoom}, r.name...))
 	s.effects.Gone = append(s.effects.Gone, Gone{Room: r.name, Epoch: r.epoch})
 }

@@ -37,6 +37,8 @@ func (s *Shard) Load(r machine.Reader) error {
 		{keyCursors, s.loadCursors},
 		{keyEvent, s.loadEvent},
 		{keyAway, s.loadAway},
+		{keyReactions, s.loadReactions},
+		{keyReacted, s.loadReacted},
 	} {
 		var bad error
 		err := r.Scan([]byte{part.kind}, []byte{part.kind + 1}, false, func(key, value []byte) bool {

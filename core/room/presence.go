@@ -230,11 +230,11 @@ func (s *Shard) keepRoster(r *room) {
 // update adds the room's changes by this entry to the effects.
 func (s *Shard) update(r *room) {
 	e := &r.entry
-	if e.members == r.members && !e.renamed && !e.policy && e.moderation == nil && e.was == nil {
+	if e.members == r.members && !e.renamed && !e.policy && e.moderation == nil && e.reactions == nil && e.was == nil {
 		return
 	}
-	u := Update{Room: r.name, Epoch: r.epoch, Members: r.members, Moderation: e.moderation}
-	changed := e.members != r.members || e.renamed || e.policy || e.moderation != nil
+	u := Update{Room: r.name, Epoch: r.epoch, Members: r.members, Moderation: e.moderation, Reactions: e.reactions}
+	changed := e.members != r.members || e.renamed || e.policy || e.moderation != nil || e.reactions != nil
 	for _, id := range slices.Sorted(maps.Keys(e.was)) {
 		was, now := e.was[id], r.users[id]
 		changed = changed || was != now.sessions()

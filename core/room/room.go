@@ -23,6 +23,8 @@ type Effects struct {
 	// References to events that were deleted before all webhooks had received them: because they were too old, and
 	// because there were too many.
 	EventsExpired, EventsOverflowed int
+
+	ReactCommands int // in the entry, including repeated ones
 }
 
 // SectionResult is the result of one section of the entry.
@@ -48,15 +50,16 @@ type Block struct {
 	Traces  []*rpc.TracedMessage // only of traced messages; shared, never changed
 }
 
-// Update reports a change of a room's member count, roster, policy or moderation. A room adopts a new policy table
+// Update reports a change of a room's member count, roster, policy, moderation or reactions. A room adopts a new policy table
 // when it is next touched, and reports the change then.
 type Update struct {
 	Room         string
 	Epoch        uint64
 	Members      uint64
-	Joined, Left []*rpc.UserPresence // only if the policy enables presence events; at most MaxPresenceEvents each
-	Policy       *rpc.Policy         // effective, with the moderators' slow mode; nil unless it changed
-	Moderation   *rpc.Moderation     // complete; nil unless it changed, empty if there is none left
+	Joined, Left []*rpc.UserPresence  // only if the policy enables presence events; at most MaxPresenceEvents each
+	Policy       *rpc.Policy          // effective, with the moderators' slow mode; nil unless it changed
+	Moderation   *rpc.Moderation      // complete; nil unless it changed, empty if there is none left
+	Reactions    []*rpc.ReactionCount // all totals; nil unless one changed; shared, read only
 }
 
 // Gone reports that an idle room was dropped.
@@ -78,4 +81,5 @@ type Info struct {
 	Policy    *rpc.Policy // effective, with defaults and the moderators' slow mode; shared, read only
 	// Moderation has the sanctions and the slow mode of the room's name; nil: none. It is shared and read only.
 	Moderation *rpc.Moderation
+	Reactions  []*rpc.ReactionCount // the totals; shared, read only
 }

@@ -47,6 +47,8 @@ type Shard struct {
 	audit     queue[*rpc.AuditRecord] // consecutive indexes, at most limits.audit
 	outbox    *outbox                 // events for webhooks; nil until there are any
 
+	reacted map[uint64]edgeReactions // by edge incarnation; at most limits.lanes
+
 	// Derived.
 	order        names
 	timers       timers
@@ -92,7 +94,7 @@ func (s *Shard) reset() {
 	*s = Shard{
 		id: s.id, limits: s.limits, table: newTable(0, nil),
 		lanes: make(map[uint64]*lane), rooms: make(map[string]*room), nextLeaseEnd: never,
-		moderated: make(map[string]*moderation),
+		moderated: make(map[string]*moderation), reacted: make(map[uint64]edgeReactions),
 	}
 }
 
@@ -192,6 +194,8 @@ func (s *Shard) laneCommand(l *lane, c command, res *rpc.Result) {
 		s.presence(l, c.body, res)
 	case opModerate:
 		s.moderate(c.body, rpc.Rank_OWNER, res)
+	case opReact:
+		s.react(l, c.body, res)
 	case opLease:
 		lease := decodeLease(c.body)
 		if lease == nil {

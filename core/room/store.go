@@ -35,6 +35,11 @@ import (
 //	d roomkey user             a user who has left less than 3 s ago, and is not reported yet; without user: the room is
 //	                           empty. The shard's time, the time of day (uvarints), the display name
 //
+// From level 2 on:
+//
+//	i room                     totals of reactions: for each, the kind and the total (uvarint)
+//	j edge                     the edge's cumulative count of reactions, and the entry that last raised it (uvarints)
+//
 // Every value has a checksum (machine.EndValue).
 const (
 	keyClock    = 'm'
@@ -58,6 +63,9 @@ const (
 	keyNumbers  = 'n'
 	keyEvent    = 'o'
 	keyAway     = 'd'
+
+	keyReactions = 'i'
+	keyReacted   = 'j'
 )
 
 func appendRoomKey(dst []byte, epoch uint64, name string) []byte {
