@@ -81,6 +81,8 @@ type joinRequest struct {
 	Epoch  string  `json:"epoch,omitempty"`
 	Since  *uint64 `json:"since,omitempty"`
 	Recent uint64  `json:"recent,omitempty"`
+
+	reactions bool // the reader wants their totals too
 }
 
 // eventsJoin reads where the stream begins: after the last event that a client has had,
@@ -94,6 +96,10 @@ func eventsJoin(r *http.Request) (joinRequest, *protocol.Error) {
 			return join, protocol.Errorf(protocol.BadArgument, "recent: use a number up to %d", protocol.MaxRecent)
 		}
 		join.Recent = n
+	}
+	var err error
+	if join.reactions, err = strconv.ParseBool(cmp.Or(q.Get("reactions"), "false")); err != nil {
+		return join, protocol.Errorf(protocol.BadArgument, "reactions: use true or false")
 	}
 	last := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("after"))
 	if last == "" {
@@ -206,6 +212,7 @@ type serverFrame struct {
 		Messages []json.RawMessage
 	}
 	Gap, Presence, Room json.RawMessage
+	Reactions           json.RawMessage
 	Heartbeat           *struct {
 		Seq uint64 `json:"seq"`
 	}
@@ -249,6 +256,11 @@ func (s *eventStream) frame(b []byte) error {
 		}
 		s.messages(j.Epoch, messages)
 		s.join.Epoch = j.Epoch
+		if s.join.reactions {
+			s.say("watch_reactions", 3, map[string]string{"room": j.Room})
+		}
+	case f.Reactions != nil:
+		s.event("", 0, "reactions", f.Reactions)
 	case f.Batch != nil:
 		s.messages(f.Batch.Epoch, f.Batch.Messages)
 	case f.Gap != nil:

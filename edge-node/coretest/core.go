@@ -63,6 +63,7 @@ type laneKey struct {
 type lane struct {
 	generation, next uint64
 	leased           bool
+	reacted          uint64 // see rpc.React
 	held             map[string]bool
 }
 
@@ -74,6 +75,7 @@ type room struct {
 	users              map[string]*rpc.UserPresence
 	sessions           uint32
 	statements         int
+	reactions          []*rpc.ReactionCount // replaced, never changed
 }
 
 // New returns a core with two shards.

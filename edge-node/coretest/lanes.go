@@ -172,6 +172,8 @@ func (c *Core) command(l *lane, command *rpc.Command) *rpc.Result {
 		if !l.leased {
 			l.leased, res.Seq = true, 1
 		}
+	case *rpc.Command_React:
+		c.react(l, op.React)
 	case *rpc.Command_Release:
 		for _, name := range op.Release.GetRooms() {
 			delete(l.held, name)

@@ -3,6 +3,7 @@ package coretest
 import (
 	"context"
 	"io"
+	"slices"
 	"sort"
 	"sync"
 
@@ -18,13 +19,14 @@ const blockRecords = 64
 
 // A subscription is one room's cursor in a feed.
 type subscription struct {
-	told    bool
-	epoch   uint64
-	at      uint64
-	ask     *rpc.Subscribe
-	members uint64
-	edition int
-	decided *rpc.Moderation
+	told      bool
+	epoch     uint64
+	at        uint64
+	ask       *rpc.Subscribe
+	members   uint64
+	edition   int
+	decided   *rpc.Moderation
+	reactions []*rpc.ReactionCount
 }
 
 // Feed implements rpc.CoreServer.
@@ -99,7 +101,7 @@ func (c *Core) feed(name string, r *room, s *subscription) (out []*rpc.FeedRespo
 		s.members, s.edition, s.decided = uint64(r.sessions), c.edition, c.moderations[name]
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: &rpc.Subscribed{
 			Room: name, Epoch: r.epoch, First: r.first, Head: r.head, Members: s.members, Policy: c.policyOf(name), Survive: "zone", Start: s.at,
-			Moderation: s.decided,
+			Moderation: s.decided, Reactions: r.reactions,
 		}}})
 	}
 	if s.at+1 < r.first {
@@ -113,6 +115,11 @@ func (c *Core) feed(name string, r *room, s *subscription) (out []*rpc.FeedRespo
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Block{Block: &rpc.Block{
 			Room: name, Epoch: r.epoch, First: first, Count: uint32(count), Records: records, Crc: protocol.CRC(records),
 		}}})
+	}
+	if !slices.Equal(s.reactions, r.reactions) {
+		s.reactions = r.reactions
+		update := &rpc.RoomUpdate{Room: name, Epoch: r.epoch, Members: s.members, Reactions: r.reactions}
+		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: update}})
 	}
 	if s.members != uint64(r.sessions) || s.edition != c.edition || s.decided != c.moderations[name] {
 		update := &rpc.RoomUpdate{Room: name, Epoch: r.epoch, Members: uint64(r.sessions)}

@@ -261,6 +261,9 @@ func (f *flush) pushTo(s *memberGroup) {
 	writes := 0
 	s.mu.Lock()
 	for _, m := range s.members {
+		if f.what == staleReactions && !m.watches {
+			continue
+		}
 		image := f.images[m.format]
 		if m.state == joining || image == nil {
 			m.stale |= f.what

@@ -258,6 +258,9 @@ func (r *Room) close() {
 	r.closed = true
 	r.hub.tails.Add(-int64(r.tail.bytes))
 	r.tail.reset(0)
+	if r.reactions.timer != nil {
+		r.reactions.timer.Stop()
+	}
 	if r.timer != nil {
 		r.timer.Stop()
 	}

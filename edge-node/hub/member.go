@@ -36,6 +36,7 @@ type stale uint8
 const (
 	stalePresence stale = 1 << iota
 	staleState
+	staleReactions
 )
 
 type memberState uint8
@@ -62,12 +63,13 @@ type Member struct {
 	answered atomic.Bool // the join has been answered
 
 	// Guarded by group.mu.
-	group  *memberGroup
-	index  int // in group.members
-	state  memberState
-	stale  stale  // missed pushes; their newest state is sent later
-	cursor uint64 // newest seq sent
-	epoch  uint64 // epoch of cursor
+	group   *memberGroup
+	index   int // in group.members
+	state   memberState
+	stale   stale  // missed pushes; their newest state is sent later
+	watches bool   // it has asked for the totals of reactions
+	cursor  uint64 // newest seq sent
+	epoch   uint64 // epoch of cursor
 
 	// Join is the request. The hub reads it until the join is answered.
 	Join JoinRequest
@@ -235,10 +237,14 @@ func (m *Member) sendMissedPushes() {
 	for m.stale != 0 {
 		var frame wire.ServerFrame
 		which := stalePresence
-		if m.stale&staleState != 0 {
+		switch {
+		case m.stale&staleState != 0:
 			which = staleState
 			frame.Body = &wire.ServerFrame_Room{Room: r.State()}
-		} else {
+		case m.stale&staleReactions != 0:
+			which = staleReactions
+			frame.Body = &wire.ServerFrame_Reactions{Reactions: r.pushedReactions()}
+		default:
 			r.mu.Lock()
 			frame.Body = &wire.ServerFrame_Presence{Presence: &wire.Presence{Room: r.name, Members: r.members}}
 			r.mu.Unlock()

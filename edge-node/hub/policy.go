@@ -50,6 +50,7 @@ func (h *Hub) SetPolicies(p *rpc.Policies) {
 		r.mu.Lock()
 		if r.live { // otherwise Subscribed decides
 			before[r] = r.choosePolicy(nil)
+			r.scheduleReactions()
 		}
 		r.mu.Unlock()
 	}

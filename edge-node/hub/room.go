@@ -54,6 +54,8 @@ type Room struct {
 
 	moderated *rpc.Moderation // of this room's name only, from the feed; nil: none
 
+	reactions reactions
+
 	traced []traced // messages of the tail that are traced and not flushed
 }
 
@@ -102,8 +104,10 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.live = true
 	r.first, r.members, r.survive = s.GetFirst(), s.GetMembers(), s.GetSurvive()
 	r.moderated = s.GetModeration()
+	r.reactions.totals = s.GetReactions()
 	was, is := r.chooseModeration()
 	before := r.choosePolicy(s.GetPolicy())
+	r.scheduleReactions()
 	// The blocks up to the head follow immediately. Joins wait for them, so that the tail
 	// can answer requests for recent messages and resumes.
 	if begin {
@@ -226,6 +230,9 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 		r.joined = addMembers(r.joined, u.GetJoined())
 		r.gone = addMembers(r.gone, u.GetLeft())
 	}
+	if totals := u.GetReactions(); len(totals) > 0 {
+		r.reactions.totals = totals
+	}
 	if s := u.GetSurvive(); s != "" {
 		r.survive = s
 	}
@@ -236,6 +243,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 		was, is = r.chooseModeration()
 	}
 	before := r.choosePolicy(u.GetPolicy())
+	r.scheduleReactions()
 	r.mu.Unlock()
 	r.announcePolicy(before)
 	r.crowd()

@@ -83,6 +83,11 @@ func stripeOf(key string) uint64 { return maphash.String(seed, key) % stripes }
 // time until there is one. now should not be much earlier than in a previous call: then
 // the bucket fills later, but nothing else breaks.
 func (t *Table) Allow(key string, now time.Time) (bool, time.Duration) {
+	return t.AllowN(key, 1, now)
+}
+
+// AllowN is Allow for n tokens, at most burst. It takes all of them or none.
+func (t *Table) AllowN(key string, n int, now time.Time) (bool, time.Duration) {
 	if t.cost == 0 {
 		return true, 0
 	}
@@ -101,7 +106,7 @@ func (t *Table) Allow(key string, now time.Time) (bool, time.Duration) {
 		s.index[key] = i
 	}
 	b := &s.buckets[i]
-	fullAt := max(b.fullAt, at) + t.cost
+	fullAt := max(b.fullAt, at) + int64(n)*t.cost
 	// A bucket may miss at most burst tokens.
 	if over := fullAt - at - t.full; over > 0 {
 		return false, time.Duration(over)

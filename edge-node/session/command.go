@@ -42,6 +42,10 @@ func (s *Session) command(f *wire.ClientFrame) {
 		s.members(id, c.Members)
 	case *wire.ClientFrame_Moderate:
 		s.moderate(id, c.Moderate)
+	case *wire.ClientFrame_React:
+		s.react(id, c.React)
+	case *wire.ClientFrame_WatchReactions:
+		s.watchReactions(id, c.WatchReactions)
 	case *wire.ClientFrame_HeartbeatMode:
 		s.switchMode(id, c.HeartbeatMode)
 	case *wire.ClientFrame_HeartbeatTrial:

@@ -6,6 +6,7 @@ type metrics struct {
 	sessions   *prometheus.GaugeVec
 	connects   prometheus.Counter
 	published  prometheus.Counter
+	reactions  prometheus.Counter
 	publishing prometheus.Histogram
 	heartbeats prometheus.Counter
 	saved      prometheus.Counter
@@ -30,6 +31,7 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		sessions:  prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "barrage_edge_sessions", Help: "Connections, by transport."}, []string{"transport"}),
 		connects:  counter("connects_total", "Connections that were authenticated."),
 		published: counter("published_total", "Publishes that were acknowledged."),
+		reactions: counter("reactions_total", "Reactions that were counted."),
 		publishing: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "barrage_edge_publish_seconds", Help: "From a publish's arrival to its acknowledgement.",
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
@@ -57,7 +59,7 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		return m, nil
 	}
 	all := []prometheus.Collector{
-		m.sessions, m.connects, m.published, m.publishing, m.heartbeats, m.saved, m.intervals, m.losses, m.moved, m.panics, m.outbox, m.held, m.refused, m.closed, m.moderated, m.fed, m.unfed,
+		m.sessions, m.connects, m.published, m.reactions, m.publishing, m.heartbeats, m.saved, m.intervals, m.losses, m.moved, m.panics, m.outbox, m.held, m.refused, m.closed, m.moderated, m.fed, m.unfed,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_filter_waiting", Help: "Messages that wait for the external check or for a moderation feed, and the messages queued behind them."}, func() float64 { return float64(s.waitingPublishes.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_region_left", Help: "1 while clients are sent to other regions, because this one is not active."}, func() float64 {
 			if s.RedirectsClients() {

@@ -57,6 +57,7 @@ type Server struct {
 	users     *users
 	pages     *limit.Table
 	services  *limit.Table // calls of applications' servers
+	reactions *limit.Table // by user and room
 	rates     rates
 	slow      slowRooms
 	reading   chan struct{} // holds one element for each page being read
@@ -97,6 +98,7 @@ func New(cfg Config, core *upstream.Client, rooms *hub.Hub, verify Verifier, log
 		users:     newUsers(cfg.PerUser),
 		pages:     limit.NewTable(float64(cfg.ReadRate), cfg.ReadBurst, maxRateKeys),
 		services:  limit.NewTable(float64(cfg.ServiceRate), cfg.ServiceBurst, maxRateKeys),
+		reactions: limit.NewTable(reactionRate, reactionBurst, maxRateKeys),
 		reading:   make(chan struct{}, cfg.Reads),
 	}
 	var err error

@@ -165,12 +165,14 @@ func (c *Client) reset(r *rpc.LaneReset) {
 }
 
 // runTimers does the work that depends only on time: presence commands, deadlines of
-// publishes, and renewals of leases.
+// publishes, sums of reactions, and renewals of leases.
 func (c *Client) runTimers(ctx context.Context) {
 	tick := time.NewTicker(timerEvery)
 	defer tick.Stop()
 	renew := time.NewTicker(c.cfg.TTL / 3)
 	defer renew.Stop()
+	react := time.NewTicker(protocol.ReactionInterval)
+	defer react.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -178,6 +180,8 @@ func (c *Client) runTimers(ctx context.Context) {
 		case <-tick.C:
 			c.expire()
 			c.statePresence()
+		case <-react.C:
+			c.sendReactions()
 		case <-renew.C:
 			c.renewLeases()
 		}

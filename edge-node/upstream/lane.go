@@ -37,6 +37,7 @@ const (
 	opPresence
 	opRelease
 	opModerate
+	opReact
 )
 
 // An op is one command of a lane. It is kept until core has answered it.
@@ -98,6 +99,7 @@ type lane struct {
 	stalled    time.Time // if not open: since when
 	presence   int       // presence commands in queue
 	time       shardTime
+	reactions  laneReactions
 	// held has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
@@ -238,6 +240,8 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 			fresh = fresh || res.GetSeq() == 1
 		case opPresence:
 			l.presence--
+		case opReact:
+			l.reactions.queued--
 		case opRelease:
 		case opModerate:
 			if !o.ownerAnswered {

@@ -239,12 +239,14 @@ func (c *Client) Lost() time.Duration {
 	return time.Since(steady.Time(c.down.Load()))
 }
 
-// Unanswered returns the number of publishes and moderators' commands without an answer.
+// Unanswered returns the number of publishes, moderators' commands and sums of reactions
+// without an answer.
 func (c *Client) Unanswered() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := 0
 	for _, l := range c.lanes {
+		n += len(l.reactions.rooms) + l.reactions.queued
 		for _, o := range l.queue {
 			if o.owned() {
 				n++

@@ -1,0 +1,69 @@
+package hub
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// reactions are a room's totals, and what its members know of them. Room.mu guards them.
+type reactions struct {
+	totals   []*rpc.ReactionCount // from the feed
+	pushed   *wire.Reactions      // never changed; nil until a member watches
+	lastPush time.Time
+	timer    *time.Timer // makes the next push; nil: none is due
+}
+
+// WatchReactions returns the room's totals, read only, and has their changes pushed to the
+// member. The owner may call it only after Joined.
+func (m *Member) WatchReactions() *wire.Reactions {
+	m.group.mu.Lock()
+	m.watches = true
+	m.group.mu.Unlock()
+	return m.room.pushedReactions()
+}
+
+// pushedReactions returns the totals that the watching members have.
+func (r *Room) pushedReactions() *wire.Reactions {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.reactions.pushed == nil {
+		r.reactions.pushed = r.currentReactions()
+	}
+	return r.reactions.pushed
+}
+
+// currentReactions lists the kinds of the room's policy with their totals. Caller holds mu.
+func (r *Room) currentReactions() *wire.Reactions {
+	out := &wire.Reactions{Room: r.name, Epoch: protocol.FormatEpoch(r.epoch)}
+	for _, kind := range rpc.ReactionKinds(r.policy.Load()) {
+		out.Totals = append(out.Totals, &wire.ReactionTotal{Kind: kind, Total: rpc.CountOf(r.reactions.totals, kind)})
+	}
+	return out
+}
+
+// scheduleReactions is called when totals, kinds or the epoch may have changed. Caller holds
+// mu.
+func (r *Room) scheduleReactions() {
+	if x := &r.reactions; x.pushed != nil && x.timer == nil {
+		x.timer = time.AfterFunc(time.Until(x.lastPush.Add(protocol.ReactionInterval)), r.pushReactions)
+	}
+}
+
+// pushReactions pushes the totals if they have changed.
+func (r *Room) pushReactions() {
+	r.mu.Lock()
+	x, current := &r.reactions, r.currentReactions()
+	x.timer = nil
+	if r.closed || proto.Equal(current, x.pushed) {
+		r.mu.Unlock()
+		return
+	}
+	x.pushed, x.lastPush = current, r.hub.now()
+	r.mu.Unlock()
+	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Reactions{Reactions: current}}, staleReactions)
+}

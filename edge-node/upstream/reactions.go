@@ -1,0 +1,73 @@
+package upstream
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// maxReactionRooms bounds the rooms of one lane whose reactions wait to be sent. It leaves
+// most of the lane to publishes.
+const maxReactionRooms = maxLaneCommands / 4
+
+// laneReactions sums up the reactions in the rooms of one shard.
+type laneReactions struct {
+	rooms      map[string][]*rpc.ReactionCount // counted, and not in a command yet
+	cumulative uint64                          // of the last command: see rpc.React
+	queued     int                             // commands in the lane
+}
+
+// React counts n reactions in a room. They reach core with the room's next sum. While core
+// cannot be reached, the sum grows and waits.
+func (c *Client) React(room, kind string, n uint32) *protocol.Error {
+	shard, ok := c.shard(room)
+	if !ok {
+		return unavailable()
+	}
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lane(shard, now).reactions.add(room, kind, n)
+}
+
+func (r *laneReactions) add(room, kind string, n uint32) *protocol.Error {
+	counts := r.rooms[room]
+	if counts == nil && len(r.rooms) >= maxReactionRooms || len(counts) >= rpc.MaxReactionCounts {
+		return &protocol.Error{Code: protocol.Overloaded, Message: "too many reactions are waiting for core; try again", RetryAfter: protocol.ReactionInterval.Milliseconds()}
+	}
+	if r.rooms == nil {
+		r.rooms = make(map[string][]*rpc.ReactionCount)
+	}
+	r.rooms[room] = rpc.AddReactions(counts, kind, uint64(n))
+	return nil
+}
+
+func (c *Client) sendReactions() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.lanes {
+		if l.queueReactions() {
+			c.signal()
+		}
+	}
+}
+
+// queueReactions queues one command for each room with new reactions, and reports whether
+// there was one. It waits until core has answered the earlier ones, so commands do not pile
+// up during an outage.
+func (l *lane) queueReactions() bool {
+	r := &l.reactions
+	if !l.open || r.queued > 0 {
+		return false
+	}
+	for room, counts := range r.rooms {
+		for _, c := range counts {
+			r.cumulative += c.GetCount()
+		}
+		sum := &rpc.React{Room: room, Counts: counts, Cumulative: r.cumulative}
+		_ = l.push(&op{kind: opReact, room: room, data: encode(&rpc.Command{Op: &rpc.Command_React{React: sum}})}) // only clients' commands are refused
+	}
+	r.queued, r.rooms = len(r.rooms), nil
+	return r.queued > 0
+}

@@ -1,0 +1,134 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/barrage-im/barrage/protocol/client"
+)
+
+const (
+	stadium = "stadium"
+	// fanPause is the time between two reactions of a fan.
+	fanPause = 100 * time.Millisecond
+)
+
+// A fan is a member that sends hearts and watches their total.
+type fan struct {
+	room          *client.Room
+	total, pushes atomic.Uint64
+}
+
+func (f *fan) enter(t *testing.T, ctx context.Context, c *cluster, i int) error {
+	conn, err := client.Dial(ctx, client.Config{
+		Endpoints: []string{c.endpoints[i%len(c.endpoints)]},
+		Token:     func(context.Context) (string, error) { return c.token(fmt.Sprint("fan", i)) },
+	})
+	if err != nil {
+		return err
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	f.room, err = conn.Join(ctx, stadium, client.JoinOptions{}, client.Events{OnReactions: func(list []client.Reaction) {
+		if list[0].Added > 0 {
+			f.pushes.Add(1)
+		}
+		f.total.Store(list[0].Total)
+	}})
+	return err
+}
+
+// cheer sends n hearts, each in a frame of its own.
+func (f *fan) cheer(ctx context.Context, from time.Time, n int) error {
+	for i := range n {
+		time.Sleep(time.Until(from.Add(time.Duration(i) * fanPause))) // paces the load
+		if err := f.room.React(ctx, "heart", 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// 1,000 members on two edges send 10,000 reactions a second: first in a healthy cluster, then while
+// the shard's leader is killed. A busy machine lowers the rate, but none of the bounds depends on it.
+func TestLongReactionsOfACrowd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("five processes and 1,000 clients")
+	}
+	const members, each = 1000, 40
+	c := startCluster(t, clusterOptions{regions: []string{"eu", "us", "ap"}})
+	ctx, cancel := context.WithTimeout(t.Context(), 4*settle)
+	defer cancel()
+	fans := make([]fan, members)
+	var entering errgroup.Group
+	entering.SetLimit(16)
+	for i := range fans {
+		entering.Go(func() error { return fans[i].enter(t, ctx, c, i) })
+	}
+	if err := entering.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	sent := uint64(0)
+	allHaveTheTotal := func() error {
+		for i := range fans {
+			if got := fans[i].total.Load(); got > sent {
+				t.Fatalf("fan %d has a total of %d, but only %d were sent", i, got, sent)
+			} else if got < sent {
+				return fmt.Errorf("fan %d has %d of %d", i, got, sent)
+			}
+		}
+		return nil
+	}
+	for i := range c.endpoints {
+		c.eventually(t, ctx, "the edges know the cluster's level", func() error { return fans[i].room.React(ctx, "heart", 1) })
+		sent++
+	}
+	c.eventually(t, ctx, "the first totals", allHaveTheTotal)
+
+	for _, kill := range []bool{false, true} {
+		leader := c.leaderOf(t, stadium)
+		logged := func() float64 {
+			return metric(t, c.cores[(leader+1)%coreCount], "barrage_core_reaction_commands_total")
+		}
+		before, earlier, began := logged(), sent, time.Now()
+		var cheering errgroup.Group
+		for i := range fans {
+			fans[i].pushes.Store(0)
+			cheering.Go(func() error { return fans[i].cheer(ctx, began.Add(fanPause*time.Duration(i)/members), each) })
+		}
+		if kill {
+			c.eventually(t, ctx, "sums are under way", func() error {
+				if fans[0].total.Load() == earlier {
+					return errors.New("no total has changed")
+				}
+				return nil
+			})
+			c.cores[leader].kill()
+		}
+		if err := cheering.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		sent += members * each
+		sending := time.Since(began)
+		c.eventually(t, ctx, "exact totals", allHaveTheTotal)
+		commands, pushes, took := uint64(logged()-before), uint64(0), time.Since(began)
+		for i := range fans {
+			pushes = max(pushes, fans[i].pushes.Load())
+		}
+		t.Logf("leader killed: %v; %d reactions at %.0f a second; all totals exact after %.1f s; at most %d pushes to a member; %d commands of %d edges",
+			kill, members*each, members*each/sending.Seconds(), took.Seconds(), pushes, commands, edgeCount)
+		most := uint64(2*took.Seconds()) + 1
+		if pushes > most || commands == 0 || commands > edgeCount*(most+1) { // a lane reset may repeat one
+			t.Errorf("want at most %d pushes, and as many commands of each edge", most)
+		}
+	}
+	page, err := fans[0].room.History(ctx, client.HistoryOptions{})
+	if err != nil || page.Head != 0 {
+		t.Errorf("the room's log has %d messages: %v", page.Head, err)
+	}
+}
