@@ -40,6 +40,7 @@ func limits() string {
 		{"maxRooms", "rooms of a connection", protocol.MaxRooms},
 		{"maxOutstanding", "unanswered publishes of a connection", protocol.MaxOutstanding},
 		{"maxReason", "bytes", protocol.MaxReason},
+		{"maxReactionCount", "reactions of one command", protocol.MaxReactionCount},
 		{"keyWindow", "milliseconds for which a key is remembered", ms(protocol.KeyWindow)},
 		{"maxPublishTimeout", "milliseconds", ms(protocol.MaxPublishTimeout)},
 		{"maxSanction", "milliseconds", ms(protocol.MaxSanction)},

@@ -23,10 +23,17 @@ const asRead = (name) => name.replace(/_ms$|_(\w)/g, (_, letter = "") => letter.
  * file than those that esbuild would choose. Any letter that is free will do for a new one.
  */
 const internal =
-  "accepted:J addOlder:x arrive:G asSent:c asked:p asking:h brokeAt:Q broken:C checkSilence:_ currentLink:v doubtful:q " +
-  "draft:K emit:I endedBy:r endsAt:M heldUntil:$ hello:A interrupt:E joinAgain:s lanes:a lastAt:w lastWord:U leaving:l " +
-  "listen:e lose:k made:f maxOpen:o newHandle:L old:F oldest:b openRooms:N owed:i presentRule:g pump:R quiet:P receive:t " +
-  "renewAt:O startedAt:d succeed:T tick:n triedUntil:B unanswered:y underWay:S";
+  "accepted:E addOlder:J arrive:Z asSent:_ ask:A asked:h asking:i brokeAt:y broken:W call:$ changed:Y checkSilence:G " +
+  "currentLink:m doubtful:O draft:X drop:M emit:q end:a endedBy:r endsAt:z entries:F fail:j heldUntil:R hello:c hide:v " +
+  "interrupt:k joinAgain:N lanes:t lastAt:f lastWord:S leaving:B listen:T lose:L made:n maxOpen:o newHandle:H old:s " +
+  "oldest:u open:w openRooms:U owed:e presentRule:g pump:C quiet:K receive:x renewAt:P startedAt:d succeed:Q suspend:p " +
+  "tick:b triedUntil:V unanswered:D underWay:l";
+
+/** Those of them that are also words of the runtime, but that the client uses only on objects of its own. */
+const common = "ask call changed drop end entries fail hide open suspend".split(" ");
+
+/** The client's modules, in the order that compresses best. Others follow by themselves. */
+const order = "errors clock message pace room publish bytes read heartbeat connection events list stream page routes token link";
 
 /** Fails when one of them is a word of the runtime, of the API, of the protocol, or of what two copies of the package say to each other. */
 function shortened() {
@@ -35,10 +42,16 @@ function shortened() {
   const known = new Set([...runtime, ...own].flatMap(words).flatMap((name) => [name, asRead(name)]));
   const short = Object.fromEntries(internal.split(" ").map((pair) => pair.split(":")));
   const names = Object.keys(short);
-  const wrong = names.filter((name) => known.has(name));
+  const wrong = names.filter((name) => known.has(name) && !common.includes(name));
   if (wrong[0]) throw new Error(`scripts/build.mjs: these members are seen by others, give them another name: ${wrong}`);
   return { mangleProps: new RegExp(`^(${names.join("|")})$`), mangleCache: short };
 }
+
+/** The main entry, behind imports that set the order of its modules. */
+const ordered = () => ({
+  stdin: { contents: `${order.replace(/\w+/g, 'import "./$&.js";')} export * from "./index.js";`, resolveDir: `${root}src` },
+  ignoreAnnotations: true, // or "sideEffects": false would remove these imports
+});
 
 /** Options of esbuild for the code that is shipped. */
 export const shipped = (entry) => ({
@@ -50,8 +63,7 @@ export const shipped = (entry) => ({
   charset: "utf8",
   external: ["react"],
   tsconfigRaw: {},
-  entryPoints: [`src/${entry}.ts`],
-  ...(entry === "index" && shortened()),
+  ...(entry === "index" ? { ...ordered(), ...shortened() } : { entryPoints: [`src/${entry}.ts`] }),
 });
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
@@ -62,7 +74,8 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     process.exit(1);
   }
   const files = { outdir: "dist", sourcemap: true, sourcesContent: false, logLevel: "warning" };
-  for (const entry of ["index", "follow", "react", "share"]) await build({ ...shipped(entry), ...files });
+  for (const entry of ["index", "follow", "react", "reactions", "share"])
+    await build({ ...shipped(entry), ...files, entryNames: entry });
   // The fake server is for tests: it stays readable.
   await build({ ...files, absWorkingDir: root, bundle: true, format: "esm", target: "es2022", entryPoints: ["src/testing.ts"] });
 }

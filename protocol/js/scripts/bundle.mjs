@@ -1,4 +1,4 @@
-// The bundle that edges serve to pages without npm: client, follow and share in one file, committed as barrage.js since
+// The bundle that edges serve to pages without npm: client, follow, reactions and share in one file, committed as barrage.js since
 // Go programs are built without Node. With --check it is compared instead of written.
 import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -30,6 +30,7 @@ export async function browserBundle() {
   const code = await bundle(`
     export * from "./index.js";
     export { follow } from "./follow.js";
+    export * from "./reactions.js";
     export { share } from "./share.js";
   `);
   return `// Barrage's client for pages without npm. Generated from protocol/js/src by "npm run bundle"; do not edit.\n${code}`;

@@ -20,7 +20,7 @@ if (process.argv[1] === import.meta.filename) {
   const files = Object.entries(inputs).sort(([, a], [, b]) => b.bytesInOutput - a.bytesInOutput);
   for (const [file, { bytesInOutput }] of files) line(bytesInOutput, file);
   console.log();
-  for (const entry of ["index", "react", "follow", "share"]) {
+  for (const entry of ["index", "react", "follow", "reactions", "share"]) {
     const { gzip, minified } = await weigh(entry);
     line(gzip, `${entry}, gzip; ${minified} minified`);
   }

@@ -16,12 +16,12 @@ const cut = (pieces: Iterable<number>, from: number, to: number): number[] => {
 /** Standard base64 with padding. */
 export const toBase64 = (bytes: Uint8Array) =>
   cut([...bytes, 0, 0], 8, 6)
-    .slice(0, Math.ceil((bytes.length * 4) / 3))
-    .map((six) => letters[six])
-    .join("") + ["", "==", "="][bytes.length % 3];
+    .slice(0, Math.ceil(bytes.length / 3) * 4)
+    .map((six, i) => (i < (bytes.length / 3) * 4 ? letters[six] : "="))
+    .join("");
 
 export const fromBase64 = (text: string) =>
-  Uint8Array.from(
+  new Uint8Array(
     cut(
       [...text.replace(/=/g, "")].map((letter) => letters.indexOf(letter)),
       6,

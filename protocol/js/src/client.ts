@@ -26,7 +26,7 @@ export const createClient = (options: ClientOptions = {}): Client => {
   const save = (resume?: string) =>
     store((storage, name) => {
       storage.removeItem(name); // an old copy must not stay because the new one does not fit
-      const publishes = [...core.lanes.unanswered].map(({ asSent, triedUntil }) => [asSent, triedUntil]);
+      const publishes = [...core.lanes.unanswered].map((p) => [p.asSent, p.triedUntil]);
       storage.setItem(name, JSON.stringify([core.state.user, resume, publishes]));
     });
   store((storage, name) => {

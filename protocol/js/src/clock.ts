@@ -17,7 +17,7 @@ export const never = Infinity;
 export type Due = (at: number) => boolean;
 
 /** A random time between two: everybody else waits too. */
-export const between = (low: number, high: number) => low + Math.random() * (high - low);
+export const between = (low: number, high = 2 * low) => low + Math.random() * (high - low);
 
 /** The time in `wait` milliseconds, or up to twice as many. */
-export const after = (wait: number) => now() + between(wait, 2 * wait);
+export const after = (wait: number) => now() + between(wait);

@@ -26,12 +26,12 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   const beat = heartbeat();
   const waiting: (() => void)[] = []; // calls without a connection
   let first = ""; // the one that the application prefers
-  let home: string | undefined; // its region
   let homeAt = never; // when to return there
+  let home: string | undefined; // the region of `first`
   let dialling: Link | undefined; // without an endpoint as long as there is no token
   let urls: readonly string[] = []; // the next one to try first
-  let tries = 0; // of dialling, since a connection has held
   let dialAt = 0; // not before
+  let tries = 0; // of dialling, since a connection has held
   let chosen = false; // by the server, that is
   let timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -60,9 +60,8 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   };
 
   const receive = (link: Link, frame: Frame) => {
-    const { connected, close } = frame;
-    if (close) link.end(refusal(close), close.reconnect);
-    else if (connected) accept(link, connected);
+    if (frame.close) link.end(refusal(frame.close), frame.close.reconnect);
+    else if (frame.connected) accept(link, frame.connected);
     else if (frame.reconnect) {
       link.leaving = true;
       failed(link, refusal({ code: 4000 }), frame.reconnect);
@@ -88,7 +87,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     // What one user has written is not said by another.
     if (core.state.user && core.state.user !== user) core.lanes.fail(new BarrageError("user_changed"));
     // Those that are known keep their places: the next one may be there since others keep nobody.
-    urls = merge([link.endpoint, ...endpoints.filter((url) => !urls.includes(url))], urls);
+    urls = merge([link.endpoint, ...endpoints.filter((url) => !urls.find((other) => other === url))], urls);
     if (link.endpoint === first) home = region;
     // A crowd that had to go returns little by little.
     homeAt = region === home ? never : after(300_000);
@@ -116,17 +115,18 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   };
 
   /** What follows the end of a connection or of an attempt: when to dial next, and where, or to give up. */
-  const failed = ({ endpoint, asked }: Link, error: BarrageError, hint: Frame["reconnect"] = {}) => {
-    const { status = 0, temporary, retryAfter = 0 } = error;
+  const failed = (link: Link, error: BarrageError, hint: Frame["reconnect"] = {}) => {
+    const { status = 0, retryAfter = 0 } = error;
     const { waitMin = retryAfter, waitMax = 2 * retryAfter } = hint;
     const expired = status > 4199 && status < 4300;
     const lost = !core.currentLink;
     dialling = undefined;
     token.drop();
     token.refused ||= expired;
-    if (lost && (!temporary || (expired && typeof options.token === "string"))) return core.fail(error);
+    if (lost && (!error.temporary || (expired && typeof options.token === "string"))) return core.fail(error);
     // Whom a stable connection was lost to is tried first, unless it is silent or has sent us away.
-    if (endpoint && (tries || asked || (status && !expired))) urls = [...urls.filter((url) => url !== endpoint), endpoint];
+    if (link.endpoint && (tries || link.asked || (status && !expired)))
+      urls = [...urls.filter((url) => url !== link.endpoint), link.endpoint];
     urls = merge(hint.endpoints ?? [], urls);
     chosen = waitMax > 0;
     const round = tries++ / (urls.length || 1);
@@ -148,9 +148,8 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     try {
       renewIn((await core.call({ refresh: { token: await token.get() } })).refreshed!.expires);
     } catch (error) {
-      const { code, status } = error as BarrageError;
-      if (code === "token_refused") core.fail(error as BarrageError);
-      token.refused = !!status;
+      if ((error as BarrageError).code === "token_refused") core.fail(error as BarrageError);
+      token.refused = !!(error as BarrageError).status;
       token.renewAt = after(5000);
     }
     core.tick();
@@ -172,7 +171,6 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
 
     tick() {
       clearTimeout(timer);
-      const { old } = core;
       if (core.endedBy || core.currentLink) waiting.splice(0).forEach((go) => go());
       if (core.endedBy) return;
       if (!(core.openRooms.size || core.lanes.unanswered.size || waiting[0] || core.currentLink?.owed)) {
@@ -184,7 +182,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
         if (at > time) next = Math.min(next, at);
         return at <= time;
       };
-      if (old && (!old.owed || old.asked || due(core.currentLink!.startedAt + patience))) old.end();
+      if (core.old && (!core.old.owed || core.old.asked || due(core.currentLink!.startedAt + patience))) core.old.end();
       core.lanes.pump(due);
       core.currentLink?.checkSilence(due, beat.presentRule);
       const current = core.currentLink;
@@ -200,7 +198,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
         dialling.end(passing(token.asking ? "token_failed" : "unreachable", "No answer"));
       }
       // More than 2^31 - 1 would fire at once.
-      if (next < never) timer = setTimeout(core.tick, Math.min(next - time, 2 ** 31 - 1));
+      if (next < never) timer = setTimeout(core.tick, Math.min(next - time, 1e9));
     },
 
     background: (hidden) => beat.hide(core.currentLink, hidden),

@@ -48,7 +48,7 @@ export class TokenRefused extends Error {
 }
 
 /** Tells developers, who may look at nothing else. */
-export const warn = ({ message, hint }: BarrageError) => globalThis.console?.warn("Barrage:", message, hint);
+export const warn = (error: BarrageError) => globalThis.console?.warn("Barrage:", error.message, error.hint);
 
 /** What may be tried again. */
 export const temporary = (code: string, message?: string) => new BarrageError(code, message, { temporary: true });

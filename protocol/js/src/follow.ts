@@ -1,14 +1,12 @@
 // Chat in step with the picture: messages wait until the player shows the moment at which they were written.
 import { type Paced, pace } from "./pace.js";
+import { longestHold } from "./times.js";
 import type { Arrival, Off, Room } from "./types.js";
 
 export interface FollowOptions {
   /** Milliseconds that are added to the player's date, where the encoder's clock is slow. */
   offset?: number;
 }
-
-/** Milliseconds that a live message waits at most. Whoever is further behind watches a recording. */
-const patience = 60_000;
 
 /**
  * Holds the messages of a room until `clock` has come to their time: in `room.messages`, in the events, and in React. `clock` is
@@ -31,12 +29,12 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
   const read = (from?: number, limit = 1) => room.history({ from, limit });
   const shown = paced((arrivals) => {
     for (const arrival of arrivals) {
-      const { seq, sender, retracts = 0 } = arrival.message ?? { seq: arrival.gap!.last ?? 0 };
+      const { seq, sender, retracts = 0, purge = 0 } = arrival.message ?? { seq: arrival.gap!.last ?? 0 };
       const next = at >= head && (seq > at || !seq);
       head = seq;
       if (next) at = seq;
       if (retracts || sender === shown.user()) {
-        queue = queue.filter(({ message }) => message?.seq !== retracts);
+        queue = queue.filter(({ message }) => message?.seq !== retracts && message?.sender !== purge);
         shown.show([arrival]);
       } else if (next) queue.push(arrival);
     }
@@ -87,7 +85,7 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
       if (time > 1e11) moment = time;
     } catch {} // the player is gone
     const now = shown.now();
-    const live = now - patience;
+    const live = now - longestHold;
     if (now > free) {
       const ahead = moment - last;
       last = moment;
@@ -95,10 +93,10 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
       else if (at < head) queue[50] || load();
       else if (moment > live) recorded = false;
     }
-    const due = recorded ? moment : Math.max(moment, live);
+    const due = recorded || moment > live ? moment : live;
     for (const { message } of [...queue]) {
       // What is from the future has the time of a server whose clock is wrong. At most 5000 wait.
-      if (message?.time! > due && message!.time < now + patience && !queue[5000]) break;
+      if (message?.time! > due && message!.time < now + longestHold && !queue[5000]) break;
       shown.show([queue.shift()!]);
     }
   }

@@ -15,6 +15,8 @@ export interface ClientFrame {
   moderate?: Moderate;
   heartbeat_mode?: HeartbeatMode;
   heartbeat_trial?: HeartbeatTrial;
+  react?: React;
+  watch_reactions?: WatchReactions;
 }
 
 export interface ServerFrame {
@@ -30,6 +32,8 @@ export interface ServerFrame {
   pong?: Pong;
   moderated?: Moderated;
   heartbeat_policy?: HeartbeatPolicy;
+  reacted?: Reacted;
+  reactions?: Reactions;
   batch?: Batch;
   gap?: Gap;
   presence?: Presence;
@@ -323,4 +327,27 @@ export interface Close {
   name?: string;
   message?: string;
   reconnect?: Reconnect;
+}
+
+export interface React {
+  room?: string;
+  kind?: string;
+  count?: number;
+}
+
+export type Reacted = Record<string, never>;
+
+export interface WatchReactions {
+  room?: string;
+}
+
+export interface Reactions {
+  room?: string;
+  epoch?: string;
+  totals?: ReactionTotal[];
+}
+
+export interface ReactionTotal {
+  kind?: string;
+  total?: number;
 }

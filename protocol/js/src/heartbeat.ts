@@ -46,10 +46,10 @@ export const heartbeat = (): Heartbeat => {
       };
     },
     listen(link, { heartbeat, heartbeatPolicy }) {
-      if (heartbeat) {
-        const { seq } = heartbeat;
-        link.send({ heartbeat_ack: { seq, late_ms: seq && Math.max(0, link.quiet - self.presentRule.interval!) } });
-      }
+      if (heartbeat)
+        link.send({
+          heartbeat_ack: { seq: heartbeat.seq, late_ms: heartbeat.seq && Math.max(0, link.quiet - self.presentRule.interval!) },
+        });
       Object.assign(self.presentRule, heartbeat, heartbeatPolicy);
     },
     hide(link, hidden) {

@@ -23,6 +23,8 @@ export const maxRooms = 256;
 export const maxOutstanding = 1_024;
 /** bytes */
 export const maxReason = 256;
+/** reactions of one command */
+export const maxReactionCount = 20;
 /** milliseconds for which a key is remembered */
 export const keyWindow = 120_000;
 /** milliseconds */

@@ -37,6 +37,7 @@ export interface Link {
   leaving?: boolean;
   /** When it ended; 0: it lives. */
   brokeAt: number;
+  /** By the name of the room and a space, because a room may be called `constructor`. */
   readonly lanes: Record<string, Lane>;
   /** Connects, unless the link has ended meanwhile. */
   open(Socket: WebSocketLike | undefined, endpoint: string, connect: wire.Connect): void;
@@ -64,7 +65,7 @@ export const newLink = (
     owed: 0,
     lastAt: now(),
     startedAt: now(),
-    lanes: { __proto__: null! },
+    lanes: {},
     quiet: 0,
     brokeAt: 0,
     open(Socket, endpoint, connect) {
@@ -77,11 +78,11 @@ export const newLink = (
         // React Native opens sockets that were closed while they connected.
         if (!over) link.send({ connect }, (refused) => refused && link.end(refused));
       };
-      socket.onmessage = ({ data }) => {
+      socket.onmessage = (event) => {
         link.quiet = now() - link.lastAt;
         link.lastAt = now();
         link.asked = 0;
-        for (const line of `${data}`.split("\n")) {
+        for (const line of `${event.data}`.split("\n")) {
           if (!line || over) continue;
           let frame: Frame;
           try {
@@ -96,8 +97,8 @@ export const newLink = (
         }
         link.owed = answers.size && link.lastAt;
       };
-      socket.onerror = ({ message = "" }) => {
-        reason = message;
+      socket.onerror = (event) => {
+        reason = event.message ?? "";
       };
       socket.onclose = ({ code, reason: message }) =>
         link.end(code > 3999 ? refusal({ code, message }) : temporary("unreachable", `No answer from ${endpoint} ${reason}`));

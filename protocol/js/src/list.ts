@@ -32,6 +32,8 @@ export interface ListOptions<T> {
   decode(message: Message): T;
   /** `entries` has changed: at most 20 times a second, and never while the page is hidden. */
   changed(): void;
+  /** A message has lost its content, and no retraction has named its seq. */
+  retracted?(seq: number): void;
 }
 
 /** An entry, and what only the list knows of it. */
@@ -55,7 +57,7 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
   /**
    * A batch may bring one's own message before its answer, and has no key. So while one is on its way, what comes from the same
    * user waits here: the answer tells by the seq which it is. Answers come in the order of the room. And retractions of what is
-   * not here: a page of history may have been read just before.
+   * not here, and purges: a page of history may have been read just before.
    */
   let aside: Message<T>[] = [];
 
@@ -77,11 +79,11 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
   const waiting = () => lines.at(-1)?.at === Infinity;
 
   /** The last place that is taken. */
-  const end = () => lines.filter(({ at }) => at < Infinity).at(-1)?.at ?? base;
-  const oldest = () => lines.find(({ at, seq }) => at === base + seq)?.seq ?? 0;
+  const end = () => lines.filter((line) => line.at < Infinity).at(-1)?.at ?? base;
+  const oldest = () => lines.find((line) => line.at === base + line.seq)?.seq ?? 0;
   const put = (line: Line<T>) => {
     // Where there is none behind it, -1 becomes a large number: the end.
-    lines.splice(lines.findIndex(({ at }) => at > line.at) >>> 0, 0, line);
+    lines.splice(lines.findIndex((other) => other.at > line.at) >>> 0, 0, line);
     if (lines.length > limit) lines.splice(0, lines.length - (limit = options.keep));
     change(line);
   };
@@ -110,24 +112,40 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
     aside = [];
   };
 
-  const erase = (line: Line<T>) => {
-    if (!line.gone) change(line, { status: "gone", gone: "retracted", kind: "", text: "", data: undefined, value: undefined });
+  const erase = (line: Line<T>, by: Message<T>) => {
+    if (line.gone) return;
+    // A purge takes the display name too: it is its user's text.
+    change(line, {
+      status: "gone",
+      gone: "retracted",
+      name: by.purge ?? line.name,
+      kind: "",
+      text: "",
+      data: undefined,
+      value: undefined,
+    });
+    if (line.seq !== by.retracts) options.retracted?.(line.seq);
   };
+
+  const putAside = (m: Message<T>) => (aside = [...aside, m].slice(-maxNewer));
 
   /** One's own message has its key when it comes with its answer. */
   const add = (m: Message<T> & { key?: string }) => {
     enter(m.epoch);
-    const { seq, gone, retracts } = m;
-    const at = base + seq;
-    const line = lines.find((line) => line.at === base + (retracts || seq));
+    const at = base + m.seq;
+    const line = lines.find((line) => line.at === base + (m.retracts || m.seq));
     const own = m.key || m.sender === options.user().user;
     if (m.key) mine = at;
-    if (retracts) line ? erase(line) : (aside = [...aside, m].slice(-maxNewer));
-    else if (line?.time === m.time) {
-      if (gone) erase(line);
+    if (m.retracts) {
+      for (const line of lines)
+        if (line.at === base + line.seq && (line.seq === m.retracts || (line.seq < m.seq && line.sender === m.purge)))
+          erase(line, m);
+      if (!line || m.purge) putAside(m);
+    } else if (line?.time === m.time) {
+      if (m.gone) erase(line, m);
       else if (m.key) change(line, { id: m.key, key: m.key });
-    } else if (own && at > mine && waiting()) aside = [...aside, m].slice(-maxNewer);
-    else if (gone !== "withheld") {
+    } else if (own && at > mine && waiting()) putAside(m);
+    else if (m.gone !== "withheld") {
       // A room that has lost its newest messages gives their numbers to others.
       if (line) remove(line);
       // One whose outcome is unknown has been sent, if one like it comes. The room's filter puts asterisks in place of letters.
@@ -141,13 +159,13 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
         );
       if (before) remove(before);
       const { key } = before || m;
-      put({ ...m, id: key ?? `${epoch} ${seq}`, key, status: gone ? "gone" : "sent", own: !!own, at });
+      put({ ...m, id: key ?? `${epoch} ${m.seq}`, key, status: m.gone ? "gone" : "sent", own: !!own, at });
     }
   };
 
   /** Adds these, and what waited for them or for an answer. */
   const settle = (messages: readonly Message<T>[] = []) => {
-    [...messages, ...aside.splice(0)].forEach(add);
+    for (const m of [...messages, ...aside.splice(0)]) add(m);
   };
 
   const blank = () => message<T>({ time: Date.now() }, epoch, () => undefined as T);
@@ -160,16 +178,13 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
 
   return {
     replace(messages) {
-      lines = lines.filter(({ own, seq }) => own && !seq);
+      lines = lines.filter((line) => line.own && !line.seq);
       limit = options.keep;
       settle(messages);
       touch();
     },
     get entries() {
-      return (entries ??= lines.map((line) => {
-        const { at, made, ...entry } = line;
-        return (line.made ??= entry);
-      }));
+      return (entries ??= lines.map(({ at, made, ...entry }, i) => (lines[i]!.made ??= entry)));
     },
     get oldest() {
       return oldest();
@@ -189,7 +204,7 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
     addOlder(messages) {
       const first = messages[0]?.seq!;
       const last = messages.at(-1)?.seq!;
-      lines = lines.filter(({ at, gap }) => !(at > base && gap?.last! >= first && gap?.last! <= last));
+      lines = lines.filter((line) => !(line.at > base && line.gap?.last! >= first && line.gap?.last! <= last));
       if (first < oldest() && lines.length < maxEntries) limit = lines.length + messages.length + maxNewer;
       settle(messages);
       touch();
@@ -199,7 +214,7 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
       take(key);
       if (lines.find((line) => line.key === key)) return;
       if (!waiting()) mine = end();
-      put({ ...signed({ ...blank(), kind, text, data }), id: key, key, status: "pending", own: true, at: Infinity });
+      put({ ...signed({ ...blank(), kind, text, data }), key, status: "pending", own: true, at: Infinity, id: key });
     },
     accepted(key, { epoch, seq, time, text }) {
       const own = take(key);

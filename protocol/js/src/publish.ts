@@ -63,7 +63,7 @@ export const lanes = (core: Core): Lanes => {
         // Publishes to one room must never travel on two connections at once.
         else if (p.underWay) free--;
         else if (link && !old && free > 0) {
-          const lane = (link.lanes[p.room] ??= { order: 0, open: 0, maxOpen: maxPending, heldUntil: 0 });
+          const lane = (link.lanes[`${p.room} `] ??= { heldUntil: 0, order: 0, open: 0, maxOpen: maxPending });
           if (lane.open >= lane.maxOpen || !due(lane.heldUntil)) continue;
           const order = ++lane.order;
           lane.open++;

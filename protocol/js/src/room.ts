@@ -3,6 +3,7 @@ import { between } from "./clock.js";
 import type { Core, Publish } from "./core.js";
 import { BarrageError, temporary as passing } from "./errors.js";
 import { events } from "./events.js";
+import type { Extended } from "./extend.js";
 import type * as wire from "./frames.js";
 import { maxMessage, maxRecent } from "./limits.js";
 import type { Link } from "./link.js";
@@ -19,7 +20,7 @@ const named = (list: readonly Read<wire.Member>[] = []) => list.map((member) => 
 const rules = { slowMode: 0, messageBytes: maxMessage };
 
 export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) => {
-  const { on, emit } = events<RoomEvents<T> & { shown: readonly Arrival<T>[] }>();
+  const { on, emit } = events<RoomEvents<T> & { shown: readonly Arrival<T>[]; push: Frame }>();
   let state: RoomState = { phase: "joining", members: 0, ...rules };
   let at: Position | undefined; // how far the room has been read
   let shown: Position | undefined; // how far it has been shown
@@ -41,6 +42,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     user: () => core.state,
     decode: value,
     changed: () => emit("messages", list.entries),
+    retracted: (seq) => emit("retract", seq),
   });
 
   const page = async (query?: wire.History) => {
@@ -50,9 +52,9 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
   };
 
   const show = (arrivals: readonly Arrival<T>[]) => {
-    list.arrive(arrivals);
     for (const arrival of arrivals) {
-      const { message: m, gap } = arrival;
+      list.arrive([arrival]); // one by one: a purge must not be reported before the messages that it takes back
+      const { gap, message: m } = arrival;
       shown = behind(arrival);
       if (gap) emit("gap", gap);
       else if (m!.retracts) emit("retract", m!.retracts);
@@ -63,10 +65,9 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
 
   /** What is missing may have taken back something that is shown. */
   const reread = async () => {
-    if (!list.oldest) return;
-    const { messages } = await page({ from: list.oldest, epoch: at!.epoch });
-    list.addOlder(messages);
-    for (const m of messages) if (m.gone === "retracted") emit("retract", m.seq);
+    try {
+      if (list.oldest) list.addOlder((await page({ from: list.oldest, epoch: at!.epoch })).messages);
+    } catch {}
   };
 
   /** Goes on behind a place, and says what will not come because of that. */
@@ -77,22 +78,20 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     at = { epoch, seq };
     if (!was) return [];
     // Everybody else has the same gap.
-    if (same) setTimeout(() => reread().catch(() => {}), between(0, 2000));
+    if (same) setTimeout(reread, between(0, 2000));
     return [{ gap: { first: same ? was.seq + 1 : 1, last: seq || undefined, reason: same ? reason! : "epoch", epoch } }];
   };
 
   /** Takes consecutive messages; some may have been left out on purpose. */
   const take = (arrivals: Arrival<T>[], messages: readonly Read<wire.Message>[] = [], holes?: number) => {
     for (const m of messages) {
-      const { epoch, seq: last } = at!;
-      const seq = m.seq!;
-      if (seq <= last) continue;
-      if (seq > last + 1 && !holes) {
+      if (m.seq! <= at!.seq) continue;
+      if (m.seq! > at!.seq + 1 && !holes) {
         core.currentLink!.end(passing("internal", "A message is missing"));
         break;
       }
-      arrivals.push(...jump(epoch, seq - 1, "merged"), { message: message(m, epoch, value) });
-      at = { epoch, seq };
+      arrivals.push(...jump(at!.epoch, m.seq! - 1, "merged"), { message: message(m, at!.epoch, value) });
+      at = { epoch: at!.epoch, seq: m.seq! };
     }
     if (arrivals[0]) (pacer ?? show)(arrivals);
   };
@@ -102,13 +101,13 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     core.openRooms.delete(name);
   };
 
-  const watch = ({ key, draft, outcome }: Publish) => {
-    list.pending(key, draft);
-    outcome.then(
-      (ack) => list.accepted(key, ack),
-      (error) => list.failed(key, error),
+  const watch = (p: Publish) => {
+    list.pending(p.key, p.draft);
+    p.outcome.then(
+      (ack) => list.accepted(p.key, ack),
+      (error) => list.failed(p.key, error),
     );
-    return outcome;
+    return p.outcome;
   };
 
   const self = {
@@ -130,25 +129,34 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
           if (gone) {
             if (joined) link.send({ leave: { room: name } });
           } else if (refused) {
-            const { status, temporary, retryAfter = 200 } = refused;
-            lost = status === 132;
+            lost = refused.status === 132;
             // Already joined: the leave before this is still under way.
-            if (!temporary && !lost && status !== 111) return self.lose(refused);
+            if (!refused.temporary && !lost && refused.status !== 111) return self.lose(refused);
             asked = undefined;
-            setTimeout(self.joinAgain, between(retryAfter, 2 * retryAfter));
+            setTimeout(self.joinAgain, between(refused.retryAfter ?? 200));
             setState({ error: refused });
           } else if (joined) {
-            const { epoch, gap, messages, members = 0 } = joined;
             if (lost) at!.seq = Math.min(at!.seq, joined.head!);
             lost = false;
-            setState({ phase: "joined", members, role: joined.role, ...rules, ...joined.state } as RoomState);
+            setState({
+              phase: "joined",
+              members: joined.members ?? 0,
+              role: joined.role,
+              ...rules,
+              ...joined.state,
+            } as RoomState);
+            emit("push", { joined });
             take(
               jump(
-                epoch!,
-                messages?.[0] ? messages[0].seq! - 1 : joined.recovered ? since!.seq : (gap?.last ?? joined.head),
-                gap?.reason ?? "trimmed",
+                joined.epoch!,
+                joined.messages?.[0]
+                  ? joined.messages[0].seq! - 1
+                  : joined.recovered
+                    ? since!.seq
+                    : (joined.gap?.last ?? joined.head),
+                joined.gap?.reason ?? "trimmed",
               ),
-              messages,
+              joined.messages,
             );
             core.tick();
           }
@@ -161,11 +169,10 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
       setState({ phase: "lost", error });
       emit("shown", []);
     },
-    receive({ batch, gap, presence, room, sanction }: Frame) {
+    receive({ room, batch, gap, presence, sanction, ...more }: Frame) {
       if (!at) return; // what was under way when the room was left, and is entered again
       if (batch) {
-        const { epoch = at!.epoch, messages = [], merged } = batch;
-        take(jump(epoch), messages, merged ?? batch.dropped);
+        take(jump(batch.epoch ?? at!.epoch), batch.messages, batch.merged ?? batch.dropped);
       } else if (gap) take(jump(gap.epoch ?? at!.epoch, gap.last, gap.reason));
       else if (room) setState({ ...rules, ...room } as RoomState);
       else if (presence) {
@@ -173,10 +180,9 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
         setState({ members });
         emit("presence", { members, joined: named(presence.joined), left: named(presence.left) });
       } else if (sanction) {
-        const { action, reason = "", code } = sanction;
-        emit("sanction", { ...sanction, reason, byRights: !!code } as Sanction);
-        if (action === "ban") self.lose(new BarrageError(code ? "forbidden" : "banned", reason));
-      }
+        emit("sanction", { reason: "", ...sanction, byRights: !!sanction.code } as Sanction);
+        if (sanction.action === "ban") self.lose(new BarrageError(sanction.code ? "forbidden" : "banned", sanction.reason));
+      } else emit("push", more);
     },
     interrupt() {
       if (state.phase === "joined") setState({ phase: "away" });
@@ -186,7 +192,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     newHandle(): Room<T> & Paced<T> {
       let left: RoomState | undefined;
       handles++;
-      const handle: Room<T> & Paced<T> = {
+      const handle: Room<T> & Paced<T> & Pick<Extended, "_send"> = {
         name,
         get state() {
           return left ?? state;
@@ -199,11 +205,11 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
         async moderate({ for: duration_ms, ...action }: { action: string; for?: number }) {
           return (await core.call({ moderate: { room: name, duration_ms, ...action } })).moderated!;
         },
-        discard: ({ key }) => list.discard(key!),
+        discard: (entry) => list.discard(entry.key!),
         retry: ({ text, kind, data, key }) => handle.publish({ text, kind, data }, { key }),
         async older(limit = 50) {
-          const { messages, more } = await handle.history({ before: list.oldest || undefined, limit });
-          return list.addOlder(messages) && more;
+          const found = await handle.history({ before: list.oldest || undefined, limit });
+          return list.addOlder(found.messages) && found.more;
         },
         async history({ before, from = 0, limit = 100 } = {}) {
           // Nothing is before the first one, and 0 would be the newest.
@@ -224,7 +230,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
         async *members() {
           let cursor: string | undefined;
           do {
-            const { members: found } = await core.call({ members: { room: name, cursor } });
+            const found = (await core.call({ members: { room: name, cursor } })).members;
             yield* named(found!.members);
             cursor = found!.cursor;
           } while (cursor);
@@ -241,6 +247,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
             core.tick();
           }, linger);
         },
+        _send: (command, answer) => core.currentLink!.send(command, answer),
         [pace](take) {
           pacer = take;
           return { show, replace: list.replace, user: () => core.state.user, now: () => core.time() } as Shown<T>;

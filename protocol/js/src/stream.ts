@@ -1,5 +1,4 @@
 // Everything that happens in a room, for a loop that takes its time.
-import type { BarrageError } from "./errors.js";
 import type * as wire from "./frames.js";
 import type { Arrival, Page } from "./types.js";
 
@@ -9,7 +8,7 @@ export interface Position {
 }
 
 /** Where one goes on behind an arrival. */
-export const behind = <T>({ message, gap }: Arrival<T>): Position => message ?? { epoch: gap!.epoch, seq: gap!.last ?? 0 };
+export const behind = <T>(a: Arrival<T>): Position => a.message ?? { epoch: a.gap!.epoch, seq: a.gap!.last ?? 0 };
 
 /**
  * Yields what follows `at`. What arrives while the loop waits is handed over by `next`; what arrives while it works is read from
@@ -35,11 +34,11 @@ export async function* stream<T>(
             ? messages.map((message) => ({ message }))
             : [{ gap: { first, last: seq, reason: "trimmed", epoch } }];
         }
-      } catch (error) {
-        const { status, temporary, retryAfter = 1000, first: oldest } = error as BarrageError;
-        if (status === 131) arrivals = [{ gap: { first, last: oldest! - 1, reason: "trimmed", epoch } }];
+      } catch (error: any) {
+        if (error.status === 131) arrivals = [{ gap: { first, last: error.first - 1, reason: "trimmed", epoch } }];
         // Future: the edge has not heard of them yet.
-        else if (temporary || status === 132) await new Promise((resolve) => setTimeout(resolve, retryAfter));
+        else if (error.temporary || error.status === 132)
+          await new Promise((resolve) => setTimeout(resolve, error.retryAfter ?? 1000));
         else throw error;
       }
     }

@@ -3,6 +3,7 @@ import type { Code } from "./codes.js";
 import type { Message as Stored, ServerFrame } from "./frames.js";
 import type { Claims } from "./testing/claims.js";
 import { retract, type SanctionOf, sanction, slow } from "./testing/moderate.js";
+import { addReactions } from "./testing/reactions.js";
 import type { Command } from "./testing/read.js";
 import { closing, numberOf, refusal } from "./testing/refusal.js";
 import type { Role, Room, User } from "./testing/room.js";
@@ -90,6 +91,8 @@ export interface FakeRoom {
   sanction(action: SanctionOf, user: string, options?: { for?: number; reason?: string }): void;
   /** Milliseconds between two messages of a user. */
   slow(ms: number): void;
+  /** Others react. A new kind is allowed from then on, also with a count of 0. */
+  react(kind: string, count?: number): void;
   /** Gives a user a role. */
   role(user: string, role: Role): void;
   /** The rights of a user end: it may not be here any more. `admit` gives them back. */
@@ -201,6 +204,7 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
     retract: (seq, reason = "") => retract(service, room, seq, { id: somebody }, reason),
     sanction: (action, user, { for: ms = 0, reason = "" } = {}) => void sanction(service, room, action, user, ms, reason),
     slow: (ms) => slow(service, room, ms),
+    react: (kind, count = 1) => addReactions(service, room, kind, count),
     role(user, role) {
       const was = service.role(user, room);
       room.roles.set(user, role);

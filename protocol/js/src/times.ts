@@ -14,3 +14,5 @@ export const linger = 500;
 export const longest = 30_000;
 /** Between two changes of `room.messages`. */
 export const pause = 50;
+/** How long `follow` holds a live message at most. Whoever is further behind watches a recording. */
+export const longestHold = 60_000;

@@ -267,7 +267,7 @@ export type Moderation =
   | { action: "retract"; seq: number; reason?: string }
   | { action: "mute" | "ban"; user: string; for?: number; reason?: string }
   | { action: "unmute" | "unban"; user: string }
-  /** Takes back everything that the user has written. `seq`: the message that was clicked; it disappears at once. */
+  /** Takes back everything that the user has written. `seq`: the message that was clicked. */
   | { action: "purge"; user: string; seq?: number; reason?: string }
   | { action: "ban"; purge: true; user: string; seq?: number; for?: number; reason?: string }
   | { action: "slow"; for: number }

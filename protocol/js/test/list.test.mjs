@@ -274,3 +274,13 @@ test("the array and its entries are the same until they change", () => {
   assert.notEqual(l.entries[1], before[1]);
   assert.equal(before[1].text, "m2", "an array that was given away does not change");
 });
+
+test("a purge removes names too, also from a page of history that was read before it", () => {
+  const messages = list();
+  messages.arrive(batch(2, mine(3, "spam", { retracts: 2, purge: "bob" }), 4));
+  messages.addOlder(page(1, 1));
+  assert.deepEqual(
+    messages.entries.map(({ name, text }) => `${name}:${text}`),
+    ["bob:", "bob:", "Bob:m4"],
+  );
+});

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { bundle } from "../scripts/bundle.mjs";
 
 // Bytes.
-const bars = { index: 8000, react: 1000, follow: 700, share: 2000 };
+const bars = { index: 8000, react: 1000, follow: 700, reactions: 700, share: 2000 };
 
 for (const [entry, bar] of Object.entries(bars)) {
   test(`${entry} weighs at most ${bar} bytes`, async (t) => {

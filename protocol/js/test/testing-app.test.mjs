@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "@barrage-im/client";
+import { follow } from "@barrage-im/client/follow";
+import { react, watchReactions } from "@barrage-im/client/reactions";
 import { createServer } from "@barrage-im/client/testing";
 import { settle, url } from "./testing-help.mjs";
 
@@ -93,4 +95,46 @@ test("sanctions, gaps and drained edges reach the application", async (t) => {
   lobby.sanction("ban", "ada", { reason: "spam" });
   await pass(200);
   assert.deepEqual([sanctions, room.state.phase, room.state.error.code], [["ban"], "lost", "banned"]);
+});
+
+test("reactions count once, and are watched across connections", async (t) => {
+  const { server, room, lobby, pass } = await begin(t);
+  const got = [];
+  lobby.react("heart", 10);
+  const off = watchReactions(room, ([{ total, added }]) => got.push(`${total} +${added}`));
+  const [counted, unknown] = [react(room, "heart", 2), react(room, "my-own-words")];
+  await pass(100);
+  assert.equal(await counted, true);
+  await assert.rejects(unknown, { code: "bad_argument" });
+  server.lose("react");
+  const lost = react(room, "heart", 3);
+  await pass(2000);
+  assert.equal(await lost, false);
+  lobby.react("heart");
+  await pass(100);
+  off();
+  lobby.react("heart");
+  await pass(100);
+  assert.deepEqual(got, ["10 +0", "12 +2", "15 +3", "16 +1"]);
+  room.leave();
+  assert.equal(await react(room, "heart"), false);
+});
+
+test("a purge takes back what is shown and what waits for the picture", async (t) => {
+  const { room, lobby, pass, shown } = await begin(t);
+  const retracted = [];
+  room.on("retract", (seq) => retracted.push(seq));
+  lobby.role("ada", "moderator");
+  for (const user of ["eve", "bob", "eve"]) lobby.publish(`of ${user}`, user);
+  await pass(100);
+  const stop = follow(room, () => Date.now() - 20_000);
+  lobby.publish("waits", "eve");
+  room.moderate({ action: "purge", user: "eve", seq: 3 });
+  await pass(100);
+  stop();
+  lobby.publish("sorry", "eve");
+  room.publish("fine");
+  await pass(100);
+  assert.deepEqual(shown(), ["gone ", "sent of bob", "gone ", "sent sorry", "sent fine"]);
+  assert.deepEqual(retracted, [1, 3]);
 });

@@ -28,6 +28,8 @@ export const commands = {
   },
   history: { room: "text", from: "number", limit: "number", reverse: "flag", epoch: "text" },
   members: { room: "text", cursor: "text", limit: "number" },
+  react: { room: "text", kind: "text", count: "number" },
+  watch_reactions: { room: "text" },
   ping: {},
   heartbeat_ack: { seq: "number", late_ms: "number" },
   moderate: { room: "text", action: "text", user: "text", seq: "number", duration_ms: "number", reason: "text", purge: "flag" },

@@ -33,6 +33,8 @@ export class Room {
   log: Message[] = [];
   slowMode = 0;
   messageBytes = 4096;
+  /** The kinds of reactions that it allows, with their totals. */
+  readonly reactions = new Map(["heart", "like", "laugh", "wow"].map((kind) => [kind, 0]));
   readonly roles = new Map<string, Role>();
   /** Users whose rights do not let them in. */
   readonly closedTo = new Set<string>();
@@ -126,6 +128,7 @@ export class Room {
     this.first = 1;
     this.log = [];
     this.keys.clear();
+    for (const kind of this.reactions.keys()) this.reactions.set(kind, 0);
   }
 
   /** Messages from one seq to another, as somebody sees them. */

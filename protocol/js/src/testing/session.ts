@@ -6,6 +6,7 @@ import { beat, type Heart } from "./heart.js";
 import { join, leave } from "./join.js";
 import { moderate } from "./moderate.js";
 import { Orders, publish } from "./publish.js";
+import { react, watch } from "./reactions.js";
 import { Breach, type Command, type Read, readFrames } from "./read.js";
 import { history, members } from "./reads.js";
 import { closing, refusal } from "./refusal.js";
@@ -20,6 +21,8 @@ const handshake = 10_000;
 export class Session implements Peer {
   user: User | undefined;
   readonly rooms = new Set<Room>();
+  /** The rooms whose reactions it has asked for. */
+  readonly watched = new Set<Room>();
   readonly orders = new Orders();
   /** Publishes that wait for their answer. */
   open = 0;
@@ -102,6 +105,7 @@ export class Session implements Peer {
   }
 
   depart(room: Room): void {
+    this.watched.delete(room);
     if (this.rooms.delete(room) && this.user) this.service.presence(room, "left", this.user);
   }
 
@@ -173,6 +177,8 @@ export class Session implements Peer {
     history: (h) => history(this, h),
     members: (m) => members(this, m),
     moderate: (m) => moderate(this, m),
+    react: (r) => react(this, r),
+    watch_reactions: (w) => watch(this, w),
     ping: () => ({ pong: { time_ms: Date.now() } }),
     heartbeat_ack: () => undefined,
     heartbeat_mode: () => ({ heartbeat_policy: this.heart?.policy ?? {} }),

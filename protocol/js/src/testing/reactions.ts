@@ -1,0 +1,39 @@
+// Reactions on the fake server: docs/protocol.md, section 4.4. Every change is pushed at once.
+import type { React, ServerFrame, WatchReactions } from "../frames.js";
+import { maxReactionCount } from "../limits.js";
+import { refusal } from "./refusal.js";
+import type { Room } from "./room.js";
+import type { Service } from "./service.js";
+import type { Session } from "./session.js";
+
+const notJoined = () => refusal(106, "this connection is not in the room; join it first");
+
+export function react({ service, rooms, user }: Session, { room: name, kind = "", count = 0 }: React): ServerFrame {
+  const room = [...rooms].find((r) => r.name === name);
+  if (!room || !user) return notJoined();
+  const sanctioned = room.sanctioned(user.id, "ban", "mute");
+  if (sanctioned) return sanctioned;
+  if (service.role(user.id, room) === "muted") return refusal(123, "you may read this room, but not publish in it");
+  if (!room.reactions.has(kind)) {
+    return refusal(108, `this room does not allow that kind of reaction; use one of: ${[...room.reactions.keys()].join(", ")}`);
+  }
+  if (count > maxReactionCount) return refusal(108, `count must be at most ${maxReactionCount}`);
+  addReactions(service, room, kind, count || 1);
+  return { reacted: {} };
+}
+
+export function watch({ rooms, watched }: Session, { room: name }: WatchReactions): ServerFrame {
+  const room = [...rooms].find((r) => r.name === name);
+  if (!room) return notJoined();
+  watched.add(room);
+  return totals(room);
+}
+
+export function addReactions(service: Service, room: Room, kind: string, count: number): void {
+  room.reactions.set(kind, (room.reactions.get(kind) ?? 0) + count);
+  for (const session of service.members(room)) if (session.watched.has(room)) session.send(totals(room));
+}
+
+function totals({ name, epoch, reactions }: Room): ServerFrame {
+  return { reactions: { room: name, epoch, totals: [...reactions].map(([kind, total]) => ({ kind, total })) } };
+}
