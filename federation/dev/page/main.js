@@ -404,6 +404,58 @@ function openable(tools, label) {
   return [more, tools];
 }
 
+// reactions.ts
+import { react, watchReactions } from "/sdk/barrage.js";
+var SYMBOLS = /* @__PURE__ */ new Map([
+  ["heart", "❤️"],
+  ["like", "★"],
+  ["laugh", "😂"],
+  ["wow", "😮"]
+]);
+var PUSH = 500;
+var MOST = 8;
+var compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
+var calm = matchMedia("(prefers-reduced-motion: reduce)");
+function showReactions(room2) {
+  let controls = [];
+  at("reactions").replaceChildren();
+  watchReactions(room2, (reactions) => {
+    if (`${reactions.map(({ kind }) => kind)}` !== `${controls.map(({ kind }) => kind)}`) {
+      controls = reactions.map(({ kind }) => control(room2, kind));
+      at("reactions").replaceChildren(...controls.map(({ element }) => element));
+    }
+    for (const [i, { total, added }] of reactions.entries()) controls[i]?.update(total, added);
+  });
+}
+function control(room2, kind) {
+  const symbol = SYMBOLS.get(kind) ?? kind;
+  const count2 = make("b");
+  let own = 0;
+  const tap = async () => {
+    if (!await react(room2, kind)) return;
+    own++;
+    rise(element, symbol, 0);
+  };
+  const element = button(symbol, () => tap().catch((error) => notice(error.message)), "chip");
+  element.append(count2);
+  const update = (total, added) => {
+    count2.textContent = total ? compact.format(total) : "";
+    element.setAttribute("aria-label", `${kind}: ${total}`);
+    for (let i = Math.min(added - own, MOST); i > 0; i--) rise(element, symbol, Math.random() * PUSH);
+    own = Math.max(0, own - added);
+  };
+  return { kind, element, update };
+}
+function rise(from, symbol, delay) {
+  if (calm.matches || document.hidden) return;
+  const element = make("i", "", symbol);
+  from.append(element);
+  const height = at("stage").clientHeight * (0.3 + Math.random() * 0.25);
+  const end = `translate(${Math.random() * 110 - 70}px, ${-height}px) scale(${1 + Math.random() * 0.7})`;
+  const frames = { opacity: [1, 1, 0], transform: ["scale(.6)", end] };
+  element.animate(frames, { duration: 2e3, delay, easing: "ease-out" }).onfinish = () => element.remove();
+}
+
 // rooms.ts
 var KEPT = 8;
 var BEGIN = "lobby";
@@ -1066,6 +1118,7 @@ function enter(name) {
       notice(`${what}${reason ? `: ${reason}` : "."}`);
     })
   );
+  showReactions(here);
   lines.show(here.messages);
   follow(here.state);
 }

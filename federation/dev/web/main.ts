@@ -4,6 +4,7 @@ import { type ConnectionState, createClient, type Message, type Room, type RoomS
 import { Desk } from "./desk.js";
 import { Lines } from "./lines.js";
 import { at, button, hueOf, make, memory, notice } from "./page.js";
+import { showReactions } from "./reactions.js";
 import { remember, roomDialog, roomInAddress } from "./rooms.js";
 import { stage } from "./stage.js";
 import { ask, inventName, serverTime, token, visitor } from "./visitor.js";
@@ -84,6 +85,7 @@ function enter(name: string): void {
       notice(`${what}${reason ? `: ${reason}` : "."}`);
     }),
   );
+  showReactions(here);
   lines.show(here.messages);
   follow(here.state);
 }
