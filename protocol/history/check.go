@@ -43,19 +43,21 @@ type room struct {
 	readers  map[string]*reader
 	log      *Event // the log as read last
 	logged   map[place]*Event
+	members  *membership
 }
 
 // reader is one client's view of a room.
 type reader struct {
 	started bool
+	lost    bool // it was told of a gap whose end is not known
 	pos     place
 	last    *Event
 	ids     map[string]*Event
 	epochs  map[string]bool // epochs that the reader has left
 }
 
-// Check checks C1, C2 and C4 for a history. It takes linear time, apart from one sort by
-// time.
+// Check checks C1 to C4 for a history. For messages it takes linear time, apart from one
+// sort by time.
 func Check(events []Event) *Report {
 	report := &Report{}
 	rooms, names := gather(report, events)
@@ -74,13 +76,12 @@ func gather(report *Report, events []Event) (map[string]*room, []string) {
 	rooms := map[string]*room{}
 	var names []string
 	var ends []*Event
-	for i := range events {
-		e := &events[i]
+	for e := range asReceived(report, events) {
 		r := rooms[e.Room]
 		if r == nil {
 			r = &room{
 				name: e.Room, messages: map[string]*message{}, at: map[place]*Event{},
-				readers: map[string]*reader{}, logged: map[place]*Event{},
+				readers: map[string]*reader{}, logged: map[place]*Event{}, members: newMembership(e.Room),
 			}
 			rooms[e.Room] = r
 			names = append(names, e.Room)
@@ -116,6 +117,11 @@ func gather(report *Report, events []Event) (map[string]*room, []string) {
 		case Final:
 			report.Logged++
 			r.final(report, e)
+		case Lost:
+			r.reader(e.Client).lost = true
+			r.members.check(report, e)
+		case Enter, Exit, Joined, Left, Listed, Roster, Counted, Settled:
+			r.members.check(report, e)
 		case Reconnect:
 		}
 	}

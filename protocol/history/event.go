@@ -1,8 +1,10 @@
 // Package history records what the clients of a run saw, and checks Barrage's promises
 // against it: messages have one order (C1), arrive exactly once without a silent gap
-// (C2), and are not lost once acknowledged (C4). The numbers are those of the project's
-// fault matrix. The package does no I/O except through the readers and writers that it is
-// given, and does not depend on how the history was recorded.
+// (C2), and are not lost once acknowledged (C4); everybody agrees on who is in a room
+// (C3). The numbers are those of the project's fault matrix.
+//
+// The package does no I/O except through the readers and writers that it is given,
+// and does not depend on how the history was recorded.
 package history
 
 import (
@@ -31,6 +33,20 @@ const (
 
 	Log   Kind = "log"   // Epoch, First, Last; the log as read after the run
 	Final Kind = "final" // Epoch, Seq, ID; one message of that log
+
+	Lost Kind = "lost" // Client, Queue, no Room; a webhook's events.lost: a gap in each room of the queue
+
+	Enter  Kind = "enter"  // Client, User; a session, recorded before it joins
+	Exit   Kind = "exit"   // Client; the session has left, or its client is gone
+	Joined Kind = "joined" // Client, User; Client was told that the user has joined
+	Left   Kind = "left"   // Client, User; Client was told that the user has left
+
+	// Views of a room's members. Record them only when the observer, Client, had time to
+	// learn of every Enter and Exit, and the leases of dead edges have ended.
+	Listed  Kind = "listed"  // Client, User, Count of the user's sessions; one line of a list
+	Roster  Kind = "roster"  // Client, Count of all sessions; the end of that list
+	Counted Kind = "counted" // Client, Count of all sessions; a view without names
+	Settled Kind = "settled" // Client; its view is the sum of its Joined and Left
 )
 
 // Event is one line of a history. At is a time in nanoseconds; the whole history uses one
@@ -50,6 +66,11 @@ type Event struct {
 	First  uint64 `json:"first,omitempty"`
 	Last   uint64 `json:"last,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	Count  uint64 `json:"count,omitempty"`
+
+	// Of what a webhook brings. An event is dropped if Client has had its EventID.
+	EventID string `json:"event_id,omitempty"`
+	Queue   string `json:"queue,omitempty"`
 }
 
 func (e Event) String() string {

@@ -29,6 +29,7 @@ func (r *room) deliver(report *Report, e *Event) {
 	case !v.started:
 	case e.Epoch != v.pos.epoch && v.epochs[e.Epoch]:
 		report.add(C2Epoch, r.name, []Event{*v.last, *e}, "%s moved back from epoch %s to %s", e.Client, v.pos.epoch, e.Epoch)
+	case v.lost && (e.Epoch != v.pos.epoch || e.Seq > v.pos.seq):
 	case e.Epoch != v.pos.epoch:
 		report.add(C2Epoch, r.name, []Event{*v.last, *e}, "%s moved from epoch %s to %s without a gap event", e.Client, v.pos.epoch, e.Epoch)
 	case e.Seq > v.pos.seq+1:
@@ -53,7 +54,7 @@ func (v *reader) move(e *Event, seq uint64) {
 	if v.started && e.Epoch != v.pos.epoch {
 		v.epochs[v.pos.epoch] = true
 	}
-	v.started, v.pos, v.last = true, place{e.Epoch, seq}, e
+	v.started, v.lost, v.pos, v.last = true, false, place{e.Epoch, seq}, e
 }
 
 // checkTail checks that a reader that had time to catch up has reached the end of the
@@ -66,6 +67,7 @@ func (r *room) checkTail(report *Report, end *Event) {
 	switch {
 	case v == nil || !v.started:
 		// It joined at the head, and no message followed.
+	case v.lost:
 	case v.pos.epoch != r.log.Epoch:
 		report.add(C2Tail, r.name, []Event{*v.last, *r.log}, "%s ended in epoch %s; the log is at epoch %s", end.Client, v.pos.epoch, r.log.Epoch)
 	case v.pos.seq < r.log.Last:

@@ -33,6 +33,16 @@ const (
 	C2Epoch Promise = "C2 epoch"
 	// C2Tail: a reader that had time to catch up did not get the last messages.
 	C2Tail Promise = "C2 tail"
+	// C2EventID: two different events of a webhook have one id, so its receiver drops one.
+	C2EventID Promise = "C2 event id"
+	// C3Ghost: a view has a user who has no session in the room.
+	C3Ghost Promise = "C3 ghost"
+	// C3Missing: a view lacks a user who is in the room.
+	C3Missing Promise = "C3 missing"
+	// C3Count: a view has a wrong number of sessions, of the room or of a user.
+	C3Count Promise = "C3 count"
+	// C3Order: "joined" and "left" of a user in a room do not alternate.
+	C3Order Promise = "C3 order"
 	// C4Lost: an acknowledged message is not in the log.
 	C4Lost Promise = "C4 lost"
 	// C4Refused: a message that was refused permanently is in the log.
@@ -64,6 +74,10 @@ func (v Violation) String() string {
 type Report struct {
 	Rooms, Sends, Acks, Refused, Unknown, Deliveries, Gaps, Logged int
 
+	Repeated int // events of webhooks that were dropped
+	Changes  int // Joined and Left
+	Views    int // of a room's members
+
 	Violations []Violation     // at most 20 of each promise
 	Counts     map[Promise]int // number of all violations
 	NoLog      []string        // rooms whose log was not read, so that C4 was not checked
@@ -86,6 +100,12 @@ func (r *Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d rooms: %d sent, %d acknowledged, %d refused, %d unknown; %d deliveries, %d gaps; %d messages in the logs",
 		r.Rooms, r.Sends, r.Acks, r.Refused, r.Unknown, r.Deliveries, r.Gaps, r.Logged)
+	if r.Repeated > 0 {
+		fmt.Fprintf(&b, "; %d repeated events", r.Repeated)
+	}
+	if r.Changes+r.Views > 0 {
+		fmt.Fprintf(&b, "; %d joined or left, %d views of members", r.Changes, r.Views)
+	}
 	if len(r.NoLog) > 0 {
 		fmt.Fprintf(&b, "; %d rooms without a log", len(r.NoLog))
 	}

@@ -1,0 +1,66 @@
+package history
+
+import (
+	"iter"
+	"maps"
+	"slices"
+)
+
+// asReceived reads a history as the receiver of a webhook has to. It drops events whose id
+// the receiver has had. It turns the loss in a queue into one Lost for each room that may be
+// in that queue.
+func asReceived(report *Report, events []Event) iter.Seq[*Event] {
+	return func(yield func(*Event) bool) {
+		type key struct{ client, id string }
+		handled := map[key]*Event{}
+		var queues map[string]string
+		for i := range events {
+			e := &events[i]
+			if e.EventID != "" {
+				k := key{e.Client, e.EventID}
+				if first := handled[k]; first != nil {
+					checkRepetition(report, *first, *e)
+					continue
+				}
+				handled[k] = e
+			}
+			if e.Kind != Lost {
+				if !yield(e) {
+					return
+				}
+				continue
+			}
+			report.Gaps++
+			if queues == nil {
+				queues = queuesOfRooms(events)
+			}
+			for _, room := range slices.Sorted(maps.Keys(queues)) {
+				lost := *e
+				lost.Room = room
+				if queue := queues[room]; (queue == "" || queue == e.Queue) && !yield(&lost) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// checkRepetition checks that a receiver loses nothing when it drops again.
+func checkRepetition(report *Report, first, again Event) {
+	report.Repeated++
+	both := []Event{first, again}
+	if again.At = first.At; again != first {
+		report.add(C2EventID, again.Room, both, "%s got two different events with the id %s", again.Client, again.EventID)
+	}
+}
+
+// queuesOfRooms returns the queue of every room. It is empty if no event names it.
+func queuesOfRooms(events []Event) map[string]string {
+	queues := map[string]string{}
+	for i := range events {
+		if e := &events[i]; e.Kind != Lost && queues[e.Room] == "" {
+			queues[e.Room] = e.Queue
+		}
+	}
+	return queues
+}
