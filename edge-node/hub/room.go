@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,6 +103,9 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		r.flushed, r.sweep = s.GetStart(), true
 	}
 	r.live = true
+	if !begin && r.members != s.GetMembers() { // changed while the feed was away; no update follows
+		r.presence = true
+	}
 	r.first, r.members, r.survive = s.GetFirst(), s.GetMembers(), s.GetSurvive()
 	r.moderated = s.GetModeration()
 	r.reactions.totals = s.GetReactions()
@@ -122,6 +126,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.crowd()
 	r.sanction(was, is)
 	r.hub.answerJoins(waiters)
+	r.pushPresence(r.hub.now())
 }
 
 // ready removes and returns the waiting joins, if they can be answered now. Caller holds
@@ -227,8 +232,8 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	}
 	if u.GetMembers() != r.members || len(u.GetJoined())+len(u.GetLeft()) > 0 {
 		r.members, r.presence = u.GetMembers(), true
-		r.joined = addMembers(r.joined, u.GetJoined())
-		r.gone = addMembers(r.gone, u.GetLeft())
+		r.joined = addMembers(withoutUsers(r.joined, u.GetLeft()), u.GetJoined())
+		r.gone = addMembers(withoutUsers(r.gone, u.GetJoined()), u.GetLeft())
 	}
 	if totals := u.GetReactions(); len(totals) > 0 {
 		r.reactions.totals = totals
@@ -260,6 +265,14 @@ func addMembers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member {
 		list = append(list, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions()})
 	}
 	return list
+}
+
+// withoutUsers removes users from a list. A push has only the last change of a user, because
+// it cannot say which came first.
+func withoutUsers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member {
+	return slices.DeleteFunc(list, func(m *wire.Member) bool {
+		return slices.ContainsFunc(users, func(u *rpc.UserPresence) bool { return u.GetUser() == m.GetUser() })
+	})
 }
 
 // crowd reports to upstream whether the room has more members than its roster limit.
