@@ -117,17 +117,17 @@ func eventsJoin(r *http.Request) (joinRequest, *protocol.Error) {
 // refuseEvents answers a request that never becomes a stream. A browser's EventSource does
 // not try again.
 func refuseEvents(w http.ResponseWriter, err *protocol.Error) {
-	status := http.StatusBadRequest
+	status, hint := http.StatusBadRequest, "correct the URL: /v1/rooms/ROOM/events takes recent, after and token"
 	switch err.Code { //nolint:exhaustive // the others are about the request
 	case protocol.CloseUnauthenticated, protocol.CloseTokenExpired:
-		status = http.StatusUnauthorized
+		status, hint = http.StatusUnauthorized, "get a new token for a client, and send it as ?token= or as Authorization: Bearer TOKEN"
 		w.Header().Set("WWW-Authenticate", `Bearer realm="barrage"`)
 	case protocol.Forbidden, protocol.Banned:
-		status = http.StatusForbidden
+		status, hint = http.StatusForbidden, "a reader needs an allowed origin, a token that may join this room, and a user who is not banned"
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]any{"code": err.Code, "name": err.Code.Name(), "message": err.Message}) // the client may have disconnected
+	_ = json.NewEncoder(w).Encode(map[string]any{"code": err.Code, "name": err.Code.Name(), "message": err.Message, "hint": hint}) // the client may have disconnected
 }
 
 // An eventStream writes what its session sends to one response. Only run uses it.
@@ -250,8 +250,10 @@ func (s *eventStream) frame(b []byte) error {
 		case len(messages) > 0:
 			position = numbered(messages[0]).Seq - 1
 		}
-		s.event(j.Epoch, position, "joined", j)
-		if gap != nil {
+		if gap == nil {
+			s.event(j.Epoch, position, "joined", j)
+		} else { // only the gap moves the position, in case the stream breaks between the two
+			s.event("", 0, "joined", j)
 			s.gap(j.Epoch, position, gap)
 		}
 		s.messages(j.Epoch, messages)

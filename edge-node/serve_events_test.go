@@ -128,7 +128,9 @@ func TestAReaderOfEventsIsToldOfGaps(t *testing.T) {
 	e := startEdge(t, core)
 	core.Append("lobby", "1", "2")
 	next := events(t, e, "/v1/rooms/lobby/events?after=zz.7").next // of a room that is no more
-	wanted(t, next, "joined", `"head":2`)
+	if joined := wanted(t, next, "joined", `"head":2`); joined.id != "" {
+		t.Errorf("the position moved to %s before the gap was named", joined.id)
+	}
 	gap := wanted(t, next, "gap", `"reason":"epoch"`)
 	core.Append("lobby", "3")
 	third := wanted(t, next, "", `"text":"3"`)
@@ -158,7 +160,7 @@ func TestEventsThatAreRefused(t *testing.T) {
 			t.Errorf("%s %q: %d, want %d", c.path, c.header, r.status, c.status)
 			continue
 		}
-		if text, err := r.rest(); err != nil || !strings.Contains(text, c.says) {
+		if text, err := r.rest(); err != nil || !strings.Contains(text, c.says) || !strings.Contains(text, `"hint":`) {
 			t.Errorf("%s: %s, %v; want %q", c.path, text, err, c.says)
 		}
 	}
