@@ -26,7 +26,6 @@ import (
 // Limits of the API.
 const (
 	maxBody     = 1 << 20   // bytes of a request
-	maxDrained  = 8 << 20   // bytes that are read of a request that is too large
 	maxMessages = 1000      // of one request; one for each room counts
 	maxLooked   = 500       // rooms whose heads are asked for at once
 	maxRequests = 1024      // at the same time; each may wait for core for seconds
@@ -97,6 +96,11 @@ func NewServer(a *API) *http.Server {
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	rest.ServeAndDrain(w, r, a.admit)
+}
+
+// admit passes a request to its operation, unless there are too many.
+func (a *API) admit(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	select {
@@ -136,13 +140,8 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, to *route) (any, erro
 	if err := a.authorise(claims, r, to); err != nil {
 		return nil, err
 	}
-	whole := r.Body
-	r.Body = http.MaxBytesReader(w, whole, maxBody)
-	out, err := to.Serve(context.WithValue(r.Context(), claimsKey{}, claims), r)
-	if err != nil { // many callers read the answer only after they have sent everything
-		_, _ = io.CopyN(io.Discard, whole, maxDrained)
-	}
-	return out, err
+	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+	return to.Serve(context.WithValue(r.Context(), claimsKey{}, claims), r)
 }
 
 // authenticate verifies the token of a request. It takes none from URLs, because proxies

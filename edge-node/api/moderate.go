@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/session"
+	"github.com/barrage-im/barrage/protocol/rest"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -67,6 +68,9 @@ type disconnected struct {
 }
 
 func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, error) {
+	if err := rest.CheckMilliseconds("before_ms", in.BeforeMS); err != nil {
+		return nil, err
+	}
 	err := a.sessions.Disconnect(ctx, claimsOf(ctx), &session.Disconnect{User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS})
 	if err != nil {
 		return nil, err

@@ -33,6 +33,7 @@ type message struct {
 	Text     string `json:"text,omitempty"`
 	Data     []byte `json:"data,omitempty"`
 	Retracts uint64 `json:"retracts,omitempty" doc:"takes back the message with this seq"`
+	Purge    string `json:"purge,omitempty" doc:"takes back all earlier messages of this user"`
 	Gone     string `json:"gone,omitempty" doc:"why there is no content: retracted or withheld"`
 	Shadow   bool   `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
 }
@@ -45,7 +46,7 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
 	out := &historyOut{Room: page.GetRoom(), Epoch: page.GetEpoch(), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(), Messages: []message{}}
 	for _, m := range page.GetMessages() {
 		out.Messages = append(out.Messages, message{
-			m.GetSeq(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(), m.GetRetracts(), m.GetGone(), m.GetShadow(),
+			m.GetSeq(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(), m.GetRetracts(), m.GetPurge(), m.GetGone(), m.GetShadow(),
 		})
 	}
 	return out, nil

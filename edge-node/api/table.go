@@ -14,7 +14,7 @@ type route struct {
 }
 
 func op[In, Out any](verb, pattern, summary string, do func(context.Context, *In) (Out, error)) route {
-	r := route{rest.Op(pattern, summary, do), verb}
+	r := route{rest.StrictOp(pattern, summary, do), verb}
 	r.Access = "Verb: " + verb + "."
 	return r
 }

@@ -92,6 +92,11 @@ func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, err
 
 // ServeHTTP serves everything below /v1/.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	rest.ServeAndDrain(w, r, a.admit)
+}
+
+// admit passes a request to its operation, unless there are too many.
+func (a *API) admit(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if !a.rates.allow(address(r, a.proxied), time.Now()) {

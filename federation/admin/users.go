@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -25,6 +26,9 @@ type disconnected struct {
 }
 
 func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, error) {
+	if err := rest.CheckMilliseconds("before_ms", in.BeforeMS); err != nil {
+		return nil, err
+	}
 	if protocol.CheckUser(in.User) != nil {
 		return nil, protocol.Errorf(protocol.BadArgument, "%.80q is not a user id, as in the claim sub of a token", in.User)
 	}

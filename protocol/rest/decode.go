@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // A place is the part of a request that a parameter is in, as OpenAPI names it.
@@ -36,6 +37,7 @@ type fields struct {
 	parameters []parameter
 	body       []reflect.StructField
 	required   []string // members that the body must have
+	strict     bool     // see StrictOp
 }
 
 func fieldsOf(in reflect.Type) *fields {
@@ -71,7 +73,7 @@ func jsonName(f reflect.StructField) (name string, always bool) {
 // option must not be ignored.
 func (f *fields) decode(r *http.Request, in any) error {
 	v := reflect.ValueOf(in).Elem()
-	if len(f.body) > 0 { // first, so that it cannot replace a parameter
+	if len(f.body) > 0 || f.strict { // first, so that it cannot replace a parameter
 		if err := f.decodeBody(r, in); err != nil {
 			return err
 		}
@@ -120,13 +122,16 @@ func (f *fields) decodeBody(r *http.Request, in any) error {
 	if err != nil {
 		return Invalid("the body did not arrive")
 	}
+	if f.strict && !utf8.Valid(text) {
+		return Invalid("the body is not UTF-8; convert the text to UTF-8 before you send it")
+	}
 	if len(bytes.TrimSpace(text)) == 0 {
 		text = []byte("{}")
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(in); err != nil {
-		return Invalid("body: %s", mistake(err))
+		return Invalid("body: %s", mistake(err, reflect.TypeOf(in)))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return Invalid("body: there is more after the JSON object")
@@ -147,9 +152,9 @@ func (f *fields) decodeBody(r *http.Request, in any) error {
 }
 
 // mistake says what is wrong with JSON, for people who do not know the types of this program.
-func mistake(err error) string {
+func mistake(err error, in reflect.Type) string {
 	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-		field := wrong.Field
+		field := memberPath(in, wrong.Field)
 		if field == "" {
 			field = "it"
 		}
@@ -158,7 +163,33 @@ func mistake(err error) string {
 	if corrupt := base64.CorruptInputError(0); errors.As(err, &corrupt) {
 		return "data must be bytes in base64"
 	}
+	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return "it is not JSON: " + err.Error()
+	}
 	return strings.TrimPrefix(err.Error(), "json: ")
+}
+
+// memberPath removes the names of embedded structs from a path that encoding/json reports.
+// The caller's JSON does not have them.
+func memberPath(t reflect.Type, path string) string {
+	var members []string
+	for name := range strings.SplitSeq(path, ".") {
+		for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
+			t = t.Elem()
+		}
+		if t.Kind() == reflect.Struct {
+			if f, ok := t.FieldByName(name); ok && f.Anonymous {
+				continue
+			}
+			for _, f := range reflect.VisibleFields(t) {
+				if member, _ := jsonName(f); member == name {
+					t = f.Type
+				}
+			}
+		}
+		members = append(members, name)
+	}
+	return strings.Join(members, ".")
 }
 
 func typeName(t reflect.Type) string {
@@ -180,6 +211,10 @@ func typeName(t reflect.Type) string {
 
 // set parses a parameter. An empty one counts as absent.
 func (p *parameter) set(v reflect.Value, values []string) error {
+	// Other bytes cannot be passed on to core.
+	if p.in != inHeader && slices.ContainsFunc(values, func(s string) bool { return !utf8.ValidString(s) }) {
+		return Invalid("%s is not UTF-8; convert it to UTF-8 before you put it into the URL", p.name)
+	}
 	if v.Kind() == reflect.Slice {
 		v.Set(reflect.ValueOf(values))
 		return nil

@@ -23,6 +23,15 @@ func Invalid(format string, args ...any) *Problem {
 	return &Problem{Status: http.StatusBadRequest, Code: "bad_argument", Message: fmt.Sprintf(format, args...), Hint: "see /v1/openapi.json"}
 }
 
+// CheckMilliseconds refuses a time that was given in seconds by mistake. 0 means absent.
+func CheckMilliseconds(name string, ms int64) error {
+	const year2000 = 946_684_800_000
+	if ms != 0 && ms < year2000 {
+		return Invalid("%s is before the year 2000: it counts milliseconds since 1970, not seconds", name)
+	}
+	return nil
+}
+
 // Unknown returns the problem of a request that no route matches. It distinguishes a wrong
 // method from a wrong path, and sets the header Allow. catchAll is the pattern under which
 // mux has the handler that calls it.

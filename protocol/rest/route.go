@@ -32,7 +32,18 @@ func (r *Route) Path() string { _, p, _ := strings.Cut(r.Pattern, " "); return p
 // fill its fields: path:"name" and query:"name" for the URL, header:"Name" for a header,
 // json:"name" for the body. A field for a parameter that may be repeated is a list.
 func Op[In, Out any](pattern, summary string, do func(context.Context, *In) (Out, error)) Route {
+	return newRoute(pattern, summary, fieldsOf(reflect.TypeFor[In]()), do)
+}
+
+// StrictOp is Op, but refuses two things that Op tolerates: a body that is not UTF-8, whose
+// text would be changed, and members in the body of an operation that takes none.
+func StrictOp[In, Out any](pattern, summary string, do func(context.Context, *In) (Out, error)) Route {
 	takes := fieldsOf(reflect.TypeFor[In]())
+	takes.strict = true
+	return newRoute(pattern, summary, takes, do)
+}
+
+func newRoute[In, Out any](pattern, summary string, takes *fields, do func(context.Context, *In) (Out, error)) Route {
 	return Route{
 		Pattern: pattern, Summary: summary, in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](),
 		Serve: func(ctx context.Context, r *http.Request) (any, error) {
