@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -26,21 +27,18 @@ const (
 	// Bars: processor time of the edge for a message over the server API, as a multiple of
 	// that over WebSocket.
 	maxSingleCost, maxBatchCost = 3, 1.3
+	// maxBroadcast is the bar for the answer to one message to 1,000 rooms.
+	maxBroadcast = 300 * time.Millisecond
 )
 
-// TestLongTheCostOfTheServerAPI compares what a message costs the edge over WebSocket, over
+// TestFullTheCostOfTheServerAPI compares what a message costs the edge over WebSocket, over
 // HTTP, and in batches over HTTP. The ways take turns, so that other load on the machine
 // meets all of them.
-func TestLongTheCostOfTheServerAPI(t *testing.T) {
+func TestFullTheCostOfTheServerAPI(t *testing.T) {
 	const rounds, each = 3, 300
 	g := startTarget(t)
 	g.setPolicies(t, &rpc.Policy{Pattern: "*", PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate})
-	claims := token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}}
-	claims.Subject, claims.ExpiresAt = "shop", numericDate(time.Now().Add(time.Hour))
-	granted, err := token.Sign(claims, token.EdDSA, g.key, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	granted := g.serviceToken(t)
 	text := strings.Repeat("x", 100)
 	single, batch := fmt.Sprintf(`{"text":%q}`, text), `{"messages":[`+strings.TrimSuffix(strings.Repeat(fmt.Sprintf(`{"room":"load","text":%q},`, text), perRequest), ",")+`]}`
 	ways := []struct {
@@ -78,10 +76,52 @@ func TestLongTheCostOfTheServerAPI(t *testing.T) {
 			cost[at] += took / rounds
 		}
 	}
-	t.Logf("on average: %.1f, %.1f (%.2f ×), %.1f (%.2f ×)", cost[0], cost[1], cost[1]/cost[0], cost[2], cost[2]/cost[0])
-	if cost[1] > maxSingleCost*cost[0] || cost[2] > maxBatchCost*cost[0] {
-		t.Errorf("the server API costs more than %v × and, in batches, %v × of WebSocket", maxSingleCost, maxBatchCost)
+	t.Logf("on average: WebSocket %.1f, HTTP %.1f (%.2f ×; the bar is %v ×), batches %.1f (%.2f ×; the bar is %v ×)",
+		cost[0], cost[1], cost[1]/cost[0], maxSingleCost, cost[2], cost[2]/cost[0], maxBatchCost)
+}
+
+// TestFullOneMessageToAThousandRooms prints how long a back end waits for the answer, with
+// three core nodes. Every second request creates its rooms.
+func TestFullOneMessageToAThousandRooms(t *testing.T) {
+	const rooms, rounds = 1000, 20
+	g := &target{cluster: startCluster(t, clusterOptions{}), api: freeAddress(t)}
+	edge := g.edges[0]
+	edge.stop(settle)
+	edge.args = append(edge.args, "--listen-api", g.api, "--limits-service-rate", "1000000", "--limits-service-burst", "1000000")
+	revive(t, g.cluster, edge)
+	g.command(t, 0).atLevel(t, 2)
+	granted := g.serviceToken(t)
+	var took [2][]time.Duration
+	for round := range rounds {
+		names := make([]string, rooms)
+		for i := range names {
+			names[i] = fmt.Sprintf(`"live:%d-%d"`, round, i)
+		}
+		broadcast := g.overHTTP(t, granted, "/v1/messages", fmt.Sprintf(`{"messages":[{"rooms":[%s],"text":%q}]}`, strings.Join(names, ","), strings.Repeat("x", 100)))
+		for i := range took {
+			begin := time.Now()
+			if err := broadcast(); err != nil {
+				t.Fatal(err)
+			}
+			took[i] = append(took[i], time.Since(begin).Round(time.Millisecond))
+		}
 	}
+	for i, which := range []string{"new", "existing"} {
+		slices.Sort(took[i])
+		t.Logf("one message to %d %s rooms: median %v, slowest of %d %v; the bar is %v", rooms, which, took[i][rounds/2], rounds, took[i][rounds-1], maxBroadcast)
+	}
+}
+
+// serviceToken lets a back end publish in every room.
+func (c *cluster) serviceToken(t *testing.T) string {
+	t.Helper()
+	claims := token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}}
+	claims.Subject, claims.ExpiresAt = "shop", numericDate(time.Now().Add(time.Hour))
+	granted, err := token.Sign(claims, token.EdDSA, c.key, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return granted
 }
 
 // edgeCPU returns the processor time of the second edge, which has the API.

@@ -1,0 +1,179 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/history"
+)
+
+// A receiver of webhooks and readers of Server-Sent Events read along, and visitors come and
+// go, while processes are killed. What they saw proves C1 to C4 (docs/reliability.md).
+func TestBackEndsMissNothingUnderKills(t *testing.T) {
+	t.Parallel()
+	proveBackEnds(t, 1, loadOptions{rooms: 4, perRoom: 2, pause: 200 * time.Millisecond})
+}
+
+func TestFullBackEndsMissNothingUnderKills(t *testing.T) {
+	proveBackEnds(t, 3, loadOptions{rooms: 12, perRoom: 3, pause: 200 * time.Millisecond})
+}
+
+// A backEndProof is a cluster under load with everybody who watches it.
+type backEndProof struct {
+	*load
+	source   *rand.Rand
+	hook     *hookReader
+	walls    []*sseReader
+	visitors *visitors
+}
+
+func proveBackEnds(t *testing.T, rounds int, o loadOptions) {
+	if testing.Short() {
+		t.Skip("starts and kills processes for half a minute")
+	}
+	o.seed = seed(t)
+	// agree reads the members of all rooms again and again, faster than a user may.
+	c := startCluster(t, clusterOptions{edge: []string{"--lease", "5s", "--limits-read-rate", "1000", "--limits-read-burst", "1000"}})
+	p := &backEndProof{source: rand.New(rand.NewPCG(o.seed, 1)), hook: startHookReader(t, c)}
+	p.load = startLoad(t, c, o)
+	for _, m := range p.members {
+		p.record.Add(history.Event{Kind: history.Enter, Client: m.name, User: m.name, Room: m.room})
+	}
+	for _, room := range p.rooms {
+		for edge := range c.edges {
+			p.walls = append(p.walls, startSSEReader(t, p.load, room, edge))
+		}
+	}
+	p.visitors = newVisitors(t, p.load)
+	for round := range rounds {
+		p.round(t, round)
+	}
+
+	p.readToTheEnd(t)
+	report := history.Check(p.record.Events())
+	t.Log(report)
+	if !report.OK() || report.Gaps > 0 || len(p.behind) > 0 {
+		p.keep(t, p.record.Events())
+		t.Errorf("promises were broken, or there is a gap although the rooms keep everything; behind: %v", p.behind)
+	}
+}
+
+// round kills a process of each kind, and then waits until all agree on the members.
+func (p *backEndProof) round(t *testing.T, n int) {
+	c, edge := p.cluster, p.source.IntN(edgeCount)
+	ghosts := p.visitors.pin(t, edge, fmt.Sprint("ghost-", n))
+	p.agree(t, "before the faults")
+	rest := p.visitors.roam(t.Context(), p.source.Uint64())
+	defer rest()
+	for _, office := range p.hook.offices { // one of them delivers
+		p.restart(t, office)
+	}
+	p.restart(t, p.hook.receiver)
+	p.restart(t, c.cores[c.leaderOf(t, p.rooms[0])])
+	if n%2 == 1 {
+		p.restart(t, slices.Concat(c.cores, p.hook.offices)...)
+	}
+
+	// Nobody tells core that the ghosts are gone. Their edge stays dead, so its lease has to end.
+	c.edges[edge].kill()
+	for _, v := range ghosts {
+		v.exit()
+	}
+	if n%3 == 2 {
+		p.restart(t, c.cores[c.leaderOf(t, p.rooms[0])])
+	}
+	rest()
+	p.agree(t, "after kill -9 "+c.edges[edge].name)
+	revive(t, c, c.edges[edge])
+	p.agree(t, "after its return")
+}
+
+// restart kills processes, starts them again, and waits until events flow.
+func (p *backEndProof) restart(t *testing.T, victims ...*process) {
+	t.Helper()
+	time.Sleep(between(p.source, 100*time.Millisecond, time.Second)) // when the fault comes
+	var names []string
+	for _, v := range victims {
+		v.kill()
+		names = append(names, v.name)
+	}
+	time.Sleep(between(p.source, 500*time.Millisecond, 2*time.Second)) // how long they are away
+	for _, v := range victims {
+		if err := v.start(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.cluster.waitReady(t, slices.DeleteFunc(victims, func(v *process) bool { return v.ops == "" })...)
+	p.progress(t, 20)
+	head := p.members[0].in.Position().Seq
+	p.within(t, fmt.Sprintf("events flow after kill -9 %v", names), func(context.Context) error {
+		return p.hook.reached(t, p.load, p.members[0].room, head)
+	})
+}
+
+// agree waits until all views of the members are right, and records them.
+func (p *backEndProof) agree(t *testing.T, when string) {
+	t.Helper()
+	p.within(t, "all agree on the members "+when, func(ctx context.Context) error {
+		p.hook.read(t, p.load)
+		views, err := p.views(ctx)
+		if err != nil {
+			return err
+		}
+		var changes []history.Event
+		for _, e := range p.record.Events() {
+			if slices.Contains([]history.Kind{history.Enter, history.Exit, history.Joined, history.Left, history.Lost}, e.Kind) {
+				changes = append(changes, e)
+			}
+		}
+		if report := history.Check(append(changes, views...)); !report.OK() {
+			return errors.New(report.String())
+		}
+		for _, e := range views {
+			p.record.Add(e)
+		}
+		return nil
+	})
+}
+
+// readToTheEnd ends the load, and gives all readers time to catch up.
+func (p *backEndProof) readToTheEnd(t *testing.T) {
+	t.Helper()
+	logs := map[string]uint64{}
+	for _, e := range p.complete(t) {
+		if e.Kind == history.Log {
+			logs[e.Room] = e.Last
+		}
+	}
+	p.within(t, "all have read everything", func(context.Context) (err error) {
+		for _, w := range p.walls {
+			err = errors.Join(err, w.reached(logs[w.room]), p.hook.reached(t, p.load, w.room, logs[w.room]))
+		}
+		return err
+	})
+	for _, w := range p.walls {
+		p.record.Add(history.Event{Kind: history.End, Client: w.name, Room: w.room})
+	}
+	for _, room := range p.rooms {
+		p.record.Add(history.Event{Kind: history.End, Client: hookName, Room: room})
+	}
+}
+
+// within waits until f succeeds, and logs how long that took.
+func (p *backEndProof) within(t *testing.T, what string, f func(context.Context) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*settle)
+	defer cancel()
+	begin := time.Now()
+	p.cluster.eventually(t, ctx, what, func() error {
+		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), settle) // the last one still names what is wrong
+		defer cancel()
+		return f(attempt)
+	})
+	t.Logf("%s: %v", what, time.Since(begin).Round(10*time.Millisecond))
+}

@@ -1,0 +1,162 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// hookName names the webhook, and its receiver in the history.
+const hookName = "shop"
+
+// A hookReader is two federation processes and the receiver of their webhook. The receiver is
+// "barrage webhook listen", which verifies each request and prints its events before it answers.
+type hookReader struct {
+	offices  []*process
+	receiver *process
+	offset   int64             // how much of the receiver's output is recorded
+	heads    map[string]uint64 // by room: the highest seq in it
+}
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	return fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
+}
+
+func startHookReader(t *testing.T, c *cluster) *hookReader {
+	t.Helper()
+	h, o := &hookReader{heads: map[string]uint64{}}, c.command(t, 0)
+	o.atLevel(t, 2)
+	secret := file(t, "webhooks.secret", hex.EncodeToString([]byte(rand.Text() + rand.Text())[:32]))
+	var api string
+	for _, name := range []string{"f1", "f2"} {
+		api = freeAddress(t)
+		ops := freeAddress(t)
+		office := newProcess(t, name, o.bin, ops, "federation", "--core", strings.Join(c.addresses, ","), "--tls", c.officeDir, "--listen", api, "--ops-listen", ops,
+			"--auth-keys", "EdDSA:"+filepath.Join(filepath.Dir(c.keyFile), "tokens.pub"), "--webhooks-secret", secret, "--webhooks-loopback")
+		revive(t, c, office)
+		h.offices = append(h.offices, office)
+	}
+	run := func(args ...string) string {
+		out, err := o.local(t, args...)
+		if err != nil {
+			t.Fatalf("barrage %v: %v\n%s", args, err, out)
+		}
+		return out
+	}
+	pass, address := file(t, "token", run("token", "sign", "--key", c.keyFile, "--user", "olga", "--admin", "admin")), freeAddress(t)
+	shown := run("webhook", "set", hookName, "http://"+address+"/", "--events", "message.published,member.joined,member.left", "--api", "http://"+api, "--token-file", pass)
+	h.receiver = newProcess(t, "receiver", o.bin, "", "webhook", "listen", "--json", "--listen", address, "--key", regexp.MustCompile(`whpk_\S+`).FindString(shown))
+	if err := h.receiver.start(); err != nil {
+		t.Fatal(err)
+	}
+	h.awaitShards(t, c)
+	return h
+}
+
+// awaitShards publishes in a room of every shard until the receiver hears of it. A shard keeps
+// events only after it has learned of the webhook.
+func (h *hookReader) awaitShards(t *testing.T, c *cluster) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	defer cancel()
+	probes := map[uint32]string{}
+	c.eventually(t, ctx, "find a room of every shard", func() error {
+		return c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
+			status, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+			for i := range 1000 {
+				room := fmt.Sprint("probe-", i)
+				if shard, ok := rpc.ShardOf(status.GetState(), room); ok {
+					probes[shard] = room
+				}
+			}
+			return err
+		})
+	})
+	conn, err := c.dialAs(ctx, "prober", c.endpoints...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for _, room := range probes {
+		c.eventually(t, ctx, "get a first event", func() error {
+			if _, err := conn.Publish(ctx, room, client.Message{Text: "probe"}); err != nil || strings.Contains(h.receiver.said(t), `"`+room+`"`) {
+				return err
+			}
+			return fmt.Errorf("the receiver has not heard of %s", room)
+		})
+	}
+}
+
+// read records the whole lines that the receiver has printed since the last call.
+func (h *hookReader) read(t *testing.T, l *load) {
+	t.Helper()
+	f, err := os.Open(h.receiver.logs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for lines := bufio.NewReader(io.NewSectionReader(f, h.offset, math.MaxInt32)); ; {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			return
+		}
+		h.offset += int64(len(line))
+		// The other lines are a greeting, a request that a kill has cut off, or an event that a
+		// kill has cut off, which comes again.
+		if bytes.HasSuffix(line, []byte("}\n")) {
+			h.record(t, l, line)
+		}
+	}
+}
+
+func (h *hookReader) record(t *testing.T, l *load, line []byte) {
+	t.Helper()
+	var e struct {
+		ID, Type, Room, Epoch, User string
+		Seq                         uint64
+		Message                     struct{ Text string }
+	}
+	err := json.Unmarshal(line, &e)
+	kind, asked := map[string]history.Kind{
+		"message.published": history.Deliver, "member.joined": history.Joined, "member.left": history.Left, "events.lost": history.Lost,
+	}[e.Type]
+	numbers := strings.Split(e.ID, "-") // the shard and its queue come first
+	if err != nil || !asked || len(numbers) < 4 {
+		t.Fatalf("the receiver got %s (%v)", line, err)
+	}
+	if kind != history.Lost && !slices.Contains(l.rooms, e.Room) {
+		return
+	}
+	if kind == history.Deliver && h.heads[e.Room] == 0 && e.Seq != 1 { // the checker lets a reader begin anywhere
+		t.Errorf("the receiver's first message of %s is %d", e.Room, e.Seq)
+	}
+	h.heads[e.Room] = max(h.heads[e.Room], e.Seq)
+	l.record.Add(history.Event{
+		Kind: kind, Client: hookName, EventID: e.ID, Queue: numbers[0] + "-" + numbers[1], Room: e.Room, Epoch: e.Epoch, Seq: e.Seq, User: e.User, ID: e.Message.Text,
+	})
+}
+
+func (h *hookReader) reached(t *testing.T, l *load, room string, seq uint64) error {
+	t.Helper()
+	if h.read(t, l); h.heads[room] < seq {
+		return fmt.Errorf("the receiver is at %d of %d in %s", h.heads[room], seq, room)
+	}
+	return nil
+}
