@@ -142,24 +142,25 @@ func (s *Shard) termStarted(term uint64) {
 	}
 }
 
-// tick proposes an entry when the machine is due and no other entry moves its clock. It also proposes a term's first
-// section again if a transfer has refused it.
+// tick proposes an entry when the machine is due and no other entry moves its clock, or when the log has been silent
+// for too long. It also proposes a term's first section again if a transfer has refused it.
 func (s *Shard) tick() {
 	if !s.leading.Load() && s.stuck.Load() != 0 {
 		s.startTerm(s.raft.CurrentTerm())
 		return
 	}
 	due := s.due.Load()
-	if s.codec.Tick != nil && due != 0 && due <= s.clock.now() && s.proposer.idle() {
+	silent, idle := s.proposer.idle()
+	if s.codec.Tick != nil && idle && (due != 0 && due <= s.clock.now() || silent > s.node.cfg.SilentFor) {
 		s.Submit(s.codec.Tick(), func(int, any, error) {})
 	}
 }
 
-// idle reports whether no section is queued or in flight. Any section would move the clock.
-func (p *proposer) idle() bool {
+// idle reports whether no section is queued or in flight, and the time since the last entry.
+func (p *proposer) idle() (silent time.Duration, idle bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.queue) == 0 && p.inFlight == 0
+	return time.Since(p.last), len(p.queue) == 0 && p.inFlight == 0
 }
 
 // transferSeen records whether Raft refuses entries because of a transfer.

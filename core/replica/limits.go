@@ -96,7 +96,14 @@ const (
 	defaultTrailingEntries  = 512
 	defaultSnapshotInterval = 30 * time.Second
 	defaultSegmentBytes     = 8 << 20
+	defaultSegmentAge       = time.Hour
+	defaultSilentFor        = 20 * time.Second
 	defaultCacheBytes       = 64 << 20
+
+	// scrubEvery is how often deleted records are removed from the store's files, which rewrites most of them.
+	// scrubFirst is the wait after a start, and after a failure.
+	scrubEvery = 23 * time.Hour
+	scrubFirst = time.Hour
 
 	// tickEvery is how often the leader checks whether the machine is due.
 	tickEvery = 250 * time.Millisecond

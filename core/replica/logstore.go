@@ -67,8 +67,8 @@ var (
 	_ raft.MonotonicLogStore = (*guardedLog)(nil)
 )
 
-func openLog(dir string, segment int, log hcLog) (*wal.WAL, error) {
-	w, err := wal.Open(dir, wal.WithSegmentSize(segment), wal.WithLogger(log))
+func openLog(dir string, segment int, age time.Duration, log hcLog) (*wal.WAL, error) {
+	w, err := wal.Open(dir, wal.WithSegmentSize(segment), wal.WithLogger(log), wal.WithSegmentFiler(newLogFiles(dir, age)))
 	if err != nil {
 		return nil, fmt.Errorf("open log %s: %w", dir, err)
 	}

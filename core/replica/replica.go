@@ -108,6 +108,11 @@ type Config struct {
 	SegmentBytes     int   // size of the log's preallocated files; default 8 MiB
 	CacheBytes       int64 // size of the store's block cache; default 64 MiB
 
+	// These two bound how long an entry stays on the disk: a file of the log takes entries for SegmentAge, and a
+	// leader writes an entry after SilentFor without one, so that the log is truncated in time.
+	SegmentAge time.Duration // default 1 h
+	SilentFor  time.Duration // default 20 s
+
 	Disk DiskLimits
 
 	// Fatal is called once, from any goroutine, when the process must end because it can no longer work correctly: a
@@ -182,6 +187,8 @@ func (c *Config) defaults() error {
 	setDefault(&c.TrailingEntries, defaultTrailingEntries)
 	setDefault(&c.SnapshotInterval, defaultSnapshotInterval)
 	setDefault(&c.SegmentBytes, defaultSegmentBytes)
+	setDefault(&c.SegmentAge, defaultSegmentAge)
+	setDefault(&c.SilentFor, defaultSilentFor)
 	setDefault(&c.CacheBytes, defaultCacheBytes)
 	setDefault(&c.Disk.RefuseFraction, 0.10)
 	setDefault(&c.Disk.RefuseBytes, 4<<30)

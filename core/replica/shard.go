@@ -84,7 +84,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if s.codec.Frame == nil {
 		return nil, fmt.Errorf("shard %d has no codec", id)
 	}
-	w, err := openLog(walDir, n.cfg.SegmentBytes, hcLog{log: n.log, name: "log"})
+	w, err := openLog(walDir, n.cfg.SegmentBytes, n.cfg.SegmentAge, hcLog{log: n.log, name: "log"})
 	if err != nil {
 		return nil, err
 	}

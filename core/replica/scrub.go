@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"context"
+	"time"
+)
+
+// scrubDaily is the goroutine that removes deleted records from the store's files. Pebble does that only when it
+// merges files, which it may never do if little is written. Operators must be able to name a date.
+func (n *Node) scrubDaily(ctx context.Context) {
+	for wait := scrubFirst; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		wait = scrubEvery
+		if err := n.scrub(ctx); err != nil && ctx.Err() == nil {
+			n.log.Warn("could not remove deleted records from the disk; retrying later", "error", err)
+			wait = scrubFirst
+		}
+	}
+}
+
+// scrub merges all of the store into its lowest level. It takes the range of one file of that level at a time, so that
+// it needs little free space and can stop soon.
+func (n *Node) scrub(ctx context.Context) error {
+	for _, s := range n.shards {
+		if err := s.storeApplied(); err != nil {
+			return err
+		}
+	}
+	levels, err := n.store.db.SSTables()
+	if err != nil {
+		return err
+	}
+	var ends [][]byte
+	for _, file := range levels[len(levels)-1] {
+		ends = append(ends, file.Smallest.UserKey)
+	}
+	from := []byte{0}
+	for _, to := range append(ends, metaKey(maxShard, 0)) {
+		if n.disk.refusing() {
+			return ErrDiskFull
+		}
+		if err := n.store.db.Compact(ctx, from, to, false); err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
+}

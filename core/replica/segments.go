@@ -1,0 +1,120 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/barrage-im/barrage/protocol/ops/durable"
+)
+
+// logFiles are the files of a log, in raft-wal's format, with two changes. A file is sealed when it is old, even if it
+// is not full, because only whole files are deleted. And a log survives a crash between two files.
+type logFiles struct {
+	*segment.Filer
+	dir string
+	age time.Duration
+}
+
+func newLogFiles(dir string, age time.Duration) logFiles {
+	return logFiles{segment.NewFiler(dir, fs.New()), dir, age}
+}
+
+func (s logFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
+	w, err := s.Filer.Create(info)
+	if err != nil {
+		return nil, err
+	}
+	return agingSegment{w, time.Now().Add(s.age)}, nil
+}
+
+// RecoverTail opens the last file. raft-wal seals a file with its last entry, and begins the next one a moment later.
+// After a crash in between, it would refuse every entry for ever. So such a file is written again without its seal.
+func (s logFiles) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
+	w, err := s.Filer.RecoverTail(info)
+	if err != nil {
+		return nil, err
+	}
+	if sealed, _, _ := w.Sealed(); sealed {
+		if err := errors.Join(w.Close(), s.unseal(info)); err != nil {
+			return nil, fmt.Errorf("write the last file again: %w", err)
+		}
+		if w, err = s.Filer.RecoverTail(info); err != nil {
+			return nil, err
+		}
+	}
+	return agingSegment{w, time.Now().Add(s.age - max(time.Since(info.CreateTime), 0))}, nil
+}
+
+// unseal replaces a file by one with the same entries that accepts more.
+func (s logFiles) unseal(info types.SegmentInfo) error {
+	info.MinIndex = info.BaseIndex // truncated entries keep their places
+	entries, err := s.entries(info)
+	if err != nil {
+		return err
+	}
+	aside := s.dir + ".new"
+	if err := errors.Join(os.RemoveAll(aside), os.Mkdir(aside, 0o700)); err != nil {
+		return err
+	}
+	info.SizeLimit = math.MaxInt32
+	w, err := segment.NewFiler(aside, growingFiles{fs.New()}).Create(info)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(w.Append(entries), w.Close()); err != nil {
+		return err
+	}
+	name := segment.FileName(info)
+	if err := os.Rename(filepath.Join(aside, name), filepath.Join(s.dir, name)); err != nil {
+		return err
+	}
+	return errors.Join(durable.SyncDir(s.dir), os.Remove(aside))
+}
+
+// entries reads all of the last file.
+func (s logFiles) entries(info types.SegmentInfo) (entries []types.LogEntry, err error) {
+	w, err := s.Filer.RecoverTail(info)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, w.Close()) }()
+	for i := info.BaseIndex; i <= w.LastIndex(); i++ {
+		b, err := w.GetLog(i)
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, types.LogEntry{Index: i, Data: bytes.Clone(b.Bs)})
+		_ = b.Close() // always nil
+	}
+	return entries, nil
+}
+
+// growingFiles creates files without reserving space.
+type growingFiles struct{ types.VFS }
+
+func (g growingFiles) Create(dir, name string, _ uint64) (types.WritableFile, error) {
+	return g.VFS.Create(dir, name, 0)
+}
+
+// An agingSegment is sealed with the first entry after its time.
+type agingSegment struct {
+	types.SegmentWriter
+	until time.Time
+}
+
+func (a agingSegment) Append(entries []types.LogEntry) error {
+	err := a.SegmentWriter.Append(entries)
+	if err == nil && time.Now().After(a.until) {
+		_, err = a.ForceSeal()
+	}
+	return err
+}
