@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -188,6 +189,51 @@ func TestNoEventIsLostWithTheLeader(t *testing.T) {
 		t.Errorf("%d faults, the first is %s", len(r.faults), r.faults[0])
 	}
 	t.Logf("%d events came again", r.again)
+}
+
+func TestAReplaySurvivesTheLeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: rpc.EventTypes(), ReplayMs: rpc.MaxEventAgeMS})
+	e := c.attach(c.follows(1), 7, 1)
+	lobby := roomOf(t, e.welcome.GetState(), 1, "lobby")
+	for i := range 20 {
+		e.publish(lobby, fmt.Sprint("user", i), "k", fmt.Sprint("m", i))
+	}
+	_ = e.published()
+	receiveAll := func() (ids []string) {
+		ctx, cancel := context.WithCancel(t.Context())
+		r, wait := c.receive(ctx, "app")
+		defer func() { cancel(); wait() }()
+		eventually(t, "all events have arrived", func() bool { return len(r.events(lobby)) == 20 })
+		r.mu.Lock()
+		for _, x := range r.order[lobby] {
+			ids = append(ids, x.GetId())
+		}
+		r.mu.Unlock()
+		eventually(t, "the log has the cursor", func() (logged bool) {
+			c.leads(1).Shard(1).View(func(m machine.Machine, _ machine.Reader) {
+				for queue := range uint32(rpc.EventQueues) {
+					_, cursor := m.(*room.Shard).Webhook("app", queue)
+					logged = logged || strings.HasPrefix(ids[19], fmt.Sprintf("1-%d-%d-", queue, cursor))
+				}
+			})
+			return logged
+		})
+		return ids
+	}
+	first := receiveAll()
+	leader, req := c.leads(1), &rpc.ReplayRequest{Webhook: "app", Shard: 1, LastMs: rpc.MaxEventAgeMS}
+	if _, err := rpc.NewEventsClient(c.dial(leader, pki.Edge, "e")).Replay(t.Context(), req); status.Code(err) != codes.PermissionDenied {
+		t.Errorf("an edge asks for a replay: %v", err)
+	}
+	if _, err := rpc.NewEventsClient(c.dial(leader, pki.Federation, "f")).Replay(t.Context(), req); err != nil {
+		t.Fatal(err)
+	}
+	leader.kill(t)
+	if again := receiveAll(); !slices.Equal(again, first) {
+		t.Errorf("got %v, want %v", again, first)
+	}
 }
 
 func TestOnlyTheLeaderServesEvents(t *testing.T) {

@@ -61,6 +61,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_DropWebhook_FullMethodName: {pki.Operator, pki.Federation},
 
 	rpc.Events_Follow_FullMethodName: {pki.Federation},
+	rpc.Events_Replay_FullMethodName: {pki.Federation},
 
 	rpc.Peer_ModerateRoom_FullMethodName:       {pki.Core},
 	rpc.Operator_RoomModeration_FullMethodName: {pki.Operator, pki.Federation, pki.Core},

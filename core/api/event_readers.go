@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -16,13 +14,19 @@ import (
 // eventQueue is one queue of a shard.
 type eventQueue struct{ shard, queue uint32 }
 
+// A round is the deliveries to a webhook between two replays. Within it, cursors only move forward.
+type round struct {
+	webhook string
+	replays uint64
+}
+
 // eventReaders holds the streams that read events on this node, one for each webhook and queue, and how far webhooks
 // have received their queues.
 type eventReaders struct {
 	mu       sync.Mutex // guards the fields below, and unanswered of every reader
 	active   map[eventQueue]map[string]*eventReader
-	received map[eventQueue]map[string]uint64 // by webhook; removed when the shard's log has it
-	logged   map[uint32]time.Time             // by shard: when cursors were last written to its log
+	received map[eventQueue]map[round]uint64 // removed when the shard's log has it
+	logged   map[uint32]time.Time            // by shard: when cursors were last written to its log
 }
 
 // An eventReader is one admitted stream.
@@ -36,7 +40,7 @@ type eventReader struct {
 
 func newEventReaders() *eventReaders {
 	return &eventReaders{
-		active: map[eventQueue]map[string]*eventReader{}, received: map[eventQueue]map[string]uint64{}, logged: map[uint32]time.Time{},
+		active: map[eventQueue]map[string]*eventReader{}, received: map[eventQueue]map[round]uint64{}, logged: map[uint32]time.Time{},
 	}
 }
 
@@ -136,23 +140,23 @@ func (s *Server) eventsApplied(shard uint32, e *room.Effects) {
 }
 
 // receive notes that a webhook has received a queue up to a cursor.
-func (e *eventReaders) receive(at eventQueue, webhook string, cursor uint64) {
+func (e *eventReaders) receive(at eventQueue, r round, cursor uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.received[at] == nil {
-		e.received[at] = map[string]uint64{}
+		e.received[at] = map[round]uint64{}
 	}
-	e.received[at][webhook] = max(e.received[at][webhook], cursor)
+	e.received[at][r] = max(e.received[at][r], cursor)
 }
 
-func (e *eventReaders) cursor(at eventQueue, webhook string) uint64 {
+func (e *eventReaders) cursor(at eventQueue, r round) uint64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.received[at][webhook]
+	return e.received[at][r]
 }
 
 // unlogged returns the cursors of a shard that its log does not have yet, at most once in cursorsEvery.
-func (e *eventReaders) unlogged(shard uint32, stored func(webhook string, queue uint32) uint64) (cursors []*rpc.EventsCursor) {
+func (e *eventReaders) unlogged(shard uint32, stored func(r round, queue uint32) uint64) (cursors []*rpc.EventsCursor) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if now := time.Now(); now.Sub(e.logged[shard]) < cursorsEvery {
@@ -160,12 +164,12 @@ func (e *eventReaders) unlogged(shard uint32, stored func(webhook string, queue 
 	}
 	for q := range uint32(rpc.EventQueues) {
 		received := e.received[eventQueue{shard, q}]
-		for _, webhook := range slices.Sorted(maps.Keys(received)) {
-			if received[webhook] <= stored(webhook, q) {
-				delete(received, webhook)
+		for r, cursor := range received {
+			if cursor <= stored(r, q) {
+				delete(received, r)
 				continue
 			}
-			cursors = append(cursors, &rpc.EventsCursor{Webhook: webhook, Queue: q, Cursor: received[webhook]})
+			cursors = append(cursors, &rpc.EventsCursor{Webhook: r.webhook, Queue: q, Cursor: cursor, Replays: r.replays})
 		}
 	}
 	if len(cursors) > 0 {
@@ -191,10 +195,10 @@ func (s *Server) logDelivered(shard *replica.Shard) {
 	}
 	var cursors []*rpc.EventsCursor
 	shard.View(func(m machine.Machine, _ machine.Reader) {
-		cursors = s.events.unlogged(shard.ID(), func(webhook string, queue uint32) uint64 {
-			w, cursor := m.(*room.Shard).Webhook(webhook, queue)
-			if w == nil {
-				return 1<<64 - 1 // it was removed
+		cursors = s.events.unlogged(shard.ID(), func(r round, queue uint32) uint64 {
+			w, cursor := m.(*room.Shard).Webhook(r.webhook, queue)
+			if w == nil || m.(*room.Shard).Replays(r.webhook) != r.replays {
+				return 1<<64 - 1 // it was removed, or the round is over
 			}
 			return cursor
 		})

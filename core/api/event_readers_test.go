@@ -79,19 +79,19 @@ func TestCursorsAreLoggedUntilTheLogHasThem(t *testing.T) {
 		e, at := newEventReaders(), eventQueue{1, 3}
 		stored := uint64(0)
 		unlogged := func() uint64 {
-			cursors := e.unlogged(1, func(string, uint32) uint64 { return stored })
+			cursors := e.unlogged(1, func(round, uint32) uint64 { return stored })
 			if len(cursors) == 0 {
 				return 0
 			}
 			return cursors[0].Cursor
 		}
 		time.Sleep(cursorsEvery)
-		e.receive(at, "a", 7)
-		e.receive(at, "a", 5) // a late acknowledgement
+		e.receive(at, round{webhook: "a"}, 7)
+		e.receive(at, round{webhook: "a"}, 5) // a late acknowledgement
 		if got := unlogged(); got != 7 {
 			t.Errorf("cursor %d, want 7", got)
 		}
-		if e.receive(at, "a", 8); unlogged() != 0 {
+		if e.receive(at, round{webhook: "a"}, 8); unlogged() != 0 {
 			t.Error("the log gets cursors more than once a second")
 		}
 		time.Sleep(cursorsEvery)
@@ -99,7 +99,7 @@ func TestCursorsAreLoggedUntilTheLogHasThem(t *testing.T) {
 			t.Errorf("cursor %d, want 8", got)
 		}
 		time.Sleep(cursorsEvery)
-		if stored = 8; unlogged() != 0 || e.cursor(at, "a") != 0 {
+		if stored = 8; unlogged() != 0 || e.cursor(at, round{webhook: "a"}) != 0 {
 			t.Error("a cursor is kept although the log has it")
 		}
 	})

@@ -22,7 +22,7 @@ type eventsService struct {
 }
 
 // Follow reads one queue of a shard for one webhook. It ends without an error when this node no longer leads the shard,
-// and when another reader has taken over: a service mesh would count an error against the node.
+// after a replay, and when another reader has taken over: a service mesh would count an error against the node.
 func (e eventsService) Follow(stream rpc.Events_FollowServer) error {
 	s := e.s
 	ctx, cancel := context.WithCancel(stream.Context())
@@ -89,6 +89,7 @@ type follower struct {
 	acks    <-chan uint64
 	broken  <-chan error
 	reader  *eventReader
+	round   round
 
 	read    uint64            // the number up to which references were read
 	pending []*rpc.RoomEvents // read, but not sent yet
@@ -117,19 +118,29 @@ func (f *follower) run(ctx context.Context) error {
 	}
 	f.reader = reader
 	defer f.s.events.leave(f.at, f.webhook, reader)
-	_, cursor := f.hook()
-	f.read = max(cursor, f.s.events.cursor(f.at, f.webhook))
+	_, cursor, replays := f.hook()
+	f.round = round{f.webhook, replays}
+	f.read = max(cursor, f.s.events.cursor(f.at, f.round))
 	f.last = f.read
-	if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: f.read}}}); err != nil {
+	if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: f.read, Replays: replays}}}); err != nil {
 		return err
 	}
-	return f.follow(ctx, moved)
+	if err := f.follow(ctx, moved); !errors.Is(err, errReplayed) {
+		return err
+	}
+	return nil
 }
 
+// errReplayed ends a stream, so that the next one begins at the earlier cursor.
+var errReplayed = errors.New("the webhook's cursors were moved back")
+
 // hook returns the webhook as the shard has it; nil: it is off, or was removed.
-func (f *follower) hook() (w *rpc.Webhook, cursor uint64) {
-	f.shard.View(func(m machine.Machine, _ machine.Reader) { w, cursor = m.(*room.Shard).Webhook(f.webhook, f.at.queue) })
-	return w, cursor
+func (f *follower) hook() (w *rpc.Webhook, cursor, replays uint64) {
+	f.shard.View(func(m machine.Machine, _ machine.Reader) {
+		w, cursor = m.(*room.Shard).Webhook(f.webhook, f.at.queue)
+		replays = m.(*room.Shard).Replays(f.webhook)
+	})
+	return w, cursor, replays
 }
 
 // awaitWebhook waits until the shard has the webhook, which may be a moment after control has it.
@@ -137,7 +148,7 @@ func (f *follower) awaitWebhook(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	for {
-		if w, _ := f.hook(); w != nil {
+		if w, _, _ := f.hook(); w != nil {
 			return nil
 		}
 		known := slices.ContainsFunc(f.s.state.now().GetWebhooks().GetWebhooks(), func(w *rpc.Webhook) bool { return w.GetName() == f.webhook && w.GetOff() == "" })
@@ -199,9 +210,12 @@ func (f *follower) follow(ctx context.Context, moved <-chan struct{}) error {
 
 // readMore reads the next references. more is false if there were none.
 func (f *follower) readMore(ctx context.Context) (more bool, err error) {
-	w, _ := f.hook()
+	w, _, replays := f.hook()
 	if w == nil {
 		return false, f.gone()
+	}
+	if replays != f.round.replays {
+		return false, errReplayed
 	}
 	select {
 	case f.s.eventReads <- struct{}{}:
@@ -243,7 +257,7 @@ func (f *follower) send() error {
 
 func (f *follower) acknowledge(cursor uint64) {
 	f.sent = slices.DeleteFunc(f.sent, func(c uint64) bool { return c <= cursor })
-	f.s.events.receive(f.at, f.webhook, cursor)
+	f.s.events.receive(f.at, f.round, cursor)
 	f.s.events.open(f.reader, len(f.sent) > 0)
 	f.settle()
 }
@@ -252,6 +266,6 @@ func (f *follower) acknowledge(cursor uint64) {
 // past references that the webhook does not want.
 func (f *follower) settle() {
 	if len(f.pending) == 0 && len(f.sent) == 0 {
-		f.s.events.receive(f.at, f.webhook, f.read)
+		f.s.events.receive(f.at, f.round, f.read)
 	}
 }

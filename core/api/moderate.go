@@ -114,12 +114,17 @@ func (s *Server) moderateOnce(ctx context.Context, shard *replica.Shard, m *rpc.
 // moderateHere submits a moderation on this node and waits until it is applied. After an error, the outcome is
 // unknown.
 func moderateHere(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
+	return submitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
+}
+
+// submitHere does the same for any command of the leader.
+func submitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*rpc.Result, error) {
 	type outcome struct {
 		res *rpc.Result
 		err error
 	}
 	done := make(chan outcome, 1)
-	shard.Submit(leaderSection(&rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}}), func(i int, effects any, err error) {
+	shard.Submit(leaderSection(cmd), func(i int, effects any, err error) {
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):
 			done <- outcome{res: &rpc.Result{Code: uint32(protocol.NotLeader)}}

@@ -63,6 +63,9 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 	} else {
 		c.batch.Delete(regionKey(next.Name))
 	}
+	if next.State != was.State {
+		c.noteRegionChange(next, was.State)
+	}
 	c.record(actor, "put_region", describeRegion(next))
 	return nil
 }

@@ -12,6 +12,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// MaxRegionChanges bounds the changes of regions that wait for a shard to copy them. It usually does so at once. If it has
+// no leader during more changes than these, webhooks get events.lost.
+const MaxRegionChanges = 64
+
 func findWebhook(hooks []*rpc.Webhook, name string) (int, bool) {
 	return slices.BinarySearchFunc(hooks, name, func(w *rpc.Webhook, n string) int { return cmp.Compare(w.Name, n) })
 }
@@ -36,7 +40,7 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 	default:
 		hooks = slices.Insert(hooks, i, w)
 	}
-	c.setWebhooks(hooks)
+	c.setWebhooks(hooks, c.hooks.RegionChanges)
 	c.record(actor, "put_webhook", describeWebhook(w))
 	return nil
 }
@@ -49,13 +53,38 @@ func (c *Control) removeWebhook(actor, name string) *protocol.Error {
 	if !ok {
 		return protocol.Errorf(protocol.NotFound, "unknown webhook %.80q", name)
 	}
-	c.setWebhooks(slices.Delete(slices.Clone(c.hooks.Webhooks), i, i+1))
+	c.setWebhooks(slices.Delete(slices.Clone(c.hooks.Webhooks), i, i+1), c.hooks.RegionChanges)
 	c.record(actor, "remove_webhook", name)
 	return nil
 }
 
-func (c *Control) setWebhooks(hooks []*rpc.Webhook) {
-	c.hooks = &rpc.Webhooks{Version: c.hooks.Version + 1, Webhooks: hooks}
+// noteRegionChange records the new state of a region, if a webhook wants to know it. Control has no queues of events: a
+// room shard copies the changes with the webhooks, and makes events of them.
+func (c *Control) noteRegionChange(r *rpc.Region, previous string) {
+	if !slices.ContainsFunc(c.hooks.Webhooks, func(w *rpc.Webhook) bool { return w.Off == "" && w.WantsEvent(rpc.EventRegionChanged) }) {
+		return
+	}
+	change := &rpc.RegionChange{Number: 1, TimeMs: r.SinceMs, Region: r.Name, State: r.State, Previous: previous, Reason: r.Reason}
+	changes := c.hooks.RegionChanges
+	if n := len(changes); n > 0 {
+		change.Number = changes[n-1].Number + 1
+	}
+	changes = slices.Clone(changes[max(0, len(changes)+1-MaxRegionChanges):]) // State shares the old ones
+	c.setWebhooks(c.hooks.Webhooks, append(changes, change))
+}
+
+// regionShard returns the shard that has the events of regions. If possible, it is one that survives the loss of a region,
+// so that it can report that loss. Placements never change, so it is always the same one.
+func (c *Control) regionShard() uint32 {
+	i := slices.IndexFunc(c.init.Placements, func(p *rpc.Placement) bool { return p.Survive == "region" })
+	return c.init.Placements[max(i, 0)].Shards[0]
+}
+
+func (c *Control) setWebhooks(hooks []*rpc.Webhook, changes []*rpc.RegionChange) {
+	c.hooks = &rpc.Webhooks{Version: c.hooks.Version + 1, Webhooks: hooks, RegionChanges: changes}
+	if len(changes) > 0 {
+		c.hooks.RegionShard = c.regionShard()
+	}
 	c.putMessage([]byte{keyWebhooks}, c.hooks)
 }
 
@@ -86,6 +115,12 @@ func describeWebhook(w *rpc.Webhook) string {
 	}
 	if w.Key != 0 {
 		out += fmt.Sprintf(", key %d", w.Key)
+	}
+	if w.EventBytes() != rpc.DefaultEventBytes {
+		out += fmt.Sprintf(", keeps %d bytes", w.KeepBytes)
+	}
+	if w.ReplayMs != 0 {
+		out += fmt.Sprintf(", replay for %d s", w.ReplayMs/1000)
 	}
 	if len(w.Events) > 0 {
 		out += ", events " + strings.Join(w.Events, " ")

@@ -84,6 +84,8 @@ func TestBadWebhooksAreRefused(t *testing.T) {
 		"must begin with https:// or http:// and a host": func(w *rpc.Webhook) { w.Url = "example.com" },
 		"such as https://example.com/barrage":            func(w *rpc.Webhook) { w.Url = "https:///path" },
 		"the URL has 3020 bytes; the limit is 2048":      func(w *rpc.Webhook) { w.Url = "https://example.com/" + strings.Repeat("x", 3000) },
+		"use 1 MiB to 16 GiB":                            func(w *rpc.Webhook) { w.KeepBytes = 1000 },
+		"for a replay for at most 24 hours":              func(w *rpc.Webhook) { w.ReplayMs = rpc.MaxEventAgeMS + 1 },
 		"encode others with %":                           func(w *rpc.Webhook) { w.Url += "/a b" },
 		"65 patterns of rooms; the limit is 64":          func(w *rpc.Webhook) { w.Rooms = make([]string, 65) },
 		`pattern "" must be valid UTF-8`:                 func(w *rpc.Webhook) { w.Rooms = []string{""} },
@@ -119,5 +121,30 @@ func TestWebhooksNeedTheirLevel(t *testing.T) {
 		if codes(e) != "forbidden" || !strings.Contains(e.Results[0].Message, "need level 2 of the cluster, which uses level 1") || !before.Same(&r.store) {
 			t.Errorf("%v: %v", c, e.Results)
 		}
+	}
+}
+
+func TestChangesOfRegionsAreKeptForWebhooks(t *testing.T) {
+	r := level2(t)
+	other := levelNode("n2", 2, nil)
+	other.Region = "far"
+	r.must(t, 1000, putNode(other), putRegion(region("far", "lost"), ""))
+	if got := r.State().Webhooks; got != nil {
+		t.Fatalf("without webhooks: %v", got)
+	}
+	r.must(t, 2000, putWebhook(webhook("a")), putRegion(&rpc.Region{Name: "far", State: "lost", Reason: "only the reason changes"}, ""),
+		putRegion(region("far", "active"), ""), putWebhook(webhook("b")))
+	want := &rpc.RegionChange{Number: 1, TimeMs: 2000, Region: "far", State: "active", Previous: "lost"}
+	if got := r.State().Webhooks; len(got.RegionChanges) != 1 || !proto.Equal(got.RegionChanges[0], want) || got.RegionShard == 0 {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+	for range control.MaxRegionChanges {
+		if err := r.Load(&r.store); err != nil {
+			t.Fatal(err)
+		}
+		r.must(t, 3000, putRegion(region("far", "draining"), ""), putRegion(region("far", "active"), ""))
+	}
+	if got := r.State().Webhooks.RegionChanges; len(got) != control.MaxRegionChanges || got[0].Number != control.MaxRegionChanges+2 {
+		t.Errorf("%d changes are kept, from %v", len(got), got[0])
 	}
 }

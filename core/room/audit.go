@@ -19,16 +19,17 @@ const (
 func auditKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{keyAudit}, index) }
 
 // record adds a moderation that has changed something to the audit log.
-func (s *Shard) record(m *rpc.Moderate) {
+func (s *Shard) record(m *rpc.Moderate) { s.recordAction(m.Actor, m.Action, detail(m)) }
+
+func (s *Shard) recordAction(actor, action, text string) {
 	next := uint64(1)
 	if n := s.audit.len(); n > 0 {
 		next = (*s.audit.at(n - 1)).Index + 1
 	}
-	text := detail(m)
 	if len(text) > maxDetail {
 		text = strings.ToValidUTF8(text[:maxDetail], "") + "…"
 	}
-	r := &rpc.AuditRecord{Index: next, TimeMs: s.day.Of(s.time), Actor: m.Actor, Action: m.Action, Detail: text, Shard: s.id}
+	r := &rpc.AuditRecord{Index: next, TimeMs: s.day.Of(s.time), Actor: actor, Action: action, Detail: text, Shard: s.id}
 	s.audit.push(r)
 	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)
 	if err != nil {

@@ -76,6 +76,7 @@ const (
 	opWebhooks        = 20
 	opEventsDelivered = 21
 	opPatterns        = 24
+	opReplayEvents    = 27
 )
 
 // Known reports whether every replica can apply an encoded rpc.Command of an edge. A core node refuses other commands
@@ -84,7 +85,7 @@ const (
 func Known(cmd []byte) bool {
 	c, err := parseCommand(cmd)
 	// Only the leader writes these, when all replicas are ready.
-	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opPatterns
+	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opReplayEvents && c.op != opPatterns
 }
 
 // parseCommand finds the only operation of a command. A new meaning needs a new operation, because an old version
@@ -101,7 +102,7 @@ func parseCommand(cmd []byte) (command, error) {
 			return command{}, nil
 		}
 		switch num {
-		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opPatterns:
+		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns:
 			if fields > 0 || kind != protowire.BytesType {
 				return command{}, nil
 			}

@@ -24,7 +24,7 @@ func (s *Shard) SetModerationLimits(sanctions, all, names, audit int) {
 }
 
 // SetEventLimit sets the limit of the events that wait for webhooks, in bytes.
-func (s *Shard) SetEventLimit(bytes int) { s.limits.eventBytes = bytes }
+func (s *Shard) SetEventLimit(bytes int) { s.limits.eventBytes = int64(bytes) }
 
 // QueueOf returns the queue of a room's events.
 func QueueOf(room string) uint32 { return uint32(queueOf(room)) }

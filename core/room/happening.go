@@ -27,6 +27,8 @@ type happening struct {
 	unknown   bool // the names of the members are unknown from here on
 	vacated   bool
 	since     int64 // when the last member left, as people see it
+
+	region *regionChange // instead of all that
 }
 
 // person is a user who has joined or left.
@@ -164,10 +166,18 @@ func (h *happening) append(dst []byte) []byte {
 	if h.vacated {
 		flags |= 4
 	}
+	if h.region != nil {
+		flags |= 8
+	}
 	for _, n := range []uint64{
 		uint64(h.time), uint64(h.day), h.members, uint64(h.bytes), flags, h.first, uint64(h.count), uint64(h.since),
 	} {
 		dst = binary.AppendUvarint(dst, n)
+	}
+	if c := h.region; c != nil {
+		for _, text := range []string{c.name, c.state, c.previous, c.reason} {
+			dst = appendText(dst, text)
+		}
 	}
 	for _, list := range [][]person{h.joined, h.left} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
@@ -195,6 +205,9 @@ func decodeHappening(v []byte) (h happening, ok bool) {
 	flags := f.uvarint()
 	h.occupied, h.unknown, h.vacated = flags&1 != 0, flags&2 != 0, flags&4 != 0
 	h.first, h.count, h.since = f.uvarint(), uint32(f.uvarint()), int64(f.uvarint())
+	if flags&8 != 0 {
+		h.region = &regionChange{f.text(), f.text(), f.text(), f.text()}
+	}
 	for _, list := range []*[]person{&h.joined, &h.left} {
 		for n := f.uvarint(); n > 0 && !f.bad; n-- {
 			*list = append(*list, person{f.text(), f.text(), int64(f.uvarint())})

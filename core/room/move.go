@@ -36,6 +36,7 @@ func Move(key, value []byte, by uint64) (k, v []byte, err error) {
 		if f.bad {
 			return nil, nil, fmt.Errorf("stored numbers of events %q: %w", key, ErrCorrupt)
 		}
+		content = append(content, f.b...)
 	case keyEvent:
 		epoch, n := binary.Uvarint(content)
 		if n <= 0 || len(k) != 10 {

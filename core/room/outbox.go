@@ -11,24 +11,30 @@ import (
 // Limits of the events that wait for webhooks. Above them, the oldest references are deleted, and the webhooks that have
 // not received them get events.lost.
 const (
-	// MaxEventBytes bounds the references of a shard, together with the messages that they refer to.
-	MaxEventBytes = 256 << 20
 	// referenceBytes is counted for each reference in addition: for its memory, and for the block that it keeps.
 	referenceBytes = 256
 
-	keepEventsMS = 24 * 60 * 60 * 1000
+	keepEventsMS = int64(rpc.MaxEventAgeMS)
 	// trimReferences bounds the references that one entry deletes.
 	trimReferences = 4096
+	// singleDeletes is up to how many references of a queue are deleted one by one. At the limit of bytes every entry
+	// deletes a few, and that many deleted ranges would slow down all reads of the store.
+	singleDeletes = 64
 )
 
-// outbox holds the references to events that webhooks have not received yet, in queues that are delivered independently
-// of each other. A room is always in the same queue. It is nil until the shard gets webhooks.
+// outbox holds the references to events that webhooks have not received yet or may want again, in queues that are
+// delivered independently of each other. A room is always in the same queue. It is nil until the shard gets webhooks.
 type outbox struct {
 	version uint64  // of the webhooks
 	hooks   []*hook // those that are on, by name
 	queues  [rpc.EventQueues]eventQueue
 	lost    int64 // when a reference was last deleted before all webhooks had received it; as people see it
-	bytes   int   // of all references
+	bytes   int64 // of all references
+	whole   int64 // no reference of this time or later was deleted; the shard's time
+
+	// From the table of webhooks.
+	keepBytes, replayMS int64  // the most that a webhook asks for
+	regionChange        uint64 // number of the newest one
 
 	passed [rpc.EventQueues]uint64 // the number up to which all webhooks have received a queue
 }
@@ -77,7 +83,7 @@ func (o *outbox) pass() {
 // push adds a reference that is already stored.
 func (o *outbox) push(queue int, ref reference, first uint64) {
 	o.queues[queue].refs.push(ref)
-	o.bytes += ref.bytes
+	o.bytes += int64(ref.bytes)
 	if ref.room != nil {
 		ev := ref.room.eventsOf()
 		if ev.refs == 0 {
@@ -87,7 +93,7 @@ func (o *outbox) push(queue int, ref reference, first uint64) {
 	}
 }
 
-// trimEvents deletes the references that all webhooks have received, and those beyond the limits.
+// trimEvents deletes the references that are no longer needed, and those beyond the limits.
 func (s *Shard) trimEvents() {
 	o := s.outbox
 	if o == nil {
@@ -97,7 +103,7 @@ func (s *Shard) trimEvents() {
 	for q := range o.queues {
 		queue := &o.queues[q]
 		before[q] = queue.first
-		for ; budget > 0 && o.outdated(q, s.time); budget-- {
+		for ; budget > 0 && o.expiry(q) <= s.time; budget-- {
 			if queue.first > o.passed[q] {
 				o.lost = s.day.Of(s.time)
 				s.effects.EventsExpired++
@@ -105,15 +111,19 @@ func (s *Shard) trimEvents() {
 			s.popReference(queue)
 		}
 	}
-	for ; budget > 0 && o.bytes > s.limits.eventBytes; budget-- {
-		o.lost = s.day.Of(s.time)
-		s.effects.EventsOverflowed++
-		s.popReference(o.oldest())
+	for ; budget > 0 && s.tooManyEvents(); budget-- {
+		queue := o.oldest(true) // what is only kept for a replay never displaces what is not delivered
+		if queue == nil {
+			queue = o.oldest(false)
+			o.lost = s.day.Of(s.time)
+			s.effects.EventsOverflowed++
+		}
+		s.popReference(queue)
 	}
 	changed := false
 	for q := range o.queues {
 		if to := o.queues[q].first; to != before[q] {
-			s.batch.DeleteRange(eventKey(q, before[q]), eventKey(q, to))
+			s.deleteReferences(q, before[q], to)
 			changed = true
 		}
 	}
@@ -122,17 +132,40 @@ func (s *Shard) trimEvents() {
 	}
 }
 
-// outdated reports whether the oldest reference of a queue is no longer needed, or too old.
-func (o *outbox) outdated(q int, now int64) bool {
-	queue := &o.queues[q]
-	return queue.refs.len() > 0 && (queue.first <= o.passed[q] || now > queue.refs.at(0).time+keepEventsMS)
+func (s *Shard) tooManyEvents() bool {
+	return s.outbox.bytes > min(s.outbox.keepBytes, s.limits.eventBytes)
 }
 
-// oldest returns the queue with the oldest reference. There must be one.
-func (o *outbox) oldest() (found *eventQueue) {
+func (s *Shard) deleteReferences(queue int, from, to uint64) {
+	if to-from > singleDeletes {
+		s.batch.DeleteRange(eventKey(queue, from), eventKey(queue, to))
+		return
+	}
+	for number := from; number < to; number++ {
+		s.batch.Delete(eventKey(queue, number))
+	}
+}
+
+// expiry returns when the oldest reference of a queue is no longer needed, or too old.
+func (o *outbox) expiry(q int) int64 {
+	queue := &o.queues[q]
+	switch {
+	case queue.refs.len() == 0:
+		return never
+	case queue.first > o.passed[q]:
+		return queue.refs.at(0).time + keepEventsMS + 1
+	case o.replayMS == 0:
+		return 0
+	}
+	return ((queue.refs.at(0).time+o.replayMS)/1000 + 1) * 1000 // a full second, so that one entry deletes many
+}
+
+// oldest returns the queue with the oldest reference that all webhooks have received, or that some have not. It returns
+// nil if there is none.
+func (o *outbox) oldest(received bool) (found *eventQueue) {
 	for q := range o.queues {
 		queue := &o.queues[q]
-		if queue.refs.len() > 0 && (found == nil || queue.refs.at(0).time < found.refs.at(0).time) {
+		if queue.refs.len() > 0 && (queue.first <= o.passed[q]) == received && (found == nil || queue.refs.at(0).time < found.refs.at(0).time) {
 			found = queue
 		}
 	}
@@ -145,7 +178,8 @@ func (s *Shard) popReference(queue *eventQueue) {
 	ref := *queue.refs.at(0)
 	queue.refs.pop(1)
 	queue.first++
-	s.outbox.bytes -= ref.bytes
+	s.outbox.bytes -= int64(ref.bytes)
+	s.outbox.whole = max(s.outbox.whole, ref.time+1)
 	if r := ref.room; r != nil {
 		r.events.refs--
 		r.events.from = ref.last + 1
@@ -162,13 +196,10 @@ func (s *Shard) eventsDue() int64 {
 		return due
 	}
 	for q := range o.queues {
-		queue := &o.queues[q]
-		if o.bytes > s.limits.eventBytes || o.outdated(q, s.time) {
-			return max(s.time, 1) // with the next tick
-		}
-		if queue.refs.len() > 0 {
-			due = min(due, queue.refs.at(0).time+keepEventsMS+1)
-		}
+		due = min(due, o.expiry(q))
+	}
+	if due <= s.time || s.tooManyEvents() {
+		return max(s.time, 1) // with the next tick
 	}
 	return due
 }
@@ -183,12 +214,12 @@ func (s *Shard) storeNumbers() {
 	for q := range s.outbox.queues {
 		v = binary.AppendUvarint(v, s.outbox.queues[q].first)
 	}
-	s.put([]byte{keyNumbers}, v)
+	s.put([]byte{keyNumbers}, binary.AppendUvarint(v, uint64(s.outbox.whole)))
 }
 
 func (s *Shard) loadNumbers(_, v []byte) bool {
-	first, lost, ok := decodeNumbers(v)
-	s.outbox = &outbox{lost: lost}
+	first, lost, whole, ok := decodeNumbers(v)
+	s.outbox = &outbox{lost: lost, whole: whole}
 	for q := range first {
 		s.outbox.queues[q].first = first[q]
 	}
@@ -196,13 +227,14 @@ func (s *Shard) loadNumbers(_, v []byte) bool {
 	return ok
 }
 
-func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost int64, ok bool) {
+func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost, whole int64, ok bool) {
 	f := fields{b: v}
 	lost = int64(f.uvarint())
 	for q := range first {
 		first[q] = f.uvarint()
 	}
-	return first, lost, !f.bad
+	whole = int64(f.uvarint())
+	return first, lost, whole, !f.bad
 }
 
 func (s *Shard) loadEvent(k, v []byte) bool {

@@ -45,7 +45,7 @@ func (s *Shard) checkOutbox(store machine.Reader) error {
 			}
 		}
 	}
-	if bytes != o.bytes || all != count(keyEvent) || len(o.hooks) != count(keyCursors) {
+	if int64(bytes) != o.bytes || all != count(keyEvent) || len(o.hooks) != count(keyCursors) {
 		return fmt.Errorf("%d references with %d bytes, counted %d; %d and %d cursors are stored", all, bytes, o.bytes, count(keyEvent), count(keyCursors))
 	}
 	away := 0

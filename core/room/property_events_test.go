@@ -17,12 +17,16 @@ func (g *generator) webhooks() []byte {
 	if g.hooked {
 		return tick()
 	}
+	if rapid.IntRange(0, 3).Draw(g.t, "replay") == 0 {
+		return replayLast("a", rapid.Uint64Range(0, 100_000).Draw(g.t, "last"))
+	}
 	var list []*rpc.Webhook
 	for _, name := range []string{"a", "b"} {
 		if rapid.Bool().Draw(g.t, "exists") {
 			w := &rpc.Webhook{Name: name, Off: rapid.SampledFrom([]string{"", "", "off"}).Draw(g.t, "off")}
 			w.Rooms = rapid.SliceOfN(rapid.SampledFrom(roomNames), 0, 2).Draw(g.t, "rooms")
 			w.Events = rapid.SliceOfNDistinct(rapid.SampledFrom(rpc.EventTypes()), 0, 3, rapid.ID).Draw(g.t, "events")
+			w.ReplayMs = rapid.SampledFrom([]uint64{0, 5000, hourMS}).Draw(g.t, "replay for")
 			list = append(list, w)
 		}
 	}

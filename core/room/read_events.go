@@ -93,7 +93,7 @@ func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _
 	}
 	content, err := machine.OpenValue(k, v)
 	if err == nil {
-		if first, lost, ok = decodeNumbers(content); ok {
+		if first, lost, _, ok = decodeNumbers(content); ok {
 			return first, lost, nil
 		}
 	}
@@ -144,6 +144,10 @@ func (e *eventReader) close() {
 
 // read finds the events of one reference. Every event counts for the index, whether the webhook wants it or not.
 func (e *eventReader) read(h *happening) *protocol.Error {
+	if h.region != nil {
+		e.readRegion(h)
+		return nil
+	}
 	about, known := aboutRoom(h.room)
 	if known && !e.hook.WantsRoom(about) {
 		return nil

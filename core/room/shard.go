@@ -25,7 +25,7 @@ type limits struct {
 	rooms, lanes, holds, keys          int
 	sanctions, allSanctions, moderated int
 	audit                              int
-	eventBytes                         int
+	eventBytes                         int64
 }
 
 // Shard is the state of one shard, a machine.Machine. While Apply or Load runs, no other method may run. The other
@@ -84,7 +84,7 @@ var _ machine.Machine = (*Shard)(nil)
 func New(shard uint32) *Shard {
 	s := &Shard{id: shard, limits: limits{
 		rooms: MaxRooms, lanes: MaxLanes, holds: MaxHolds, keys: MaxKeys,
-		sanctions: MaxSanctions, allSanctions: MaxShardSanctions, moderated: MaxModerated, audit: MaxAudit, eventBytes: MaxEventBytes,
+		sanctions: MaxSanctions, allSanctions: MaxShardSanctions, moderated: MaxModerated, audit: MaxAudit, eventBytes: rpc.MaxEventBytes,
 	}}
 	s.reset()
 	return s
@@ -230,6 +230,8 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 		s.setWebhooks(c.body, res)
 	case opEventsDelivered:
 		s.eventsDelivered(c.body, res)
+	case opReplayEvents:
+		s.replayEvents(c.body, res)
 	case opPatterns:
 		s.setPatterns(c.body, res)
 	case opPolicies:

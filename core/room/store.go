@@ -28,9 +28,10 @@ import (
 // From level 2 on, and only if the shard has had webhooks:
 //
 //	k                          rpc.Webhooks
-//	c webhook                  for each queue, the number of the last reference that the webhook has received (uvarints)
+//	c webhook                  for each queue, the number of the last reference that the webhook has received; since
+//	                           when it is on, and the number of its replays (uvarints)
 //	n                          when references were last deleted too early, and for each queue the number of the oldest
-//	                           reference, or of the next one if there is none (uvarints)
+//	                           reference, or of the next one if there is none; from when on none was deleted (uvarints)
 //	o queue number             reference to events of a room: see happening.append. The queue is 1 byte
 //	d roomkey user             a user who has left less than 3 s ago, and is not reported yet; without user: the room is
 //	                           empty. The shard's time, the time of day (uvarints), the display name

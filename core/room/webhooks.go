@@ -35,6 +35,8 @@ type hook struct {
 	*rpc.Webhook
 	kinds   kinds
 	cursors [rpc.EventQueues]uint64 // the number of the last event reference that it has received, by queue
+	began   int64                   // since when it is on; the shard's time
+	replays uint64                  // how often its cursors were moved back
 	dirty   bool
 }
 
@@ -104,14 +106,15 @@ func (s *Shard) setWebhooks(body []byte, res *rpc.Result) {
 		s.storeNumbers()
 	}
 	o := s.outbox
-	before := o.hooks
+	before, regionChange := o.hooks, o.regionChange
 	o.setTable(in)
 	for _, h := range o.hooks {
 		i := slices.IndexFunc(before, func(b *hook) bool { return b.Name == h.Name })
 		if i >= 0 {
-			h.cursors = before[i].cursors
+			h.cursors, h.began, h.replays = before[i].cursors, before[i].began, before[i].replays
 			continue
 		}
+		h.began = s.time
 		for q := range o.queues {
 			h.cursors[q] = o.queues[q].next() - 1
 		}
@@ -123,17 +126,26 @@ func (s *Shard) setWebhooks(body []byte, res *rpc.Result) {
 		}
 	}
 	o.pass()
+	if in.RegionShard == s.id {
+		s.noteRegions(in.RegionChanges, regionChange)
+	}
 	s.put([]byte{keyWebhooks}, body)
 	s.effects.Events = 1<<rpc.EventQueues - 1 // readers must see the change
 }
 
 // setTable stores a table without the cursors.
 func (o *outbox) setTable(in *rpc.Webhooks) {
-	o.version, o.hooks = in.Version, nil
+	o.version, o.hooks, o.keepBytes, o.replayMS = in.Version, nil, 0, 0
 	for _, w := range in.Webhooks {
 		if w.Off == "" {
 			o.hooks = append(o.hooks, newHook(w))
+			o.keepBytes = max(o.keepBytes, int64(min(w.EventBytes(), rpc.MaxEventBytes)))
+			o.replayMS = max(o.replayMS, int64(min(w.ReplayMs, rpc.MaxEventAgeMS)))
 		}
+	}
+	o.regionChange = 0
+	if n := len(in.RegionChanges); n > 0 {
+		o.regionChange = in.RegionChanges[n-1].Number
 	}
 }
 
@@ -148,7 +160,7 @@ func checkWebhooks(in *rpc.Webhooks) bool {
 }
 
 // eventsDelivered moves the cursors of webhooks forward. Cursors of unknown webhooks are ignored, because a webhook may
-// have been removed meanwhile.
+// have been removed meanwhile. So are cursors from before a replay, which would undo it.
 func (s *Shard) eventsDelivered(body []byte, res *rpc.Result) {
 	in := &rpc.EventsDelivered{}
 	if s.Level() < rpc.LevelWebhooks || proto.Unmarshal(body, in) != nil {
@@ -157,7 +169,7 @@ func (s *Shard) eventsDelivered(body []byte, res *rpc.Result) {
 	}
 	for _, c := range in.Cursors {
 		h := s.outbox.hook(c.GetWebhook())
-		if h == nil || c.Queue >= rpc.EventQueues || c.Cursor <= h.cursors[c.Queue] || c.Cursor >= s.outbox.queues[c.Queue].next() {
+		if h == nil || c.Replays != h.replays || c.Queue >= rpc.EventQueues || c.Cursor <= h.cursors[c.Queue] || c.Cursor >= s.outbox.queues[c.Queue].next() {
 			continue
 		}
 		h.cursors[c.Queue], h.dirty = c.Cursor, true
@@ -197,6 +209,7 @@ func (s *Shard) storeCursors(h *hook) {
 	for _, c := range h.cursors {
 		v = binary.AppendUvarint(v, c)
 	}
+	v = binary.AppendUvarint(binary.AppendUvarint(v, uint64(h.began)), h.replays)
 	s.put(cursorsKey(h.Name), v)
 	h.dirty = false
 }
@@ -219,6 +232,7 @@ func (s *Shard) loadCursors(k, v []byte) bool {
 	for q := range h.cursors {
 		h.cursors[q] = f.uvarint()
 	}
+	h.began, h.replays = int64(f.uvarint()), f.uvarint()
 	s.outbox.pass()
 	return !f.bad
 }

@@ -288,6 +288,7 @@ type Command struct {
 	//	*Command_Webhooks
 	//	*Command_EventsDelivered
 	//	*Command_PatternSanctions
+	//	*Command_ReplayEvents
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -447,6 +448,15 @@ func (x *Command) GetPatternSanctions() *PatternSanctions {
 	return nil
 }
 
+func (x *Command) GetReplayEvents() *ReplayEvents {
+	if x != nil {
+		if x, ok := x.Op.(*Command_ReplayEvents); ok {
+			return x.ReplayEvents
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -505,6 +515,10 @@ type Command_PatternSanctions struct {
 	PatternSanctions *PatternSanctions `protobuf:"bytes,24,opt,name=pattern_sanctions,json=patternSanctions,proto3,oneof"` // from level 2 on
 }
 
+type Command_ReplayEvents struct {
+	ReplayEvents *ReplayEvents `protobuf:"bytes,27,opt,name=replay_events,json=replayEvents,proto3,oneof"` // from level 2 on
+}
+
 func (*Command_Lease) isCommand_Op() {}
 
 func (*Command_Publish) isCommand_Op() {}
@@ -530,6 +544,8 @@ func (*Command_Webhooks) isCommand_Op() {}
 func (*Command_EventsDelivered) isCommand_Op() {}
 
 func (*Command_PatternSanctions) isCommand_Op() {}
+
+func (*Command_ReplayEvents) isCommand_Op() {}
 
 // Lease is the first command of every generation of a lane, and is repeated to
 // keep the edge's members alive.
@@ -1508,13 +1524,16 @@ func (x *RaiseLevel) GetLevel() uint32 {
 
 // Webhook is an address of an application's back end that is told what happens in rooms.
 type Webhook struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Url           string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
-	Rooms         []string               `protobuf:"bytes,3,rep,name=rooms,proto3" json:"rooms,omitempty"`   // patterns; empty: all rooms
-	Events        []string               `protobuf:"bytes,4,rep,name=events,proto3" json:"events,omitempty"` // types, such as member.left; empty: all but message.*
-	Key           uint32                 `protobuf:"varint,5,opt,name=key,proto3" json:"key,omitempty"`      // which of its secrets signs; grows when the secret is replaced
-	Off           string                 `protobuf:"bytes,6,opt,name=off,proto3" json:"off,omitempty"`       // why nothing is delivered, and no event is kept for it: an operator's reason, or the receiver's 410; empty: it is on
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Url    string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	Rooms  []string               `protobuf:"bytes,3,rep,name=rooms,proto3" json:"rooms,omitempty"`   // patterns; empty: all rooms
+	Events []string               `protobuf:"bytes,4,rep,name=events,proto3" json:"events,omitempty"` // types, such as member.left; empty: all but message.*
+	Key    uint32                 `protobuf:"varint,5,opt,name=key,proto3" json:"key,omitempty"`      // which of its secrets signs; grows when the secret is replaced
+	Off    string                 `protobuf:"bytes,6,opt,name=off,proto3" json:"off,omitempty"`       // why nothing is delivered, and no event is kept for it: an operator's reason, or the receiver's 410; empty: it is on
+	// The webhooks of a shard share its events, so the largest value of those that are on counts.
+	KeepBytes     uint64 `protobuf:"varint,7,opt,name=keep_bytes,json=keepBytes,proto3" json:"keep_bytes,omitempty"` // how much a shard keeps; 0: DefaultEventBytes
+	ReplayMs      uint64 `protobuf:"varint,8,opt,name=replay_ms,json=replayMs,proto3" json:"replay_ms,omitempty"`    // up to which age it keeps events that were delivered
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1591,11 +1610,27 @@ func (x *Webhook) GetOff() string {
 	return ""
 }
 
+func (x *Webhook) GetKeepBytes() uint64 {
+	if x != nil {
+		return x.KeepBytes
+	}
+	return 0
+}
+
+func (x *Webhook) GetReplayMs() uint64 {
+	if x != nil {
+		return x.ReplayMs
+	}
+	return 0
+}
+
 // Webhooks replaces the shard's copy of control's webhooks by a newer version.
 type Webhooks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Webhooks      []*Webhook             `protobuf:"bytes,2,rep,name=webhooks,proto3" json:"webhooks,omitempty"` // by name
+	Webhooks      []*Webhook             `protobuf:"bytes,2,rep,name=webhooks,proto3" json:"webhooks,omitempty"`                                // by name
+	RegionChanges []*RegionChange        `protobuf:"bytes,3,rep,name=region_changes,json=regionChanges,proto3" json:"region_changes,omitempty"` // the newest ones that a webhook wanted, in order
+	RegionShard   uint32                 `protobuf:"varint,4,opt,name=region_shard,json=regionShard,proto3" json:"region_shard,omitempty"`      // the shard that makes events of them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1644,6 +1679,167 @@ func (x *Webhooks) GetWebhooks() []*Webhook {
 	return nil
 }
 
+func (x *Webhooks) GetRegionChanges() []*RegionChange {
+	if x != nil {
+		return x.RegionChanges
+	}
+	return nil
+}
+
+func (x *Webhooks) GetRegionShard() uint32 {
+	if x != nil {
+		return x.RegionShard
+	}
+	return 0
+}
+
+// RegionChange says that a region has come into another state.
+type RegionChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`               // consecutive, from 1
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // as people see it
+	Region        string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
+	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	Previous      string                 `protobuf:"bytes,5,opt,name=previous,proto3" json:"previous,omitempty"` // state
+	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegionChange) Reset() {
+	*x = RegionChange{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegionChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegionChange) ProtoMessage() {}
+
+func (x *RegionChange) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegionChange.ProtoReflect.Descriptor instead.
+func (*RegionChange) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RegionChange) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *RegionChange) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *RegionChange) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *RegionChange) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *RegionChange) GetPrevious() string {
+	if x != nil {
+		return x.Previous
+	}
+	return ""
+}
+
+func (x *RegionChange) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// ReplayEvents moves the cursors of a webhook back. In its Result, time_ms says from when
+// on no event is missing, and seq is 1 if that is as early as was asked for.
+type ReplayEvents struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Webhook       string                 `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
+	LastMs        uint64                 `protobuf:"varint,2,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"` // how far back
+	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayEvents) Reset() {
+	*x = ReplayEvents{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayEvents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayEvents) ProtoMessage() {}
+
+func (x *ReplayEvents) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayEvents.ProtoReflect.Descriptor instead.
+func (*ReplayEvents) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ReplayEvents) GetWebhook() string {
+	if x != nil {
+		return x.Webhook
+	}
+	return ""
+}
+
+func (x *ReplayEvents) GetLastMs() uint64 {
+	if x != nil {
+		return x.LastMs
+	}
+	return 0
+}
+
+func (x *ReplayEvents) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
 // EventsDelivered says how far webhooks have come.
 type EventsDelivered struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1654,7 +1850,7 @@ type EventsDelivered struct {
 
 func (x *EventsDelivered) Reset() {
 	*x = EventsDelivered{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1666,7 +1862,7 @@ func (x *EventsDelivered) String() string {
 func (*EventsDelivered) ProtoMessage() {}
 
 func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +1875,7 @@ func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsDelivered.ProtoReflect.Descriptor instead.
 func (*EventsDelivered) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *EventsDelivered) GetCursors() []*EventsCursor {
@@ -1694,13 +1890,14 @@ type EventsCursor struct {
 	Webhook       string                 `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
 	Queue         uint32                 `protobuf:"varint,2,opt,name=queue,proto3" json:"queue,omitempty"`
 	Cursor        uint64                 `protobuf:"varint,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Replays       uint64                 `protobuf:"varint,4,opt,name=replays,proto3" json:"replays,omitempty"` // of the webhook when the reader began; after another one, the cursor is ignored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EventsCursor) Reset() {
 	*x = EventsCursor{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1909,7 @@ func (x *EventsCursor) String() string {
 func (*EventsCursor) ProtoMessage() {}
 
 func (x *EventsCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1922,7 @@ func (x *EventsCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsCursor.ProtoReflect.Descriptor instead.
 func (*EventsCursor) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *EventsCursor) GetWebhook() string {
@@ -1749,6 +1946,13 @@ func (x *EventsCursor) GetCursor() uint64 {
 	return 0
 }
 
+func (x *EventsCursor) GetReplays() uint64 {
+	if x != nil {
+		return x.Replays
+	}
+	return 0
+}
+
 // Policies replaces the shard's policy table by a newer version of control's.
 type Policies struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1760,7 +1964,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1976,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1989,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Policies) GetVersion() uint64 {
@@ -1835,7 +2039,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +2051,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +2064,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Policy) GetPattern() string {
@@ -2041,7 +2245,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2257,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2270,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Result) GetCode() uint32 {
@@ -2137,7 +2341,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\";\n" +
 	"\x05Trace\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x04R\aordinal\x12\x18\n" +
-	"\acontext\x18\x02 \x01(\fR\acontext\"\xed\x05\n" +
+	"\acontext\x18\x02 \x01(\fR\acontext\"\xb2\x06\n" +
 	"\aCommand\x12-\n" +
 	"\x05lease\x18\x01 \x01(\v2\x15.barrage.rpc.v1.LeaseH\x00R\x05lease\x123\n" +
 	"\apublish\x18\x02 \x01(\v2\x17.barrage.rpc.v1.PublishH\x00R\apublish\x126\n" +
@@ -2152,7 +2356,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"raiseLevel\x126\n" +
 	"\bwebhooks\x18\x14 \x01(\v2\x18.barrage.rpc.v1.WebhooksH\x00R\bwebhooks\x12L\n" +
 	"\x10events_delivered\x18\x15 \x01(\v2\x1f.barrage.rpc.v1.EventsDeliveredH\x00R\x0feventsDelivered\x12O\n" +
-	"\x11pattern_sanctions\x18\x18 \x01(\v2 .barrage.rpc.v1.PatternSanctionsH\x00R\x10patternSanctionsB\x04\n" +
+	"\x11pattern_sanctions\x18\x18 \x01(\v2 .barrage.rpc.v1.PatternSanctionsH\x00R\x10patternSanctions\x12C\n" +
+	"\rreplay_events\x18\x1b \x01(\v2\x1c.barrage.rpc.v1.ReplayEventsH\x00R\freplayEventsB\x04\n" +
 	"\x02op\"J\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
@@ -2228,23 +2433,40 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"\"\n" +
 	"\n" +
 	"RaiseLevel\x12\x14\n" +
-	"\x05level\x18\x01 \x01(\rR\x05level\"\x81\x01\n" +
+	"\x05level\x18\x01 \x01(\rR\x05level\"\xbd\x01\n" +
 	"\aWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x14\n" +
 	"\x05rooms\x18\x03 \x03(\tR\x05rooms\x12\x16\n" +
 	"\x06events\x18\x04 \x03(\tR\x06events\x12\x10\n" +
 	"\x03key\x18\x05 \x01(\rR\x03key\x12\x10\n" +
-	"\x03off\x18\x06 \x01(\tR\x03off\"Y\n" +
+	"\x03off\x18\x06 \x01(\tR\x03off\x12\x1d\n" +
+	"\n" +
+	"keep_bytes\x18\a \x01(\x04R\tkeepBytes\x12\x1b\n" +
+	"\treplay_ms\x18\b \x01(\x04R\breplayMs\"\xc1\x01\n" +
 	"\bWebhooks\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x123\n" +
-	"\bwebhooks\x18\x02 \x03(\v2\x17.barrage.rpc.v1.WebhookR\bwebhooks\"I\n" +
+	"\bwebhooks\x18\x02 \x03(\v2\x17.barrage.rpc.v1.WebhookR\bwebhooks\x12C\n" +
+	"\x0eregion_changes\x18\x03 \x03(\v2\x1c.barrage.rpc.v1.RegionChangeR\rregionChanges\x12!\n" +
+	"\fregion_shard\x18\x04 \x01(\rR\vregionShard\"\xa1\x01\n" +
+	"\fRegionChange\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x16\n" +
+	"\x06region\x18\x03 \x01(\tR\x06region\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12\x1a\n" +
+	"\bprevious\x18\x05 \x01(\tR\bprevious\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"W\n" +
+	"\fReplayEvents\x12\x18\n" +
+	"\awebhook\x18\x01 \x01(\tR\awebhook\x12\x17\n" +
+	"\alast_ms\x18\x02 \x01(\x04R\x06lastMs\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\"I\n" +
 	"\x0fEventsDelivered\x126\n" +
-	"\acursors\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.EventsCursorR\acursors\"V\n" +
+	"\acursors\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.EventsCursorR\acursors\"p\n" +
 	"\fEventsCursor\x12\x18\n" +
 	"\awebhook\x18\x01 \x01(\tR\awebhook\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\rR\x05queue\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\x04R\x06cursor\"X\n" +
+	"\x06cursor\x18\x03 \x01(\x04R\x06cursor\x12\x18\n" +
+	"\areplays\x18\x04 \x01(\x04R\areplays\"X\n" +
 	"\bPolicies\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
 	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xd3\x05\n" +
@@ -2306,7 +2528,7 @@ func file_protocol_rpc_command_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_protocol_rpc_command_proto_goTypes = []any{
 	(Rank)(0),                // 0: barrage.rpc.v1.Rank
 	(*Entry)(nil),            // 1: barrage.rpc.v1.Entry
@@ -2330,11 +2552,13 @@ var file_protocol_rpc_command_proto_goTypes = []any{
 	(*RaiseLevel)(nil),       // 19: barrage.rpc.v1.RaiseLevel
 	(*Webhook)(nil),          // 20: barrage.rpc.v1.Webhook
 	(*Webhooks)(nil),         // 21: barrage.rpc.v1.Webhooks
-	(*EventsDelivered)(nil),  // 22: barrage.rpc.v1.EventsDelivered
-	(*EventsCursor)(nil),     // 23: barrage.rpc.v1.EventsCursor
-	(*Policies)(nil),         // 24: barrage.rpc.v1.Policies
-	(*Policy)(nil),           // 25: barrage.rpc.v1.Policy
-	(*Result)(nil),           // 26: barrage.rpc.v1.Result
+	(*RegionChange)(nil),     // 22: barrage.rpc.v1.RegionChange
+	(*ReplayEvents)(nil),     // 23: barrage.rpc.v1.ReplayEvents
+	(*EventsDelivered)(nil),  // 24: barrage.rpc.v1.EventsDelivered
+	(*EventsCursor)(nil),     // 25: barrage.rpc.v1.EventsCursor
+	(*Policies)(nil),         // 26: barrage.rpc.v1.Policies
+	(*Policy)(nil),           // 27: barrage.rpc.v1.Policy
+	(*Result)(nil),           // 28: barrage.rpc.v1.Result
 }
 var file_protocol_rpc_command_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
@@ -2347,24 +2571,26 @@ var file_protocol_rpc_command_proto_depIdxs = []int32{
 	14, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
 	17, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
 	18, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
-	24, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
+	26, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
 	19, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
 	21, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	22, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
+	24, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
 	9,  // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	8,  // 15: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
-	8,  // 16: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
-	12, // 17: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
-	13, // 18: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
-	15, // 19: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
-	20, // 20: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
-	23, // 21: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
-	25, // 22: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	23, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
+	8,  // 16: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
+	8,  // 17: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
+	12, // 18: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
+	13, // 19: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
+	15, // 20: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
+	20, // 21: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
+	22, // 22: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
+	25, // 23: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
+	27, // 24: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }
@@ -2386,6 +2612,7 @@ func file_protocol_rpc_command_proto_init() {
 		(*Command_Webhooks)(nil),
 		(*Command_EventsDelivered)(nil),
 		(*Command_PatternSanctions)(nil),
+		(*Command_ReplayEvents)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2393,7 +2620,7 @@ func file_protocol_rpc_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_command_proto_rawDesc), len(file_protocol_rpc_command_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

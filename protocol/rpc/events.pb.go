@@ -24,6 +24,118 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ReplayRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Webhook       string                 `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
+	Shard         uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`
+	LastMs        uint64                 `protobuf:"varint,3,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"` // how far back
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayRequest) Reset() {
+	*x = ReplayRequest{}
+	mi := &file_protocol_rpc_events_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayRequest) ProtoMessage() {}
+
+func (x *ReplayRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_events_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayRequest.ProtoReflect.Descriptor instead.
+func (*ReplayRequest) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ReplayRequest) GetWebhook() string {
+	if x != nil {
+		return x.Webhook
+	}
+	return ""
+}
+
+func (x *ReplayRequest) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ReplayRequest) GetLastMs() uint64 {
+	if x != nil {
+		return x.LastMs
+	}
+	return 0
+}
+
+type ReplayResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SinceMs       int64                  `protobuf:"varint,1,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // all events from this time on come again; as people see it
+	Complete      bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`              // that is as far back as was asked for
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayResponse) Reset() {
+	*x = ReplayResponse{}
+	mi := &file_protocol_rpc_events_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayResponse) ProtoMessage() {}
+
+func (x *ReplayResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_events_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayResponse.ProtoReflect.Descriptor instead.
+func (*ReplayResponse) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReplayResponse) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *ReplayResponse) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 type FollowRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Frame:
@@ -37,7 +149,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_protocol_rpc_events_proto_msgTypes[0]
+	mi := &file_protocol_rpc_events_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +161,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_events_proto_msgTypes[0]
+	mi := &file_protocol_rpc_events_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +174,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{0}
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FollowRequest) GetFrame() isFollowRequest_Frame {
@@ -117,7 +229,7 @@ type FollowStart struct {
 
 func (x *FollowStart) Reset() {
 	*x = FollowStart{}
-	mi := &file_protocol_rpc_events_proto_msgTypes[1]
+	mi := &file_protocol_rpc_events_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -129,7 +241,7 @@ func (x *FollowStart) String() string {
 func (*FollowStart) ProtoMessage() {}
 
 func (x *FollowStart) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_events_proto_msgTypes[1]
+	mi := &file_protocol_rpc_events_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -142,7 +254,7 @@ func (x *FollowStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowStart.ProtoReflect.Descriptor instead.
 func (*FollowStart) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{1}
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FollowStart) GetWebhook() string {
@@ -177,7 +289,7 @@ type FollowAck struct {
 
 func (x *FollowAck) Reset() {
 	*x = FollowAck{}
-	mi := &file_protocol_rpc_events_proto_msgTypes[2]
+	mi := &file_protocol_rpc_events_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -189,7 +301,7 @@ func (x *FollowAck) String() string {
 func (*FollowAck) ProtoMessage() {}
 
 func (x *FollowAck) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_events_proto_msgTypes[2]
+	mi := &file_protocol_rpc_events_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -202,7 +314,7 @@ func (x *FollowAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowAck.ProtoReflect.Descriptor instead.
 func (*FollowAck) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{2}
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FollowAck) GetCursor() uint64 {
@@ -225,7 +337,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_protocol_rpc_events_proto_msgTypes[3]
+	mi := &file_protocol_rpc_events_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -237,7 +349,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_events_proto_msgTypes[3]
+	mi := &file_protocol_rpc_events_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -250,7 +362,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{3}
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FollowResponse) GetFrame() isFollowResponse_Frame {
@@ -296,14 +408,15 @@ func (*FollowResponse_Events) isFollowResponse_Frame() {}
 
 type FollowAdmitted struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cursor        uint64                 `protobuf:"varint,1,opt,name=cursor,proto3" json:"cursor,omitempty"` // the last event that was delivered
+	Cursor        uint64                 `protobuf:"varint,1,opt,name=cursor,proto3" json:"cursor,omitempty"`   // the last event that was delivered
+	Replays       uint64                 `protobuf:"varint,2,opt,name=replays,proto3" json:"replays,omitempty"` // how often the webhook's cursors were moved back
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FollowAdmitted) Reset() {
 	*x = FollowAdmitted{}
-	mi := &file_protocol_rpc_events_proto_msgTypes[4]
+	mi := &file_protocol_rpc_events_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +428,7 @@ func (x *FollowAdmitted) String() string {
 func (*FollowAdmitted) ProtoMessage() {}
 
 func (x *FollowAdmitted) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_events_proto_msgTypes[4]
+	mi := &file_protocol_rpc_events_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,12 +441,19 @@ func (x *FollowAdmitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowAdmitted.ProtoReflect.Descriptor instead.
 func (*FollowAdmitted) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{4}
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FollowAdmitted) GetCursor() uint64 {
 	if x != nil {
 		return x.Cursor
+	}
+	return 0
+}
+
+func (x *FollowAdmitted) GetReplays() uint64 {
+	if x != nil {
+		return x.Replays
 	}
 	return 0
 }
@@ -349,7 +469,7 @@ type RoomEvents struct {
 
 func (x *RoomEvents) Reset() {
 	*x = RoomEvents{}
-	mi := &file_protocol_rpc_events_proto_msgTypes[5]
+	mi := &file_protocol_rpc_events_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +481,7 @@ func (x *RoomEvents) String() string {
 func (*RoomEvents) ProtoMessage() {}
 
 func (x *RoomEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_events_proto_msgTypes[5]
+	mi := &file_protocol_rpc_events_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +494,7 @@ func (x *RoomEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomEvents.ProtoReflect.Descriptor instead.
 func (*RoomEvents) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{5}
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RoomEvents) GetCursor() uint64 {
@@ -410,13 +530,16 @@ type RoomEvent struct {
 	UntilMs       int64                  `protobuf:"varint,13,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // sanction.given: 0 until it is lifted
 	Actor         string                 `protobuf:"bytes,14,opt,name=actor,proto3" json:"actor,omitempty"`                     // sanction.*, message.retracted: who did it; empty: the sanction's time is over
 	Reason        string                 `protobuf:"bytes,15,opt,name=reason,proto3" json:"reason,omitempty"`
+	Region        string                 `protobuf:"bytes,16,opt,name=region,proto3" json:"region,omitempty"` // region.changed, with its new state and the previous one
+	State         string                 `protobuf:"bytes,17,opt,name=state,proto3" json:"state,omitempty"`
+	Previous      string                 `protobuf:"bytes,18,opt,name=previous,proto3" json:"previous,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RoomEvent) Reset() {
 	*x = RoomEvent{}
-	mi := &file_protocol_rpc_events_proto_msgTypes[6]
+	mi := &file_protocol_rpc_events_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +551,7 @@ func (x *RoomEvent) String() string {
 func (*RoomEvent) ProtoMessage() {}
 
 func (x *RoomEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_events_proto_msgTypes[6]
+	mi := &file_protocol_rpc_events_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +564,7 @@ func (x *RoomEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomEvent.ProtoReflect.Descriptor instead.
 func (*RoomEvent) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{6}
+	return file_protocol_rpc_events_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RoomEvent) GetId() string {
@@ -549,11 +672,39 @@ func (x *RoomEvent) GetReason() string {
 	return ""
 }
 
+func (x *RoomEvent) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *RoomEvent) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *RoomEvent) GetPrevious() string {
+	if x != nil {
+		return x.Previous
+	}
+	return ""
+}
+
 var File_protocol_rpc_events_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_events_proto_rawDesc = "" +
 	"\n" +
-	"\x19protocol/rpc/events.proto\x12\x0ebarrage.rpc.v1\"|\n" +
+	"\x19protocol/rpc/events.proto\x12\x0ebarrage.rpc.v1\"X\n" +
+	"\rReplayRequest\x12\x18\n" +
+	"\awebhook\x18\x01 \x01(\tR\awebhook\x12\x14\n" +
+	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x17\n" +
+	"\alast_ms\x18\x03 \x01(\x04R\x06lastMs\"G\n" +
+	"\x0eReplayResponse\x12\x19\n" +
+	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12\x1a\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"|\n" +
 	"\rFollowRequest\x123\n" +
 	"\x05start\x18\x01 \x01(\v2\x1b.barrage.rpc.v1.FollowStartH\x00R\x05start\x12-\n" +
 	"\x03ack\x18\x02 \x01(\v2\x19.barrage.rpc.v1.FollowAckH\x00R\x03ackB\a\n" +
@@ -567,13 +718,14 @@ const file_protocol_rpc_events_proto_rawDesc = "" +
 	"\x0eFollowResponse\x12<\n" +
 	"\badmitted\x18\x01 \x01(\v2\x1e.barrage.rpc.v1.FollowAdmittedH\x00R\badmitted\x124\n" +
 	"\x06events\x18\x02 \x01(\v2\x1a.barrage.rpc.v1.RoomEventsH\x00R\x06eventsB\a\n" +
-	"\x05frame\"(\n" +
+	"\x05frame\"B\n" +
 	"\x0eFollowAdmitted\x12\x16\n" +
-	"\x06cursor\x18\x01 \x01(\x04R\x06cursor\"W\n" +
+	"\x06cursor\x18\x01 \x01(\x04R\x06cursor\x12\x18\n" +
+	"\areplays\x18\x02 \x01(\x04R\areplays\"W\n" +
 	"\n" +
 	"RoomEvents\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\x04R\x06cursor\x121\n" +
-	"\x06events\x18\x02 \x03(\v2\x19.barrage.rpc.v1.RoomEventR\x06events\"\xd5\x02\n" +
+	"\x06events\x18\x02 \x03(\v2\x19.barrage.rpc.v1.RoomEventR\x06events\"\x9f\x03\n" +
 	"\tRoomEvent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x17\n" +
@@ -590,9 +742,13 @@ const file_protocol_rpc_events_proto_rawDesc = "" +
 	"\x06action\x18\f \x01(\tR\x06action\x12\x19\n" +
 	"\buntil_ms\x18\r \x01(\x03R\auntilMs\x12\x14\n" +
 	"\x05actor\x18\x0e \x01(\tR\x05actor\x12\x16\n" +
-	"\x06reason\x18\x0f \x01(\tR\x06reason2U\n" +
+	"\x06reason\x18\x0f \x01(\tR\x06reason\x12\x16\n" +
+	"\x06region\x18\x10 \x01(\tR\x06region\x12\x14\n" +
+	"\x05state\x18\x11 \x01(\tR\x05state\x12\x1a\n" +
+	"\bprevious\x18\x12 \x01(\tR\bprevious2\x9e\x01\n" +
 	"\x06Events\x12K\n" +
-	"\x06Follow\x12\x1d.barrage.rpc.v1.FollowRequest\x1a\x1e.barrage.rpc.v1.FollowResponse(\x010\x01B,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
+	"\x06Follow\x12\x1d.barrage.rpc.v1.FollowRequest\x1a\x1e.barrage.rpc.v1.FollowResponse(\x010\x01\x12G\n" +
+	"\x06Replay\x12\x1d.barrage.rpc.v1.ReplayRequest\x1a\x1e.barrage.rpc.v1.ReplayResponseB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
 var (
 	file_protocol_rpc_events_proto_rawDescOnce sync.Once
@@ -606,26 +762,30 @@ func file_protocol_rpc_events_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_events_proto_rawDescData
 }
 
-var file_protocol_rpc_events_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_protocol_rpc_events_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_protocol_rpc_events_proto_goTypes = []any{
-	(*FollowRequest)(nil),  // 0: barrage.rpc.v1.FollowRequest
-	(*FollowStart)(nil),    // 1: barrage.rpc.v1.FollowStart
-	(*FollowAck)(nil),      // 2: barrage.rpc.v1.FollowAck
-	(*FollowResponse)(nil), // 3: barrage.rpc.v1.FollowResponse
-	(*FollowAdmitted)(nil), // 4: barrage.rpc.v1.FollowAdmitted
-	(*RoomEvents)(nil),     // 5: barrage.rpc.v1.RoomEvents
-	(*RoomEvent)(nil),      // 6: barrage.rpc.v1.RoomEvent
+	(*ReplayRequest)(nil),  // 0: barrage.rpc.v1.ReplayRequest
+	(*ReplayResponse)(nil), // 1: barrage.rpc.v1.ReplayResponse
+	(*FollowRequest)(nil),  // 2: barrage.rpc.v1.FollowRequest
+	(*FollowStart)(nil),    // 3: barrage.rpc.v1.FollowStart
+	(*FollowAck)(nil),      // 4: barrage.rpc.v1.FollowAck
+	(*FollowResponse)(nil), // 5: barrage.rpc.v1.FollowResponse
+	(*FollowAdmitted)(nil), // 6: barrage.rpc.v1.FollowAdmitted
+	(*RoomEvents)(nil),     // 7: barrage.rpc.v1.RoomEvents
+	(*RoomEvent)(nil),      // 8: barrage.rpc.v1.RoomEvent
 }
 var file_protocol_rpc_events_proto_depIdxs = []int32{
-	1, // 0: barrage.rpc.v1.FollowRequest.start:type_name -> barrage.rpc.v1.FollowStart
-	2, // 1: barrage.rpc.v1.FollowRequest.ack:type_name -> barrage.rpc.v1.FollowAck
-	4, // 2: barrage.rpc.v1.FollowResponse.admitted:type_name -> barrage.rpc.v1.FollowAdmitted
-	5, // 3: barrage.rpc.v1.FollowResponse.events:type_name -> barrage.rpc.v1.RoomEvents
-	6, // 4: barrage.rpc.v1.RoomEvents.events:type_name -> barrage.rpc.v1.RoomEvent
-	0, // 5: barrage.rpc.v1.Events.Follow:input_type -> barrage.rpc.v1.FollowRequest
-	3, // 6: barrage.rpc.v1.Events.Follow:output_type -> barrage.rpc.v1.FollowResponse
-	6, // [6:7] is the sub-list for method output_type
-	5, // [5:6] is the sub-list for method input_type
+	3, // 0: barrage.rpc.v1.FollowRequest.start:type_name -> barrage.rpc.v1.FollowStart
+	4, // 1: barrage.rpc.v1.FollowRequest.ack:type_name -> barrage.rpc.v1.FollowAck
+	6, // 2: barrage.rpc.v1.FollowResponse.admitted:type_name -> barrage.rpc.v1.FollowAdmitted
+	7, // 3: barrage.rpc.v1.FollowResponse.events:type_name -> barrage.rpc.v1.RoomEvents
+	8, // 4: barrage.rpc.v1.RoomEvents.events:type_name -> barrage.rpc.v1.RoomEvent
+	2, // 5: barrage.rpc.v1.Events.Follow:input_type -> barrage.rpc.v1.FollowRequest
+	0, // 6: barrage.rpc.v1.Events.Replay:input_type -> barrage.rpc.v1.ReplayRequest
+	5, // 7: barrage.rpc.v1.Events.Follow:output_type -> barrage.rpc.v1.FollowResponse
+	1, // 8: barrage.rpc.v1.Events.Replay:output_type -> barrage.rpc.v1.ReplayResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
 	5, // [5:5] is the sub-list for extension type_name
 	5, // [5:5] is the sub-list for extension extendee
 	0, // [0:5] is the sub-list for field type_name
@@ -636,11 +796,11 @@ func file_protocol_rpc_events_proto_init() {
 	if File_protocol_rpc_events_proto != nil {
 		return
 	}
-	file_protocol_rpc_events_proto_msgTypes[0].OneofWrappers = []any{
+	file_protocol_rpc_events_proto_msgTypes[2].OneofWrappers = []any{
 		(*FollowRequest_Start)(nil),
 		(*FollowRequest_Ack)(nil),
 	}
-	file_protocol_rpc_events_proto_msgTypes[3].OneofWrappers = []any{
+	file_protocol_rpc_events_proto_msgTypes[5].OneofWrappers = []any{
 		(*FollowResponse_Admitted)(nil),
 		(*FollowResponse_Events)(nil),
 	}
@@ -650,7 +810,7 @@ func file_protocol_rpc_events_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_events_proto_rawDesc), len(file_protocol_rpc_events_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	Events_Follow_FullMethodName = "/barrage.rpc.v1.Events/Follow"
+	Events_Replay_FullMethodName = "/barrage.rpc.v1.Events/Replay"
 )
 
 // EventsClient is the client API for Events service.
@@ -35,6 +36,9 @@ type EventsClient interface {
 	// each webhook and queue; others wait until its stream ends, or until it has
 	// acknowledged nothing for 10 seconds although it has events.
 	Follow(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FollowRequest, FollowResponse], error)
+	// Replay lets a webhook receive recent events of a shard again. Its streams end, and
+	// the next ones begin earlier.
+	Replay(ctx context.Context, in *ReplayRequest, opts ...grpc.CallOption) (*ReplayResponse, error)
 }
 
 type eventsClient struct {
@@ -58,6 +62,16 @@ func (c *eventsClient) Follow(ctx context.Context, opts ...grpc.CallOption) (grp
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Events_FollowClient = grpc.BidiStreamingClient[FollowRequest, FollowResponse]
 
+func (c *eventsClient) Replay(ctx context.Context, in *ReplayRequest, opts ...grpc.CallOption) (*ReplayResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplayResponse)
+	err := c.cc.Invoke(ctx, Events_Replay_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // EventsServer is the server API for Events service.
 // All implementations must embed UnimplementedEventsServer
 // for forward compatibility.
@@ -68,6 +82,9 @@ type EventsServer interface {
 	// each webhook and queue; others wait until its stream ends, or until it has
 	// acknowledged nothing for 10 seconds although it has events.
 	Follow(grpc.BidiStreamingServer[FollowRequest, FollowResponse]) error
+	// Replay lets a webhook receive recent events of a shard again. Its streams end, and
+	// the next ones begin earlier.
+	Replay(context.Context, *ReplayRequest) (*ReplayResponse, error)
 	mustEmbedUnimplementedEventsServer()
 }
 
@@ -80,6 +97,9 @@ type UnimplementedEventsServer struct{}
 
 func (UnimplementedEventsServer) Follow(grpc.BidiStreamingServer[FollowRequest, FollowResponse]) error {
 	return status.Error(codes.Unimplemented, "method Follow not implemented")
+}
+func (UnimplementedEventsServer) Replay(context.Context, *ReplayRequest) (*ReplayResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Replay not implemented")
 }
 func (UnimplementedEventsServer) mustEmbedUnimplementedEventsServer() {}
 func (UnimplementedEventsServer) testEmbeddedByValue()                {}
@@ -109,13 +129,36 @@ func _Events_Follow_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Events_FollowServer = grpc.BidiStreamingServer[FollowRequest, FollowResponse]
 
+func _Events_Replay_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplayRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EventsServer).Replay(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Events_Replay_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EventsServer).Replay(ctx, req.(*ReplayRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Events_ServiceDesc is the grpc.ServiceDesc for Events service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Events_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "barrage.rpc.v1.Events",
 	HandlerType: (*EventsServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Replay",
+			Handler:    _Events_Replay_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Follow",

@@ -1,9 +1,11 @@
 package rpc
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -23,6 +25,7 @@ const (
 	EventMessageHeld      = "message.held"      // the filter holds a message until a moderator approves it
 	EventSanctionGiven    = "sanction.given"    // a mute or a ban
 	EventSanctionEnded    = "sanction.ended"    // it was lifted, or its time is over
+	EventRegionChanged    = "region.changed"    // a region has come into another state
 	EventLost             = "events.lost"       // the webhook was behind for too long
 )
 
@@ -30,7 +33,8 @@ const (
 func EventTypes() []string {
 	return []string{
 		EventRoomOccupied, EventRoomVacated, EventMemberJoined, EventMemberLeft, EventMembersUnknown,
-		EventMessagePublished, EventMessageRetracted, EventMessagePurged, EventMessageHeld, EventSanctionGiven, EventSanctionEnded, EventLost,
+		EventMessagePublished, EventMessageRetracted, EventMessagePurged, EventMessageHeld, EventSanctionGiven, EventSanctionEnded,
+		EventRegionChanged, EventLost,
 	}
 }
 
@@ -46,6 +50,19 @@ const (
 	MaxWebhookRooms   = 64   // patterns
 	maxWebhookMessage = 256  // bytes: why a webhook is off
 )
+
+// Limits of the events that a shard keeps. Bytes are those of its references to events,
+// together with the messages that they refer to.
+const (
+	DefaultEventBytes = 256 << 20
+	MinEventBytes     = 1 << 20
+	MaxEventBytes     = 16 << 30 // a node needs up to a third of it as memory
+	MaxEventAge       = 24 * time.Hour
+	MaxEventAgeMS     = uint64(MaxEventAge / time.Millisecond)
+)
+
+// EventBytes returns how many bytes of events the webhook wants each shard to keep.
+func (w *Webhook) EventBytes() uint64 { return cmp.Or(w.GetKeepBytes(), DefaultEventBytes) }
 
 // WantsRoom reports whether the webhook is about a room.
 func (w *Webhook) WantsRoom(room string) bool {
@@ -86,6 +103,10 @@ func CheckWebhook(w *Webhook) error {
 		return fmt.Errorf("webhook %s: the URL must have no spaces and only ASCII characters; encode others with %%", w.Name)
 	case len(w.Rooms) > MaxWebhookRooms:
 		return fmt.Errorf("webhook %s: %d patterns of rooms; the limit is %d", w.Name, len(w.Rooms), MaxWebhookRooms)
+	case w.EventBytes() < MinEventBytes || w.EventBytes() > MaxEventBytes:
+		return fmt.Errorf("webhook %s: a shard cannot keep %d bytes of events; use %d MiB to %d GiB", w.Name, w.KeepBytes, MinEventBytes>>20, MaxEventBytes>>30)
+	case w.ReplayMs > MaxEventAgeMS:
+		return fmt.Errorf("webhook %s: events can be kept for a replay for at most %.0f hours", w.Name, MaxEventAge.Hours())
 	case len(w.Off) > maxWebhookMessage || !utf8.ValidString(w.Off):
 		return fmt.Errorf("webhook %s: the reason why it is off must be valid UTF-8 of at most %d bytes", w.Name, maxWebhookMessage)
 	}
