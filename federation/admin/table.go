@@ -43,6 +43,7 @@ func (a *API) table() []route {
 		op(access.Admin, "PUT /v1/webhooks/{webhook}", "Add a webhook, or replace it.", a.putWebhook),
 		op(access.Admin, "DELETE /v1/webhooks/{webhook}", "Remove a webhook. What was not delivered is lost.", a.removeWebhook),
 		op(access.Operator, "POST /v1/webhooks/{webhook}/test", "Send one event of type webhook.test now. If the receiver takes it, waiting events follow at once.", a.testWebhook),
+		op(access.Operator, "POST /v1/webhooks/{webhook}/replay", "Send recent events again, with the same ids. The answer says how far back they are still kept.", a.replayWebhook),
 		op(access.Operator, "GET /v1/webhooks/{webhook}/deliveries", "The last 100 requests of this process to the receiver, the newest first.", a.webhookDeliveries),
 
 		op(access.Moderator, "GET /v1/audit", "Audit log: who changed what. The newest records, in order of time.", a.audit),

@@ -31,10 +31,15 @@ type putWebhookIn struct {
 	Events  []string `json:"events,omitempty" doc:"types of events; absent: all but message.*"`
 	Key     *uint32  `json:"key,omitempty" doc:"number of the key that signs, one more than before to replace it; absent: as before"`
 	Off     string   `json:"off,omitempty" doc:"why nothing should be delivered; absent: the webhook is on"`
+
+	KeepBytes *uint64 `json:"keep_bytes,omitempty" doc:"how many bytes of events a shard keeps, 1 MiB to 16 GiB; absent: as before, or 256 MiB"`
+	ReplayMS  *uint64 `json:"replay_ms,omitempty" doc:"up to which age delivered events are kept for a replay, 0 to 24 hours; absent: as before, or 1 hour"`
 }
 
 func (a *API) putWebhook(ctx context.Context, in *putWebhookIn) (*view.Webhook, error) {
-	return a.webhooks.Put(ctx, in.Webhook, webhook.Change{URL: in.URL, Rooms: in.Rooms, Events: in.Events, Key: in.Key, Off: in.Off})
+	return a.webhooks.Put(ctx, in.Webhook, webhook.Change{
+		URL: in.URL, Rooms: in.Rooms, Events: in.Events, Key: in.Key, Off: in.Off, KeepBytes: in.KeepBytes, ReplayMS: in.ReplayMS,
+	})
 }
 
 type removedWebhook struct {
@@ -47,6 +52,15 @@ func (a *API) removeWebhook(ctx context.Context, in *webhookIn) (*removedWebhook
 
 func (a *API) testWebhook(ctx context.Context, in *webhookIn) (*view.WebhookAttempt, error) {
 	return a.webhooks.Test(ctx, in.Webhook)
+}
+
+type replayIn struct {
+	Webhook string `path:"webhook" doc:"its name"`
+	LastMS  uint64 `json:"last_ms" doc:"how far back, at most 24 hours"`
+}
+
+func (a *API) replayWebhook(ctx context.Context, in *replayIn) (*view.WebhookReplay, error) {
+	return a.webhooks.Replay(ctx, in.Webhook, in.LastMS)
 }
 
 type deliveryList struct {

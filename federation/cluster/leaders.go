@@ -56,6 +56,20 @@ func (l *Leaders) Follow(ctx context.Context, shard uint32) (stream rpc.Events_F
 	return stream, done, nil
 }
 
+// Replay asks a shard's leader to send events again.
+func (l *Leaders) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc.ReplayResponse, error) {
+	address, err := l.address(req.GetShard())
+	if err != nil {
+		return nil, err
+	}
+	conn, err := l.acquire(address)
+	if err != nil {
+		return nil, err
+	}
+	defer l.release(address, conn)
+	return rpc.NewEventsClient(conn).Replay(ctx, req)
+}
+
 func (l *Leaders) address(shard uint32) (string, error) {
 	s := l.latest()
 	if s.View == nil {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -24,6 +26,8 @@ type fakeCore struct {
 	state  *rpc.ControlState
 	queues map[queueKey]*fakeQueue
 	away   error // no call succeeds
+
+	replays atomic.Uint64
 }
 
 type queueKey struct {
@@ -142,6 +146,17 @@ func (c *fakeCore) elect(forget uint64) {
 	}
 }
 
+// Replay sends everything again. It has the events of one hour.
+func (c *fakeCore) Replay(_ context.Context, req *rpc.ReplayRequest) (*rpc.ReplayResponse, error) {
+	if err := c.Latest().Err; err != nil {
+		return nil, err
+	}
+	c.replays.Add(1)
+	c.elect(math.MaxUint64)
+	last := min(req.GetLastMs(), defaultReplayMS)
+	return &rpc.ReplayResponse{SinceMs: time.Now().UnixMilli() - int64(last), Complete: last == req.GetLastMs()}, nil
+}
+
 // A fakeStream is both ends of a call of Events.Follow.
 type fakeStream struct {
 	grpc.ClientStream
@@ -198,7 +213,7 @@ func (c *fakeCore) serve(s *fakeStream) error {
 		return err
 	}
 	defer c.leave(s, key)
-	frame := &rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: sent}}}
+	frame := &rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: sent, Replays: c.replays.Load()}}}
 	for {
 		var down chan *rpc.FollowResponse
 		if frame != nil {

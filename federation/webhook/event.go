@@ -28,22 +28,25 @@ type batch struct {
 
 // event is an event as receivers see it.
 type event struct {
-	ID      string          `json:"id"`
-	Type    string          `json:"type"`
-	Time    time.Time       `json:"time"`
-	Room    string          `json:"room,omitempty"`
-	Epoch   string          `json:"epoch,omitempty"`
-	Seq     uint64          `json:"seq,omitempty"`
-	First   uint64          `json:"first,omitempty"` // of the events that were lost, with Last
-	Last    uint64          `json:"last,omitempty"`
-	User    string          `json:"user,omitempty"`
-	Name    string          `json:"name,omitempty"`
-	Members *uint64         `json:"members,omitempty"`
-	Message json.RawMessage `json:"message,omitempty"`
-	Action  string          `json:"action,omitempty"`
-	Until   *time.Time      `json:"until,omitempty"`
-	By      string          `json:"by,omitempty"`
-	Reason  string          `json:"reason,omitempty"`
+	ID       string          `json:"id"`
+	Type     string          `json:"type"`
+	Time     time.Time       `json:"time"`
+	Room     string          `json:"room,omitempty"`
+	Epoch    string          `json:"epoch,omitempty"`
+	Seq      uint64          `json:"seq,omitempty"`
+	First    uint64          `json:"first,omitempty"` // of the events that were lost, with Last
+	Last     uint64          `json:"last,omitempty"`
+	User     string          `json:"user,omitempty"`
+	Name     string          `json:"name,omitempty"`
+	Members  *uint64         `json:"members,omitempty"`
+	Message  json.RawMessage `json:"message,omitempty"`
+	Action   string          `json:"action,omitempty"`
+	Until    *time.Time      `json:"until,omitempty"`
+	By       string          `json:"by,omitempty"`
+	Region   string          `json:"region,omitempty"`
+	State    string          `json:"state,omitempty"`
+	Previous string          `json:"previous,omitempty"`
+	Reason   string          `json:"reason,omitempty"`
 }
 
 const (
@@ -57,6 +60,7 @@ func eventOf(e *rpc.RoomEvent) event {
 	out := event{
 		ID: e.GetId(), Type: e.GetType(), Time: time.UnixMilli(e.GetTimeMs()).UTC(), Room: e.GetRoom(), Seq: e.GetSeq(), Last: e.GetLast(),
 		User: e.GetUser(), Name: e.GetName(), Action: e.GetAction(), By: e.GetActor(), Reason: e.GetReason(),
+		Region: e.GetRegion(), State: e.GetState(), Previous: e.GetPrevious(),
 	}
 	if e.GetType() == rpc.EventLost {
 		out.First, out.Seq = out.Seq, 0

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net/netip"
@@ -48,6 +49,8 @@ type Change struct {
 	Events []string
 	Key    *uint32 // nil: as before
 	Off    string
+
+	KeepBytes, ReplayMS *uint64 // nil: as before, or the default
 }
 
 // Put adds a webhook, or replaces the one of that name.
@@ -62,7 +65,11 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*view.Webhook
 	if state.Err != nil { // the number of the present key must not be guessed
 		return nil, unknown(state)
 	}
-	w := &rpc.Webhook{Name: name, Url: c.URL, Rooms: c.Rooms, Events: c.Events, Key: find(state, name).GetKey(), Off: c.Off}
+	before := cmp.Or(find(state, name), &rpc.Webhook{ReplayMs: defaultReplayMS})
+	w := &rpc.Webhook{
+		Name: name, Url: c.URL, Rooms: c.Rooms, Events: c.Events, Key: before.GetKey(), Off: c.Off,
+		KeepBytes: *cmp.Or(c.KeepBytes, &before.KeepBytes), ReplayMs: *cmp.Or(c.ReplayMS, &before.ReplayMs),
+	}
 	if c.Key != nil {
 		if *c.Key < w.GetKey() {
 			return nil, protocol.Errorf(protocol.BadArgument, "key %d of webhook %s was replaced by key %d; numbers of keys only grow", *c.Key, name, w.GetKey())

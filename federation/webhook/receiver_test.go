@@ -149,11 +149,17 @@ func (r *receiver) deliveries() []delivery {
 // process runs a federation process's service, and returns the function that stops it.
 func process(t *testing.T, core *fakeCore, n *network) (s *Service, stop func()) {
 	t.Helper()
+	return processWith(t, Config{Private: true}, core, n)
+}
+
+func processWith(t *testing.T, cfg Config, core *fakeCore, n *network) (s *Service, stop func()) {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "webhooks.secret")
 	if err := os.WriteFile(path, []byte(testSecret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(Config{Secret: path, Private: true}, core, core, core, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	cfg.Secret = path
+	s, err := New(cfg, core, core, core, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,6 +44,7 @@ type sender struct {
 	failures  int             // in a row
 	notBefore time.Time       // of the next attempt
 	delivered map[string]bool // ids of the last batch that was delivered
+	replays   uint64          // of the webhook, when that batch was read
 
 	waiting atomic.Int64 // events that were read and not delivered
 	oldest  atomic.Int64 // time of the first of them, in Unix milliseconds
@@ -96,6 +97,9 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 	}
 	if first.GetAdmitted() == nil {
 		return false, errProtocol
+	}
+	if replays := first.GetAdmitted().GetReplays(); replays != s.replays {
+		s.replays, s.delivered = replays, nil // the receiver wants them again
 	}
 	// The stream is read all the time, also while a receiver fails. Otherwise the end of
 	// the stream would go unnoticed, and events that another process has delivered by now

@@ -42,6 +42,8 @@ type Cluster interface {
 type Streams interface {
 	// Follow opens a stream. The caller calls done after its end.
 	Follow(ctx context.Context, shard uint32) (stream rpc.Events_FollowClient, done func(), err error)
+	// Replay moves the cursors of a webhook back in one shard.
+	Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc.ReplayResponse, error)
 }
 
 // Core changes the cluster's webhooks. rpc.OperatorClient implements it.

@@ -111,6 +111,40 @@ func TestAReceiverThatFails(t *testing.T) {
 	}
 }
 
+// TestAReceiverThatNeedsASetting: deliveries and tests pass the same guard. Names and
+// connections exist only in memory here.
+func TestAReceiverThatNeedsASetting(t *testing.T) {
+	for _, c := range []struct {
+		ip    string
+		cfg   Config
+		needs string // empty: it is permitted
+	}{
+		{"10.0.0.1", Config{Private: true}, ""},
+		{"10.0.0.1", Config{Loopback: true}, "webhooks.private"},
+		{"127.0.0.1", Config{Loopback: true}, ""},
+		{"127.0.0.1", Config{Private: true}, "webhooks.loopback"},
+	} {
+		bubble(t, func(t *testing.T, n *network) {
+			shop := n.serve(t, c.ip, nil)
+			core := newFakeCore(hook("shop", shop))
+			s, _ := processWith(t, c.cfg, core, n)
+			core.happen("shop", 0, occupied("lobby"))
+			until(t, "an attempt", func() bool { return len(s.attempts.newest("shop")) > 0 })
+			if _, err := s.Test(t.Context(), "shop"); err != nil {
+				t.Fatal(err)
+			}
+			for _, a := range s.attempts.newest("shop") {
+				if (a.Error == "") != (c.needs == "") || !strings.Contains(a.Error, c.needs) {
+					t.Errorf("%+v: %+v", c, a)
+				}
+			}
+			if got := len(shop.deliveries()); (got > 0) != (c.needs == "") {
+				t.Errorf("%+v: %d requests arrived", c, got)
+			}
+		})
+	}
+}
+
 func TestRetryAfterIsObeyed(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		shop := n.serve(t, "10.0.0.1", func(w http.ResponseWriter, _ *http.Request, n int) {

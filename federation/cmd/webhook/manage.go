@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -69,6 +70,7 @@ func (c *call) print(h view.Webhook) error {
 	}
 	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "name\t%s\nurl\t%s\nrooms\t%s\nevents\t%s\n", h.Name, operator.Printable(h.URL), roomsOf(h), eventsOf(h))
+	fmt.Fprintf(w, "keep bytes\t%s\nreplay for\t%s\n", ops.Bytes(h.KeepBytes), time.Duration(h.ReplayMS)*time.Millisecond)
 	if h.Off != "" {
 		fmt.Fprintf(w, "off\t%s\n", operator.Printable(h.Off))
 	}
@@ -122,6 +124,14 @@ func (c *call) set(ctx context.Context, args []string, o setOptions) error {
 	if len(h.Events) > 0 {
 		body["events"] = h.Events
 	}
+	if o.KeepBytes != 0 {
+		body["keep_bytes"] = int64(o.KeepBytes)
+	}
+	if o.ReplayFor != "" {
+		if body["replay_ms"], err = eventAge("--replay-for", o.ReplayFor, 0); err != nil {
+			return err
+		}
+	}
 	var now view.Webhook
 	if err := c.do(ctx, http.MethodPut, path(args[0]), body, &now); err != nil {
 		return err
@@ -160,6 +170,35 @@ func (c *call) test(ctx context.Context, args []string) error {
 		return nil
 	}
 	_, err := fmt.Fprintf(c.stdout, "the receiver answered %d after %d ms\n", a.Status, a.TookMS)
+	return err
+}
+
+// eventAge reads an age that events can have, and returns it in milliseconds.
+func eventAge(what, text string, least time.Duration) (int64, error) {
+	d, err := time.ParseDuration(text)
+	if err != nil || d < least || d > rpc.MaxEventAge {
+		return 0, ops.Usagef("%s %.80q: use a duration from %s to %.0fh, such as 30m", what, text, least, rpc.MaxEventAge.Hours())
+	}
+	return d.Milliseconds(), nil
+}
+
+func (c *call) replay(ctx context.Context, args []string) error {
+	last, err := eventAge("replay the last", args[1], time.Millisecond)
+	if err != nil {
+		return err
+	}
+	var r view.WebhookReplay
+	if err := c.do(ctx, http.MethodPost, path(args[0])+"/replay", map[string]any{"last_ms": last}, &r); err != nil {
+		return err
+	}
+	if c.JSON {
+		return c.json(r)
+	}
+	text := fmt.Sprintf("The events since %s are sent again, with the same ids.", ops.Time(r.Since))
+	if !r.Complete {
+		text += "\n" + operator.Printable(r.Missing)
+	}
+	_, err = fmt.Fprintln(c.stdout, text)
 	return err
 }
 

@@ -18,6 +18,7 @@ var commands = ops.Commands[ops.Run]{Of: "webhook", List: []ops.Command[ops.Run]
 	{Name: "remove", Help: "remove a webhook:\tbarrage webhook remove NAME", Run: request("webhook remove [flags] NAME", 1, (*call).remove)},
 	{Name: "test", Help: "send it a test event now:\tbarrage webhook test NAME", Run: request("webhook test [flags] NAME", 1, (*call).test)},
 	{Name: "deliveries", Help: "the last requests to its receiver:\tbarrage webhook deliveries NAME", Run: request("webhook deliveries [flags] NAME", 1, (*call).deliveries)},
+	{Name: "replay", Help: "send recent events again:\tbarrage webhook replay NAME 30m", Run: request("webhook replay [flags] NAME DURATION", 2, (*call).replay)},
 	{Name: "listen", Help: "receive and print events here:\tbarrage webhook listen NAME [--listen 127.0.0.1:9000]", Run: runListen},
 }, Tail: `
 The commands use the admin API of "barrage federation" at --api (or BARRAGE_ADMIN_API) with
@@ -48,6 +49,9 @@ type setOptions struct {
 	Events []string `yaml:"events" help:"types of events; absent: as before, or all but message.*"`
 	NewKey bool     `yaml:"new_key" help:"replace the key that signs; the old one signs too until the next change"`
 	Off    string   `yaml:"off" help:"deliver nothing, for this reason; without the flag, the webhook is switched on"`
+
+	KeepBytes ops.Bytes `yaml:"keep_bytes" help:"how much of its events a shard keeps, 1MiB to 16GiB; absent: as before, or 256MiB"`
+	ReplayFor string    `yaml:"replay_for" help:"up to which age delivered events are kept for a replay, 0s to 24h; absent: as before, or 1h"`
 }
 
 type listenOptions struct {

@@ -57,6 +57,8 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer(http.StatusOK, map[string]string{"name": "shop"})
 	case "POST /shop/test":
 		answer(http.StatusOK, view.WebhookAttempt{Status: 200, TookMS: 12, Error: a.fail})
+	case "POST /shop/replay":
+		answer(http.StatusOK, view.WebhookReplay{Missing: "They are deleted."})
 	case "GET /shop/deliveries":
 		answer(http.StatusOK, map[string]any{"deliveries": []view.WebhookAttempt{{Status: 500, TookMS: 1500, Events: 3, Error: "it \x1b[31mfailed"}}})
 	default:
@@ -90,6 +92,7 @@ func TestCommands(t *testing.T) {
 		{"list --json", `"name": "shop"`},
 		{"show shop", "secret      whsec_"},
 		{"remove shop", "shop is removed"},
+		{"replay shop 30m", "with the same ids.\nThey are deleted."},
 		{"test shop", "answered 200 after 12 ms"},
 		{"deliveries shop", `500     1.5s  3       it \x1b[31mfailed`},
 	} {
@@ -108,6 +111,7 @@ func TestSetChangesWhatIsNamed(t *testing.T) {
 	for args, want := range map[string]string{
 		"shop":                                     `{"key":4,"off":"","rooms":["live:*"],"url":"https://example.com/x"}`,
 		"shop https://a.example/":                  `{"key":4,"off":"","rooms":["live:*"],"url":"https://a.example/"}`,
+		"shop --keep-bytes 2MiB --replay-for 0s":   `{"keep_bytes":2097152,"key":4,"off":"","replay_ms":0,"rooms":["live:*"],"url":"https://example.com/x"}`,
 		"shop --new-key --off holiday":             `{"key":5,"off":"holiday","rooms":["live:*"],"url":"https://example.com/x"}`,
 		"shop --rooms a,b --events member.left":    `{"events":["member.left"],"key":4,"off":"","rooms":["a","b"],"url":"https://example.com/x"}`,
 		"new https://a.example/ --rooms 'live:42'": `{"key":0,"off":"","rooms":["'live:42'"],"url":"https://a.example/"}`,
@@ -127,6 +131,9 @@ func TestMistakes(t *testing.T) {
 		"sit":                                "use list, show",
 		"show":                               "usage: barrage webhook show",
 		"set":                                "usage: barrage webhook set",
+		"replay shop":                        "NAME DURATION",
+		"replay shop 25h":                    "from 1ms to 24h",
+		"set shop --replay-for long":         "from 0s to 24h",
 		"set new":                            "barrage webhook set new URL",
 		"show other":                         "there is no such webhook",
 		"listen":                             "name the webhook, or its key",
