@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // TestConsole drives the console of "barrage federation" with Chromium, over three
@@ -32,7 +34,8 @@ func TestConsole(t *testing.T) {
 	ports := freePorts(t, 2)
 	api, status := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
 	office := newProcess(t, "federation", d.operator.bin, status, "federation", "--core", d.operator.server, "--tls", secure,
-		"--listen", api, "--ops-listen", status, "--auth-keys", "EdDSA:"+filepath.Join(dir, "admin.pub.pem"))
+		"--listen", api, "--ops-listen", status, "--auth-keys", "EdDSA:"+filepath.Join(dir, "admin.pub.pem"),
+		"--webhooks-secret", filepath.Join(d.operator.dir, "..", "federation", "webhooks.secret"), "--webhooks-loopback")
 	if err := office.start(); err != nil {
 		t.Fatal(err)
 	}
@@ -41,8 +44,9 @@ func TestConsole(t *testing.T) {
 	if err := office.ready(ctx); err != nil {
 		t.Fatal(err)
 	}
+	d.operator.atLevel(t, rpc.LevelWebhooks)
 	args := []string{"console.mjs", "http://" + api + "/", "lobby"}
-	for _, role := range []string{"operator", "viewer"} {
+	for _, role := range []string{"admin", "operator", "viewer"} {
 		args = append(args, tool("token", "sign", "--key", key, "--user", role, "--admin", role))
 	}
 	args = append(args, regexp.MustCompile(`http://\S+/#token=\S+`).FindString(d.said(t)))

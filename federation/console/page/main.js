@@ -1,5 +1,7 @@
 // The console shows the cluster, as the admin API reports it, and has buttons for
 // draining regions and returning them.
+import { webhookSection } from "./webhooks.js";
+
 const $ = (id) => document.getElementById(id);
 const KEY = "barrage-admin-token";
 const ROLES = ["viewer", "moderator", "operator", "admin"];
@@ -240,6 +242,8 @@ const audit = async () => {
 
 $("edges").addEventListener("change", audit);
 
+const webhooks = webhookSection({ api, el, fill, may, plural, audit });
+
 // Signing in and out.
 
 const look = async () => {
@@ -257,6 +261,7 @@ const look = async () => {
 const leave = (why = "") => {
   sessionStorage.removeItem(KEY);
   me = shown = null;
+  webhooks.clear();
   $("refusal").textContent = why;
   if ($("dialog").open) $("dialog").close();
   for (const id of ["main", "me", "leave", "status"]) $(id).hidden = true;
@@ -277,6 +282,7 @@ const enter = async () => {
   await look();
   rooms();
   audit();
+  webhooks.refresh();
 };
 
 $("enter").addEventListener("submit", (event) => {
@@ -287,6 +293,7 @@ $("enter").addEventListener("submit", (event) => {
 $("leave").addEventListener("click", () => leave());
 const every = (pause, what) => setInterval(() => me && !document.hidden && what(), pause);
 every(LOOK, look);
+every(LOOK, webhooks.refresh);
 every(AUDIT, audit);
 // On the same machine, a link may contain the token, as the one of "barrage dev"
 // does. Elsewhere, a malicious link could sign a user in with another user's token.

@@ -1,23 +1,22 @@
 #!/bin/sh
-# Makes the page's script from the sources in this folder, with what protocol/js has
-# installed. With --check it changes nothing, and fails where the script is not what the
+# Makes the scripts of the trial's page and of the console, with what protocol/js has
+# installed. With --check it changes nothing, and fails where a script is not what the
 # sources give: it is committed, since "go install" has no Node.
 set -eu
 cd "$(dirname "$0")"
 tools=../../../protocol/js/node_modules/.bin
 [ -x "$tools/esbuild" ] || { echo "esbuild is missing; run: npm --prefix protocol/js ci" >&2; exit 1; }
-script=../page/main.js
+fresh=$(mktemp)
+trap 'rm -f "$fresh"' EXIT
 
-bundle() {
-	"$tools/esbuild" main.ts --bundle --format=esm --target=es2022 --charset=utf8 --external:/sdk/barrage.js --log-level=warning
-}
-
-if [ "${1:-}" = --check ]; then
-	"$tools/tsc" -p .
-	bundle | cmp -s - "$script" || { echo "federation/dev/page/main.js is stale; run: make gen" >&2; exit 1; }
-else
-	fresh=$(mktemp)
-	trap 'rm -f "$fresh"' EXIT
-	bundle >"$fresh"
-	cat "$fresh" >"$script"
-fi
+for entry in dev/main console/webhooks; do
+	part=${entry%/*} name=${entry#*/}
+	cd "../../$part/web"
+	"$tools/esbuild" "$name.ts" --bundle --format=esm --target=es2022 --charset=utf8 --external:/sdk/barrage.js --log-level=warning >"$fresh"
+	if [ "${1:-}" = --check ]; then
+		"$tools/tsc" -p .
+		cmp -s "$fresh" "../page/$name.js" || { echo "federation/$part/page/$name.js is stale; run: make gen" >&2; exit 1; }
+	else
+		cat "$fresh" >"../page/$name.js"
+	fi
+done

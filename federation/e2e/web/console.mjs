@@ -1,14 +1,17 @@
 // Drives a real browser over the console of "barrage federation": somebody enters
-// with a token, looks for a room, drains a region and takes it back.
+// with a token, looks for a room, drains a region and takes it back. A webhook hears of that.
 //
-//   node console.mjs http://127.0.0.1:8070/ ROOM OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]
+//   node console.mjs http://127.0.0.1:8070/ ROOM ADMIN_TOKEN OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]
 //
 // ROOM must exist. LINK is what "barrage dev" prints, with a token in it. The cluster has three regions or more.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
 import { confine, launch, passed, step } from "./harness.mjs";
 
-const [url, room, operator, viewer, link, screenshot] = process.argv.slice(2);
-assert.ok(link, "usage: node console.mjs URL ROOM OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]");
+const [url, room, admin, operator, viewer, link, screenshot] = process.argv.slice(2);
+assert.ok(link, "usage: node console.mjs URL ROOM ADMIN_TOKEN OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]");
 
 const browser = await launch("--disable-quic");
 
@@ -32,8 +35,28 @@ const open = async (token, options = {}) => {
 const region = (page, name) => page.locator(`[data-region="${name}"]`);
 const picture = (page, suffix) => screenshot && page.screenshot({ path: screenshot.replace(".png", `${suffix}.png`) });
 
+// The receiver of the webhook "shop".
+const changes = []; // of regions
+let status = 204;
+const receiver = createServer(async (request, response) => {
+  const { data } = await json(request);
+  changes.push(...data.events.filter((e) => e.type === "region.changed"));
+  response.writeHead(status).end();
+  receiver.emit("events");
+}).listen(0, "127.0.0.1");
+await once(receiver, "listening");
+// untilActive returns the changes up to the return of a region, each once.
+const untilActive = async () => {
+  const signal = AbortSignal.timeout(40_000);
+  while (changes.at(-1)?.state !== "active") await once(receiver, "events", { signal });
+  return [...new Map(changes.splice(0).map((e) => [e.id, e])).values()];
+};
+const shop = (page) => page.locator('[data-webhook="shop"]');
+const press = (page, name) => shop(page).getByRole("button", { name }).click();
+const dialogSays = (page, hasText) => page.locator("#hook-dialog", { hasText }).waitFor();
+
 try {
-  let page, names;
+  let page, names, adminPage;
   await step("a token that is none is refused with a reason", async () => {
     const stranger = await open("not-a-token");
     await stranger.locator("#refusal", { hasText: "not a token" }).waitFor();
@@ -62,6 +85,38 @@ try {
     await page.locator("#rooms", { hasText: "No room of this name" }).waitFor();
     await page.locator("#pattern").fill("");
     await page.locator("#rooms b", { hasText: room }).waitFor();
+  });
+  await step("an admin adds a webhook, and is told what is wrong with it", async () => {
+    adminPage = await open(admin);
+    await adminPage.locator("#hook-add").click();
+    await adminPage.locator("#hook-name").fill("shop");
+    await adminPage.locator("#hook-url").fill(`http://127.0.0.1:${receiver.address().port}/<i>x</i>`);
+    await adminPage.locator("#hook-events").fill("<b>none</b>");
+    await adminPage.locator("#hook-keep").fill("64");
+    await adminPage.locator("#hook-do").click();
+    await dialogSays(adminPage, 'unknown type of event "<b>none</b>"');
+    await picture(adminPage, "-webhook-form");
+    await adminPage.locator("#hook-events").fill("region.changed member.left");
+    await adminPage.locator("#hook-do").click();
+    assert.match(await adminPage.locator("#hook-secret").inputValue(), /^whsec_/);
+    await adminPage.keyboard.press("Escape");
+    await adminPage.locator("#hook-secret").waitFor({ state: "detached" });
+    await shop(adminPage).getByText("/<i>x</i>").waitFor();
+  });
+  await step("an operator tests it, sees its deliveries, and cannot change it", async () => {
+    for (const [answer, says] of [
+      [500, "was not delivered"],
+      [204, "was delivered"],
+    ]) {
+      status = answer;
+      await press(page, "test");
+      await dialogSays(page, says);
+      await page.locator("#hook-close").click();
+    }
+    await press(page, "deliveries");
+    await dialogSays(page, "the receiver answered 500");
+    await page.locator("#hook-close").click();
+    assert.deepEqual(await page.locator(".webhooks button:visible").allTextContents(), ["test", "deliveries", "replay"]);
   });
   const last = () => names.at(-1);
   await step("a region is drained only when somebody says yes", async () => {
@@ -93,11 +148,47 @@ try {
     await page.locator("#do").click();
     await page.locator(`[data-region="${last()}"][data-state=active]`).waitFor();
   });
+  await step("the webhook has heard of each change in order, and a replay brings the same events", async () => {
+    const first = await untilActive();
+    assert.deepEqual([first[0].region, first[0].state, first[0].reason], [last(), "draining", "<b>new switches</b>"]);
+    for (const [i, e] of first.entries()) assert.equal(e.previous, first[i - 1]?.state ?? "active");
+    await press(page, "replay");
+    await page.locator("#hook-do").click();
+    await dialogSays(page, "Earlier events cannot be replayed");
+    await picture(page, "-replay");
+    await page.locator("#hook-close").click();
+    assert.deepEqual(await untilActive(), first);
+    await page
+      .locator("#audit li", { hasText: /^operatorreplay webhook/ })
+      .first()
+      .waitFor();
+  });
+  await step("an admin switches it off, changes it, switches it on and deletes it", async () => {
+    const confirm = () => adminPage.locator("#hook-do").click();
+    await press(adminPage, "switch off");
+    await adminPage.locator("#hook-off").fill("<b>holiday</b>");
+    await confirm();
+    await shop(adminPage).getByText("<b>holiday</b>").waitFor();
+    await press(adminPage, "change");
+    assert.equal(await adminPage.locator("#hook-keep").inputValue(), "64");
+    await adminPage.locator("#hook-rooms").fill("live:* lobby");
+    await confirm();
+    await shop(adminPage).getByText("live:* lobby · region.changed member.left").waitFor();
+    await picture(adminPage, "-webhooks");
+    await press(adminPage, "switch on");
+    await confirm();
+    await adminPage.locator("[data-webhook][data-state=on]").waitFor();
+    await press(adminPage, "delete");
+    await confirm();
+    await adminPage.locator("#webhooks", { hasText: "No webhooks yet" }).waitFor();
+    await adminPage.context().close();
+  });
   await step("a viewer looks, and has no buttons", async () => {
     const phone = await open(viewer, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
     await phone.locator(".region").first().waitFor();
     assert.equal(await phone.locator(".region button").count(), 0);
     await phone.locator("#audit", { hasText: "role moderator" }).waitFor();
+    await phone.locator("#webhooks", { hasText: "role operator" }).waitFor();
     assert.ok(await phone.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is wider than a phone");
     await picture(phone, "-phone");
     await phone.context().close();
@@ -111,5 +202,7 @@ try {
   assert.deepEqual(complaints, []);
   console.log(`${passed.length} passed, 0 failed`);
 } finally {
+  receiver.close();
+  receiver.closeAllConnections();
   await browser.close();
 }
