@@ -17,13 +17,16 @@ import (
 const (
 	maxEvents     = 100
 	maxEventsSize = 256 << 10 // bytes; a single event may be larger
+	// readEvents is about how many events one call of Events reads. Its last batch is seldom full, and takes the receiver
+	// as long as a full one, so a call reads many batches.
+	readEvents = 10 * maxEvents
 	// scanReferences bounds the references that one call of Events reads. Most of them may be of no interest to the
 	// webhook.
 	scanReferences = 1000
 )
 
 // Events reads what a webhook wants to know of a queue, after the reference with the number after. It returns about
-// maxEvents events, or more if they belong to one reference. passed is the number of the last reference that was read:
+// readEvents events, or more if they belong to one reference. passed is the number of the last reference that was read:
 // if there are no events up to it, the webhook has nothing to acknowledge.
 //
 // The cursor of a batch that ends within a reference is that of the reference before. So after an interruption, all
@@ -47,7 +50,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	}
 	e.done = after
 	refs, err := e.scan(after)
-	for i := 0; i < len(refs) && err == nil && e.count < maxEvents && e.bytes < maxEventsSize; i++ {
+	for i := 0; i < len(refs) && err == nil && e.count < readEvents && e.bytes < maxEventsSize; i++ {
 		e.found, e.index = e.found[:0], 0
 		if err = e.read(&refs[i]); err == nil {
 			for _, event := range e.found {

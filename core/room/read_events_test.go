@@ -28,7 +28,8 @@ func TestBatchesHaveALimit(t *testing.T) {
 		messages, size int
 		want           string // the number of events in each batch, and how many references it completes
 	}{
-		{250, 1, "100+0 100+0 50+1"}, // the message after them is not read yet
+		{250, 1, "100+0 100+0 51+2"},
+		{1050, 1, strings.Repeat("100+0 ", 10) + "50+1"}, // the message after them is not read yet
 		{99, 1, "100+2"},
 		{20, 30_000, "8+0 8+0 4+1"},
 	} {
