@@ -35,7 +35,7 @@ func (s *Shard) replayEvents(body []byte, res *rpc.Result) {
 	s.storeCursors(h)
 	o.pass()
 	s.effects.Events = 1<<rpc.EventQueues - 1 // readers must begin again
-	s.recordAction(in.Actor, "replay_webhook", fmt.Sprintf("%s: the last %d s", h.Name, (s.time-since)/1000))
+	s.recordAction(in.Actor, "replay_webhook", fmt.Sprintf("%s: the last %d s of shard %d", h.Name, (s.time-since)/1000, s.id))
 	res.TimeMs = s.day.Of(since)
 	if since == asked {
 		res.Seq = 1

@@ -45,10 +45,12 @@ const receiver = createServer(async (request, response) => {
   receiver.emit("events");
 }).listen(0, "127.0.0.1");
 await once(receiver, "listening");
-// untilActive returns the changes up to the return of a region, each once.
+// untilActive returns the changes from the drain of a region to its return, each once.
 const untilActive = async () => {
   const signal = AbortSignal.timeout(40_000);
-  while (changes.at(-1)?.state !== "active") await once(receiver, "events", { signal });
+  const drain = () => changes.findIndex((e) => e.state === "draining");
+  while (drain() < 0 || changes.at(-1).state !== "active") await once(receiver, "events", { signal });
+  changes.splice(0, drain()); // repeated from before
   return [...new Map(changes.splice(0).map((e) => [e.id, e])).values()];
 };
 const shop = (page) => page.locator('[data-webhook="shop"]');

@@ -1,0 +1,226 @@
+package e2e
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// Each part of the measurement publishes rateMessages, evenly in rateRooms of one shard.
+	rateRooms, rateMessages = 64, 96_000
+	// rateWindow is how many messages of a room may be without an acknowledgement.
+	rateWindow    = 32
+	receiverTakes = 20 * time.Millisecond
+)
+
+// TestFullWebhookRate prints how many events a second one shard brings to a receiver that
+// takes 20 ms, and what publishing costs while that receiver is down. It fails if an event
+// is missing or out of order, not because of a figure.
+func TestFullWebhookRate(t *testing.T) {
+	c := startCluster(t, clusterOptions{})
+	c.command(t, 0).atLevel(t, rpc.LevelWebhooks)
+	webhook, publish := c.webhookCommand(t), c.shardPublishers(t)
+	r := &slowReceiver{heads: map[string]uint64{}}
+	server := httptest.NewServer(r)
+	defer server.Close()
+
+	webhook("set", "shop", server.URL, "--events", "message.published")
+	webhook("replay", "shop", "1s") // returns when the shard has the webhook
+	publish("to warm up", rateRooms*rateWindow)
+	total := rateRooms * rateWindow
+	r.await(t, total)
+
+	began := time.Now()
+	publish("the receiver is up", rateMessages)
+	total += rateMessages
+	t.Logf("delivered while they are published: %.0f events/s", rateMessages/r.await(t, total).Sub(began).Seconds())
+
+	r.down.Store(true)
+	publish("the receiver is down", rateMessages)
+	total += rateMessages
+	r.down.Store(false)
+	began = time.Now()
+	webhook("test", "shop") // ends the wait
+	t.Logf("delivered when the receiver is back: %.0f events/s", rateMessages/r.await(t, total).Sub(began).Seconds())
+	if skipped, lost := r.skipped.Load(), r.lost.Load(); skipped > 0 || lost > 0 {
+		t.Fatalf("within the configured bytes: %d messages were skipped, with %d events.lost", skipped, lost)
+	}
+
+	r.down.Store(true)
+	webhook("set", "shop", "--keep-bytes", "1MiB")
+	publish("down, beyond the configured bytes", rateMessages)
+	publish("one more in each room", rateRooms) // so that the newest one of each is kept
+	total += rateMessages + rateRooms
+	r.down.Store(false)
+	webhook("test", "shop")
+	r.await(t, total)
+	t.Logf("with 1 MiB: %d messages were skipped, after %d events.lost", r.skipped.Load(), r.lost.Load())
+	if r.skipped.Load() == 0 || r.unnamed.Load() > 0 {
+		t.Errorf("want some skipped, each after events.lost of its queue; %d were without it", r.unnamed.Load())
+	}
+
+	webhook("remove", "shop")
+	publish("without a webhook", rateMessages)
+}
+
+// webhookCommand starts a federation process, and returns "barrage webhook" for it.
+func (c *cluster) webhookCommand(t *testing.T) func(args ...string) {
+	t.Helper()
+	o, dir := c.command(t, 0), t.TempDir()
+	tool := func(args ...string) string {
+		out, err := o.local(t, args...)
+		if err != nil {
+			t.Fatalf("barrage %s: %v\n%s", strings.Join(args, " "), err, out)
+		}
+		return out
+	}
+	key := filepath.Join(dir, "admin.pem")
+	tool("token", "new-key", "--out", key)
+	pass := file(t, "token", tool("token", "sign", "--key", key, "--user", "ada", "--admin", "admin"))
+	ports := freePorts(t, 2)
+	api, status := fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("127.0.0.1:", ports[1])
+	office := newProcess(t, "federation", o.bin, status, "federation", "--core", strings.Join(c.addresses, ","), "--tls", c.officeDir,
+		"--listen", api, "--ops-listen", status, "--auth-keys", "EdDSA:"+filepath.Join(dir, "admin.pub.pem"),
+		"--webhooks-secret", file(t, "secret", rand.Text()+rand.Text()), "--webhooks-loopback")
+	if err := office.start(); err != nil {
+		t.Fatal(err)
+	}
+	c.waitReady(t, office)
+	return func(args ...string) {
+		tool(append(append([]string{"webhook"}, args...), "--api", "http://"+api, "--token-file", pass)...)
+	}
+}
+
+// shardPublishers connects a client for each of rateRooms rooms of shard 1. It returns a
+// function that publishes messages of 100 B, and prints what they have cost.
+func (c *cluster) shardPublishers(t *testing.T) func(what string, messages int) {
+	t.Helper()
+	var state *rpc.ControlState
+	if err := c.ask(t.Context(), func(ctx context.Context, op rpc.OperatorClient) error {
+		res, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+		state = res.GetState()
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	clients := map[string]*client.Client{} // by room
+	for i := 0; len(clients) < rateRooms; i++ {
+		room := fmt.Sprint("live-", i)
+		if shard, _ := rpc.ShardOf(state, room); shard != 1 {
+			continue
+		}
+		conn, err := client.Dial(t.Context(), client.Config{Endpoints: c.endpoints[1:2], Token: func(context.Context) (string, error) { return c.token(room) }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		clients[room] = conn
+	}
+	coreCPU := func() time.Duration {
+		used, err := proc.Read([]int{c.cores[0].pid(), c.cores[1].pid(), c.cores[2].pid()})
+		if err != nil {
+			t.Skipf("no processor time to read: %v", err)
+		}
+		return used.CPU
+	}
+	message := client.Message{Text: strings.Repeat("x", 100)}
+	return func(what string, messages int) {
+		began, before := time.Now(), coreCPU()
+		var running sync.WaitGroup
+		for room, conn := range clients {
+			var taken atomic.Int64
+			for range rateWindow {
+				running.Go(func() {
+					for taken.Add(1) <= int64(messages/rateRooms) {
+						if _, err := conn.Publish(t.Context(), room, message); err != nil {
+							t.Errorf("%s: %v", what, err)
+							return
+						}
+					}
+				})
+			}
+		}
+		running.Wait()
+		if messages == rateMessages {
+			t.Logf("%-34s %6.0f messages/s acknowledged, %4.1f CPU-µs of all core nodes a message",
+				what+":", rateMessages/time.Since(began).Seconds(), float64((coreCPU()-before).Microseconds())/rateMessages)
+		}
+	}
+}
+
+// A slowReceiver answers after receiverTakes, and accounts for every message.
+type slowReceiver struct {
+	down             atomic.Bool
+	lost             atomic.Uint64 // events of type events.lost
+	skipped, unnamed atomic.Uint64 // messages; of those, without events.lost in their queue
+
+	mu    sync.Mutex            // guards the fields below
+	heads map[string]uint64     // the newest seq, by room
+	lossy [rpc.EventQueues]bool // the queue has had events.lost
+	count uint64                // sum of heads
+	last  time.Time             // when count has last grown
+}
+
+func (r *slowReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	answer := time.After(receiverTakes)
+	var body struct {
+		Data struct {
+			Events []struct {
+				ID, Type, Room string
+				Seq            uint64
+			}
+		}
+	}
+	if r.down.Load() || json.NewDecoder(req.Body).Decode(&body) != nil {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
+	<-answer
+	var queue int
+	if _, err := fmt.Sscanf(body.Data.Events[0].ID, "1-%d-", &queue); err != nil {
+		return // a test event
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range body.Data.Events {
+		if e.Type == rpc.EventLost {
+			r.lost.Add(1)
+			r.lossy[queue] = true
+		}
+		if head := r.heads[e.Room]; e.Seq > head {
+			r.skipped.Add(e.Seq - head - 1)
+			if !r.lossy[queue] {
+				r.unnamed.Add(e.Seq - head - 1)
+			}
+			r.heads[e.Room], r.count, r.last = e.Seq, r.count+e.Seq-head, time.Now()
+		}
+	}
+}
+
+// await returns when the last one of so many messages has arrived.
+func (r *slowReceiver) await(t *testing.T, messages int) (at time.Time) {
+	t.Helper()
+	within(t, "all events arrive", func() error {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if at = r.last; r.count != uint64(messages) {
+			return fmt.Errorf("%d of %d", r.count, messages)
+		}
+		return nil
+	})
+	return at
+}
