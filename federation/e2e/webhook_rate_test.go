@@ -53,9 +53,11 @@ func TestFullWebhookRate(t *testing.T) {
 	publish("the receiver is down", rateMessages)
 	total += rateMessages
 	r.down.Store(false)
+	r.requests.Store(0)
 	began = time.Now()
 	webhook("test", "shop") // ends the wait
-	t.Logf("delivered when the receiver is back: %.0f events/s", rateMessages/r.await(t, total).Sub(began).Seconds())
+	t.Logf("delivered when the receiver is back: %.0f events/s, %d in a request",
+		rateMessages/r.await(t, total).Sub(began).Seconds(), rateMessages/r.requests.Load())
 	if skipped, lost := r.skipped.Load(), r.lost.Load(); skipped > 0 || lost > 0 {
 		t.Fatalf("within the configured bytes: %d messages were skipped, with %d events.lost", skipped, lost)
 	}
@@ -165,6 +167,7 @@ func (c *cluster) shardPublishers(t *testing.T) func(what string, messages int) 
 // A slowReceiver answers after receiverTakes, and accounts for every message.
 type slowReceiver struct {
 	down             atomic.Bool
+	requests         atomic.Uint64 // that were taken
 	lost             atomic.Uint64 // events of type events.lost
 	skipped, unnamed atomic.Uint64 // messages; of those, without events.lost in their queue
 
@@ -190,6 +193,7 @@ func (r *slowReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	<-answer
+	r.requests.Add(1)
 	var queue int
 	if _, err := fmt.Sscanf(body.Data.Events[0].ID, "1-%d-", &queue); err != nil {
 		return // a test event
