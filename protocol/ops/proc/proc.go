@@ -11,10 +11,6 @@ import (
 	"time"
 )
 
-// clockTick is USER_HZ, the unit of /proc/PID/stat: 100 a second on every
-// Linux that Go runs on (man 5 proc).
-const clockTick = time.Second / 100
-
 // Usage is the total of one or several processes.
 type Usage struct {
 	CPU time.Duration // user and system, since their start
@@ -25,49 +21,29 @@ type Usage struct {
 func Read(pids []int) (Usage, error) {
 	var all Usage
 	for _, pid := range pids {
-		u, err := read(strconv.Itoa(pid))
+		cpu, err := cpuOf(pid)
 		if err != nil {
 			return all, fmt.Errorf("read usage of process %d: %w", pid, err)
 		}
-		all.CPU += u.CPU
-		all.RSS += u.RSS
+		all.CPU += cpu
+	}
+	// Reading the memory takes milliseconds, so all clocks are read before it.
+	for _, pid := range pids {
+		rss, err := rssOf(pid)
+		if err != nil {
+			return all, fmt.Errorf("read memory of process %d: %w", pid, err)
+		}
+		all.RSS += rss
 	}
 	return all, nil
 }
 
-func read(pid string) (Usage, error) {
-	stat, err := os.ReadFile("/proc/" + pid + "/stat")
+func rssOf(pid int) (uint64, error) {
+	rollup, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {
-		return Usage{}, err
+		return 0, err
 	}
-	cpu, err := parseStat(stat)
-	if err != nil {
-		return Usage{}, err
-	}
-	rollup, err := os.ReadFile("/proc/" + pid + "/smaps_rollup")
-	if err != nil {
-		return Usage{}, err
-	}
-	rss, err := parseRollup(rollup)
-	return Usage{CPU: cpu, RSS: rss}, err
-}
-
-// parseStat reads utime and stime, fields 14 and 15. The second field is the
-// command's name in parentheses and may hold anything.
-func parseStat(stat []byte) (time.Duration, error) {
-	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 13 {
-		return 0, fmt.Errorf("stat of %d fields", len(fields))
-	}
-	var ticks int64
-	for _, field := range fields[11:13] {
-		n, err := strconv.ParseInt(string(field), 10, 64)
-		if err != nil {
-			return 0, err
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * clockTick, nil
+	return parseRollup(rollup)
 }
 
 func parseRollup(rollup []byte) (uint64, error) {
