@@ -21,7 +21,7 @@ const usage = `Usage: barrage bench MODE [flags]
 Modes
   fanout   members listen, publishers send at a steady rate
   publish  publishers keep a number of messages outstanding: durable throughput
-  idle     members connect, join and wait: memory per connection
+  idle     members connect, join and wait: processor time and memory per connection
   storm    members are cut all at once and resume while messages flow
   soak     SDK clients in every region send messages while you test failures of the
            servers; it has its own flags: barrage bench soak --help

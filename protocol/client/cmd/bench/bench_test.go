@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -152,6 +153,40 @@ func TestPublishersReadBackWhatTheySent(t *testing.T) {
 	}
 }
 
+func TestRoomsOfAConnectionShareWhatIsOutstanding(t *testing.T) {
+	r, err := newRun(mustParse(t, "publish --rooms 40 --connections 3 --outstanding 4 --members 1 --publish-only --warmup 0s --duration 300ms"), io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.close()
+	service := clienttest.New()
+	service.Command = func(string, *wire.ClientFrame) *wire.ServerFrame {
+		if n := r.ledger.Progress().Pending(); n > 4 {
+			t.Errorf("%d messages are outstanding; want at most 4", n)
+		}
+		return nil
+	}
+	r.opt.servers = mustParse(t, "idle --server "+serve(t, service)).servers
+	r.opt.publishTo = r.opt.servers
+	if err := r.publish(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := r.report(); got.Connections != 43 || got.Sent == 0 || got.Delivered != got.Sent || !got.AccountCloses {
+		t.Errorf("%d connections, %+v; want 43, and one delivery of each message", got.Connections, got.Account)
+	}
+}
+
+func TestAJSONBatchIsReadWhateverItsTextsSay(t *testing.T) {
+	text := string(ledger.AppendMessage(nil, 3, 7, 99, 64))
+	frame := protocol.AppendServer(nil, protocol.JSON, &wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{
+		Room: "r", Messages: []*wire.Message{{Seq: 9}, {Seq: 10, Text: text}, {Seq: 11, Text: `{"seq":5,"text":"` + text}},
+	}}})
+	want := []ledger.Delivery{{Seq: 9, Publisher: -1}, {Seq: 10, Publisher: 3, N: 7, Sent: 99}, {Seq: 11, Publisher: -1}}
+	if got := scanBatch(nil, frame); !slices.Equal(got, want) {
+		t.Errorf("got %v; want %v", got, want)
+	}
+}
+
 func TestStormResumesWithoutGap(t *testing.T) {
 	report, err := bench(t, clienttest.New(), "storm --members 30 --rate 200 --warmup 100ms --duration 600ms")
 	if err != nil {
@@ -256,16 +291,22 @@ func mustParse(t *testing.T, args string) options {
 
 func TestUsage(t *testing.T) {
 	for args, want := range map[string]string{
-		"":                               "choose fanout",
-		"fly":                            "choose fanout",
-		"fanout --rate 0":                "--rate",
-		"fanout --size 10":               "--size",
-		"fanout --server http://x":       "begin with ws://",
-		"fanout extra":                   "not a flag",
-		"fanout --server-pid x":          "--server-pid",
-		"fanout --token a --token-key b": "give one of them",
-		"publish --publishers 0":         "--publishers",
-		"fanout --read-back":             "--read-back",
+		"":                         "choose fanout",
+		"fly":                      "choose fanout",
+		"fanout --rate 0":          "--rate",
+		"fanout --size 10":         "--size",
+		"fanout --server http://x": "begin with ws://",
+		"fanout --encoding xml":    "choose proto or json",
+		"idle --encoding json --server tcp://h:1": "needs WebSocket",
+		"publish --publish-only":                  "nobody would check",
+		"publish --connections 17":                "between 1 and 16",
+		"publish --rooms 300 --connections 1":     "between 2 and 300",
+		"idle --settle -1s":                       "--settle",
+		"fanout extra":                            "not a flag",
+		"fanout --server-pid x":                   "--server-pid",
+		"fanout --token a --token-key b":          "give one of them",
+		"publish --publishers 0":                  "--publishers",
+		"fanout --read-back":                      "--read-back",
 		"fanout --duration " + strconv.Quote("x"): "invalid value",
 	} {
 		_, err := parse(strings.Fields(args), io.Discard)

@@ -59,14 +59,18 @@ type session struct {
 func (m *member) connect(ctx context.Context) error {
 	opt := &m.run.opt
 	target := opt.servers[m.number%len(opt.servers)]
+	if opt.scatter {
+		room, place := m.number%opt.rooms, m.number/opt.rooms
+		target = opt.servers[(room+place)%len(opt.servers)]
+	}
 	nc, err := m.run.dialer.Dial(ctx, target, m.number)
 	if err != nil {
 		return err
 	}
 	var received []byte
 	s := &session{m: m, live: make(chan struct{}), ended: make(chan struct{})}
-	if s.websocket = target.Scheme == "ws" || target.Scheme == "wss"; s.websocket {
-		if received, err = lean.Upgrade(nc, target, "barrage.v1.proto"); err != nil {
+	if s.websocket = isWebSocket(target); s.websocket {
+		if received, err = lean.Upgrade(nc, target, "barrage.v1."+opt.encoding.String()); err != nil {
 			nc.Close()
 			return err
 		}
@@ -122,6 +126,10 @@ func (m *member) cut() {
 func (s *session) frames(frames ...*wire.ClientFrame) ([]byte, error) {
 	var out []byte
 	for _, f := range frames {
+		if s.m.run.opt.encoding == protocol.JSON {
+			out = lean.AppendFrame(out, lean.OpText, protocol.AppendClient(nil, protocol.JSON, f))
+			continue
+		}
 		body, err := proto.Marshal(f)
 		if err != nil {
 			return nil, err
@@ -142,6 +150,9 @@ func (s *session) Consume(c *lean.Conn, data []byte) (int, error) {
 	var err error
 	if s.websocket {
 		used, err = lean.Messages(data, c.Write, func(payload []byte) error {
+			if s.m.run.opt.encoding == protocol.JSON {
+				return s.lines(c, payload)
+			}
 			rest, err := s.stream(c, payload)
 			if err == nil && len(rest) > 0 {
 				err = errors.New("a WebSocket message ends inside a frame")
@@ -245,8 +256,8 @@ func (s *session) message(m []byte) error {
 
 // control handles all frames except batches.
 func (s *session) control(c *lean.Conn, frame []byte) error {
-	var f wire.ServerFrame
-	if err := proto.Unmarshal(frame, &f); err != nil {
+	f, err := protocol.DecodeServer(s.m.run.opt.encoding, frame)
+	if err != nil {
 		return fmt.Errorf("decode frame: %w", err)
 	}
 	switch body := f.Body.(type) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
@@ -27,11 +28,15 @@ func (r *run) publish(ctx context.Context) error {
 	if err := r.open(ctx); err != nil {
 		return err
 	}
-	each := max(1, r.opt.outstanding/len(r.publishers))
+	byClient := map[*client.Client][]*publisher{}
+	for _, p := range r.publishers {
+		byClient[p.client] = append(byClient[p.client], p)
+	}
 	return r.load(ctx, func(ctx context.Context) {
 		var all sync.WaitGroup
-		for _, p := range r.publishers {
-			all.Go(func() { p.saturate(ctx, each) })
+		for i, c := range r.clients {
+			each := max(1, (r.opt.outstanding+i)/len(r.clients)) // these add up to --outstanding
+			all.Go(func() { saturate(ctx, byClient[c], each) })
 		}
 		all.Wait()
 	})
@@ -43,14 +48,14 @@ func (r *run) idle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.open(ctx); err != nil {
+	if err := r.measureJoins(ctx); err != nil {
 		return err
 	}
 	if r.before, err = r.measure(); err != nil {
 		return err
 	}
 	fmt.Fprintf(r.stderr, "%6.1fs  %d connected, waiting\n", time.Since(r.began).Seconds(), len(r.members))
-	if err := ledger.Wait(ctx, idleSettle+r.opt.duration); err != nil {
+	if err := ledger.Wait(ctx, r.opt.settle+r.opt.duration); err != nil {
 		return err
 	}
 	if r.after, err = r.measure(); err != nil {
@@ -58,6 +63,33 @@ func (r *run) idle(ctx context.Context) error {
 	}
 	if full := r.after.usage.RSS; full > empty.RSS {
 		r.idleRSS = full - empty.RSS
+	}
+	return nil
+}
+
+// measureJoins connects the members and records what that costs each server process. It
+// includes the warm-up, because servers finish a part of the work after their answer.
+func (r *run) measureJoins(ctx context.Context) error {
+	before := make([]time.Duration, len(r.opt.pids))
+	for i, pid := range r.opt.pids {
+		used, err := proc.Read([]int{pid})
+		if err != nil {
+			return err
+		}
+		before[i] = used.CPU
+	}
+	if err := r.open(ctx); err != nil {
+		return err
+	}
+	if err := ledger.Wait(ctx, r.opt.warmup); err != nil {
+		return err
+	}
+	for i, pid := range r.opt.pids {
+		used, err := proc.Read([]int{pid})
+		if err != nil {
+			return err
+		}
+		r.joinCPU = append(r.joinCPU, (used.CPU-before[i]).Seconds()*1e6/float64(max(1, len(r.members))))
 	}
 	return nil
 }

@@ -29,6 +29,11 @@ type options struct {
 	size        int
 	outstanding int
 	readBack    bool
+	publishOnly bool
+	connections int               // of all publishers; 0: by mode
+	encoding    protocol.Encoding // of the members
+	scatter     bool
+	settle      time.Duration
 	duration    time.Duration
 	warmup      time.Duration
 	drain       time.Duration
@@ -43,6 +48,7 @@ func defaults(mode string) options {
 	o := options{
 		mode: mode, rooms: 1, members: 100, publishers: 1, rate: 20, size: 128, outstanding: 256,
 		duration: 10 * time.Second, warmup: 2 * time.Second, drain: 15 * time.Second, parallel: 32,
+		encoding: protocol.Proto, settle: idleSettle,
 	}
 	switch mode {
 	case "publish":
@@ -61,7 +67,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 		mode, args = args[0], args[1:]
 	}
 	o := defaults(mode)
-	var servers, publishTo, pids string
+	var servers, publishTo, pids, encoding string
 	flags := flag.NewFlagSet("bench "+mode, flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.Usage = func() {
@@ -81,6 +87,11 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.IntVar(&o.size, "size", o.size, "bytes of a message's text")
 	flags.IntVar(&o.outstanding, "outstanding", o.outstanding, "messages without an answer, over all publishers (publish)")
 	flags.BoolVar(&o.readBack, "read-back", false, "publishers read the history after the load instead of listening meanwhile; the rooms' policy must retain all of it (publish)")
+	flags.BoolVar(&o.publishOnly, "publish-only", false, "publishers do not join their rooms, so that only --members receive")
+	flags.IntVar(&o.connections, "connections", 0, "connections that the publishers share; each sends to its rooms in turn (default: one for each publisher in publish, else one for 200 rooms)")
+	flags.StringVar(&encoding, "encoding", "proto", "encoding of the members: proto, or json over WebSocket; publishers use proto")
+	flags.BoolVar(&o.scatter, "scatter", false, "spread the members of each room evenly over all edges of --server")
+	flags.DurationVar(&o.settle, "settle", o.settle, "time for the servers to release memory, in addition to --duration (idle)")
 	flags.DurationVar(&o.duration, "duration", o.duration, "how long to measure")
 	flags.DurationVar(&o.warmup, "warmup", o.warmup, "how long to load before measuring")
 	flags.DurationVar(&o.drain, "drain", o.drain, "how long to wait for what is still on its way at the end")
@@ -110,8 +121,31 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	if o.pids, err = parsePIDs(pids); err != nil {
 		return o, err
 	}
+	if o.encoding, err = parseEncoding(encoding, o.servers); err != nil {
+		return o, err
+	}
 	return o, o.check()
 }
+
+func parseEncoding(name string, servers []*url.URL) (protocol.Encoding, error) {
+	if name == "proto" {
+		return protocol.Proto, nil
+	}
+	if name != "json" {
+		return 0, fmt.Errorf("--encoding %q: choose proto or json", name)
+	}
+	for _, u := range servers {
+		if !isWebSocket(u) {
+			return 0, fmt.Errorf("--encoding json needs WebSocket: give --server a ws:// or wss:// URL instead of %s", u)
+		}
+	}
+	return protocol.JSON, nil
+}
+
+func isWebSocket(u *url.URL) bool { return u.Scheme == "ws" || u.Scheme == "wss" }
+
+// publishersJoin reports whether publishers receive their rooms' messages during the load.
+func (o *options) publishersJoin() bool { return !o.readBack && !o.publishOnly }
 
 func parseServers(flag, text string) ([]*url.URL, error) {
 	var list []*url.URL
@@ -150,6 +184,8 @@ func parsePIDs(text string) ([]int, error) {
 }
 
 func (o *options) check() error {
+	all := o.rooms * o.publishers
+	fewest := max(o.publishers, (all+protocol.MaxRooms-1)/protocol.MaxRooms)
 	switch {
 	case o.rooms < 1:
 		return fmt.Errorf("--rooms %d: at least 1", o.rooms)
@@ -165,6 +201,12 @@ func (o *options) check() error {
 		return fmt.Errorf("%d publishers: at most %d", o.rooms*o.publishers, 0xffff)
 	case o.readBack && (o.mode != "publish" || o.members > 0):
 		return fmt.Errorf("--read-back: only publish without --members can read after the load")
+	case o.publishOnly && o.members == 0:
+		return fmt.Errorf("--publish-only: nobody would check the messages; add --members, or use --read-back instead")
+	case o.connections != 0 && (o.connections < fewest || o.connections > all):
+		return fmt.Errorf("--connections %d: between %d and %d, since each has the publishers of 1 to %d different rooms", o.connections, fewest, all, protocol.MaxRooms)
+	case o.settle < 0:
+		return fmt.Errorf("--settle %v: must not be negative", o.settle)
 	case o.token != "" && o.tokenKey != "":
 		return fmt.Errorf("--token and --token-key: give one of them")
 	}

@@ -23,7 +23,7 @@ const dialTimeout = 15 * time.Second
 const publishTimeout = 30 * time.Second
 
 // A publisher sends to one room through the real SDK. It is also a member of the room,
-// except with --read-back.
+// except with --read-back or --publish-only.
 type publisher struct {
 	run    *run
 	id     int // number in the ledger
@@ -55,7 +55,7 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 	r.clients = append(r.clients, c)
 	for i, p := range publishers {
 		p.client, p.name = c, rooms[i]
-		if r.opt.readBack {
+		if !r.opt.publishersJoin() {
 			continue
 		}
 		if _, err := c.Join(ctx, p.name, client.JoinOptions{}, client.Events{OnMessages: p.receive, OnGap: p.gap}); err != nil {
@@ -74,6 +74,9 @@ func (p *publisher) readAll(ctx context.Context) error {
 				return err
 			}
 			continue
+		}
+		if e := (*protocol.Error)(nil); errors.As(err, &e) && e.Code == protocol.NotFound {
+			return nil // a short load may not reach every room; otherwise the ledger counts a loss
 		}
 		if err != nil {
 			return fmt.Errorf("read back %s from %d: %w", p.name, next, err)
@@ -138,16 +141,18 @@ func pace(ctx context.Context, publishers []*publisher, rate float64) {
 	ledger.Pace(ctx, rate, func(i int, due int64) { publishers[i%len(publishers)].send(due, nil) })
 }
 
-// saturate keeps this number of messages outstanding until ctx ends.
-func (p *publisher) saturate(ctx context.Context, outstanding int) {
+// saturate keeps this number of messages outstanding until ctx ends. The publishers take
+// turns.
+func saturate(ctx context.Context, publishers []*publisher, outstanding int) {
 	slots := make(chan struct{}, outstanding)
-	for {
+	release := func() { <-slots }
+	for i := 0; ; i++ {
 		select {
 		case <-ctx.Done():
 			return
 		case slots <- struct{}{}:
 		}
-		p.send(ledger.Now(), func() { <-slots })
+		publishers[i%len(publishers)].send(ledger.Now(), release)
 	}
 }
 

@@ -35,6 +35,7 @@ type Report struct {
 	ClientCPUSeconds  float64   `json:"client_cpu_seconds"`
 	CPUPerAck         float64   `json:"server_cpu_us_per_acknowledged,omitempty"`
 	CPUPerDelivery    float64   `json:"server_cpu_us_per_delivery,omitempty"`
+	CPUPerJoin        []float64 `json:"server_cpu_us_per_join,omitempty"` // connect included; in the order of --server-pid
 	ServerRSS         uint64    `json:"server_rss_bytes,omitempty"`
 	RSSPerConnection  float64   `json:"server_rss_bytes_per_connection,omitempty"`
 	RateLimited       uint64    `json:"rate_limited"` // publishes refused by a rate limit and retried
@@ -77,6 +78,7 @@ func (r *run) report() Report {
 	}
 	rep.ServerRSS = r.after.usage.RSS
 	if len(r.members) > 0 && o.mode == "idle" {
+		rep.CPUPerJoin = r.joinCPU
 		rep.RSSPerConnection = float64(r.idleRSS) / float64(len(r.members))
 	}
 	r.mu.Lock()
@@ -116,6 +118,7 @@ func (rep Report) print(w io.Writer) {
 		}
 		if rep.Mode == "idle" {
 			fmt.Fprintf(w, "  %.1f KB resident per connection\n", rep.RSSPerConnection/1e3)
+			fmt.Fprintf(w, "  CPU-µs per connect and join, by process: %.0f\n", rep.CPUPerJoin)
 		}
 	}
 	if rep.Storm != nil {

@@ -18,6 +18,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
+// readers is how many rooms are read back at the same time.
+const readers = 4
+
 // A run is one benchmark from the first connection to the report.
 type run struct {
 	opt    options
@@ -35,6 +38,7 @@ type run struct {
 	before   span // at the end of the warm-up
 	after    span // at the end of the load
 	idleRSS  uint64
+	joinCPU  []float64 // µs for each member, by server process
 	recovery *Recovery
 
 	mu   sync.Mutex // guards the fields below
@@ -91,21 +95,18 @@ func (r *run) open(ctx context.Context) error {
 		r.members = append(r.members, &member{run: r, number: n, room: r.roomName(room), track: r.ledger.Member(room)})
 	}
 	for i, p := range r.publishers {
-		p.track = r.ledger.Member(i % r.opt.rooms)
+		if r.opt.publishersJoin() || r.opt.readBack && i < r.opt.rooms {
+			p.track = r.ledger.Member(i % r.opt.rooms)
+		}
 	}
 	if err := r.each(ctx, r.members, "connected", (*member).connect); err != nil {
 		return fmt.Errorf("connect members: %w", reachable(err, "--server"))
 	}
-	perClient := roomsPerClient
-	if r.opt.mode == "publish" {
-		perClient = 1
-	}
 	for first := 0; first < len(r.publishers); {
-		room := first % r.opt.rooms
-		n := min(perClient, r.opt.rooms-room)
+		n := r.nextClient(first)
 		rooms := make([]string, n)
 		for i := range rooms {
-			rooms[i] = r.roomName(room + i)
+			rooms[i] = r.roomName((first + i) % r.opt.rooms)
 		}
 		if err := r.openClient(ctx, len(r.clients), rooms, r.publishers[first:first+n]); err != nil {
 			return err
@@ -113,6 +114,18 @@ func (r *run) open(ctx context.Context) error {
 		first += n
 	}
 	return nil
+}
+
+// nextClient returns how many publishers, from first on, share the next connection.
+func (r *run) nextClient(first int) int {
+	switch {
+	case r.opt.connections > 0:
+		return (len(r.publishers) - first) / (r.opt.connections - len(r.clients))
+	case r.opt.mode == "publish":
+		return 1
+	default:
+		return min(roomsPerClient, r.opt.rooms-first%r.opt.rooms)
+	}
 }
 
 // reachable adds advice to a network error.
@@ -179,17 +192,17 @@ func (r *run) load(ctx context.Context, send func(context.Context)) error {
 
 func (r *run) answered() bool { return r.ledger.Progress().Pending() == 0 }
 
-// readBack lets the publishers read their rooms' history.
+// readBack lets one publisher of each room read its history.
 func (r *run) readBack(ctx context.Context) error {
 	if err := r.settle(ctx, r.answered); err != nil {
 		return err
 	}
-	for _, p := range r.publishers {
-		if err := p.readAll(ctx); err != nil {
-			return err
-		}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(readers)
+	for _, p := range r.publishers[:r.opt.rooms] {
+		group.Go(func() error { return p.readAll(ctx) })
 	}
-	return nil
+	return group.Wait()
 }
 
 // settle waits until done returns true, or until --drain has passed.

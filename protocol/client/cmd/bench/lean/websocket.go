@@ -18,7 +18,7 @@ import (
 // WebSocket opcodes (RFC 6455, section 5.2).
 const (
 	opContinuation = 0x0
-	opText         = 0x1
+	OpText         = 0x1
 	OpBinary       = 0x2
 	opClose        = 0x8
 	opPing         = 0x9
@@ -138,7 +138,7 @@ func Messages(data []byte, write func([]byte) error, each func(payload []byte) e
 		}
 		used += size
 		switch op {
-		case opText, OpBinary, opContinuation:
+		case OpText, OpBinary, opContinuation:
 			err = each(payload)
 		case opPing:
 			err = write(AppendFrame(nil, opPong, payload))
