@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/centrifugal/centrifuge"
 	"github.com/centrifugal/protocol"
+
+	"github.com/barrage-im/barrage/protocol/client/cmd/bench/lean"
 )
 
 const centrifugePath = "/connection/websocket"
@@ -43,6 +46,13 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	if err != nil {
 		return err
 	}
+	if c.TLS != "" {
+		config, err := c.tlsConfig()
+		if err != nil {
+			return err
+		}
+		listener = tls.NewListener(listener, config)
+	}
 	web := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	go func() {
 		<-ctx.Done()
@@ -55,53 +65,66 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	return nil
 }
 
-// measureCentrifuge: fan-out over WebSocket in protobuf.
+// measureCentrifuge: fan-out over WebSocket.
 func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "centrifuge protobuf WebSocket", Version: moduleVersion("github.com/centrifugal/centrifuge"), Note: "memory broker, no history"}
 	ports, err := freePorts(1)
 	if err != nil {
 		return result, err
 	}
-	s, err := startServer(ctx, "centrifuge", serverConfig{Name: "c1", Port: ports[0]})
+	s, err := startServer(ctx, "centrifuge", serverConfig{Name: "c1", Port: ports[0], TLS: o.tls})
 	if err != nil {
 		return result, err
 	}
 	defer s.stop()
-	hello, err := commands(
-		&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{}},
-		&protocol.Command{Id: 2, Subscribe: &protocol.SubscribeRequest{Channel: "room"}},
-	)
-	if err != nil {
-		return result, err
-	}
 	target := &url.URL{Scheme: "ws", Host: fmt.Sprintf("127.0.0.1:%d", ports[0]), Path: centrifugePath}
-	return result, fanout(ctx, o, target, dialect{
-		subprotocol: "centrifuge-protobuf",
-		op:          0x2,
-		hello:       hello,
-		ready:       []byte{0x08, 0x02}, // the reply with id 2
-		ping:        []byte{0x00}, pong: []byte{0x00},
-		publish: func(dst, text []byte) []byte {
-			command, err := commands(&protocol.Command{Id: 3, Publish: &protocol.PublishRequest{Channel: "room", Data: text}})
-			if err != nil {
-				panic(err) // plain fields always marshal
-			}
-			return append(dst, command...)
-		},
-	}, []*process{s}, &result)
+	d := centrifugeProtobuf
+	if o.json {
+		d, result.Peer = centrifugeJSON, "centrifuge JSON WebSocket"
+	}
+	err = fanout(ctx, o, target, d, []*process{s}, &result)
+	return result, err
+}
+
+var centrifugeProtobuf = dialect{
+	subprotocol: "centrifuge-protobuf",
+	op:          lean.OpBinary,
+	hello: func(room string) []byte {
+		return commands(
+			&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{}},
+			&protocol.Command{Id: 2, Subscribe: &protocol.SubscribeRequest{Channel: room}},
+		)
+	},
+	ready: []byte{0x08, 0x02}, // the reply with id 2
+	ping:  []byte{0x00}, pong: []byte{0x00},
+	publish: func(room string, text []byte) []byte {
+		return commands(&protocol.Command{Id: 3, Publish: &protocol.PublishRequest{Channel: room, Data: text}})
+	},
+}
+
+var centrifugeJSON = dialect{
+	op: lean.OpText,
+	hello: func(room string) []byte {
+		return fmt.Appendf(nil, `{"id":1,"connect":{}}`+"\n"+`{"id":2,"subscribe":{"channel":%q}}`, room)
+	},
+	ready: []byte(`"id":2`),
+	ping:  []byte("{}"), pong: []byte("{}"),
+	publish: func(room string, text []byte) []byte {
+		return fmt.Appendf(nil, `{"id":3,"publish":{"channel":%q,"data":%q}}`, room, text)
+	},
 }
 
 // commands encodes commands one after the other, each behind its length.
-func commands(list ...*protocol.Command) ([]byte, error) {
+func commands(list ...*protocol.Command) []byte {
 	var out []byte
 	for _, c := range list {
 		command, err := protocol.NewProtobufCommandEncoder().Encode(c)
 		if err != nil {
-			return nil, err
+			panic(err) // plain fields always marshal
 		}
 		out = append(out, command...)
 	}
-	return out, nil
+	return out
 }
 
 func moduleVersion(path string) string {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -16,10 +15,7 @@ const drain = 15 * time.Second
 // measure puts load on the servers through send, for warm-up and measurement, and fills
 // in the result.
 func measure(ctx context.Context, o options, l *ledger.Ledger, servers []*process, result *Result, send func(context.Context)) error {
-	var pids []int
-	for _, s := range servers {
-		pids = append(pids, s.pid())
-	}
+	pids := pidsOf(servers)
 	loading, stop := context.WithCancel(ctx)
 	defer stop()
 	var sender sync.WaitGroup

@@ -28,6 +28,10 @@ import (
 
 // options of one measurement.
 type options struct {
+	rooms       int
+	streams     int
+	json        bool
+	tls         string
 	members     int
 	rate        float64
 	size        int
@@ -54,11 +58,13 @@ type Result struct {
 
 	ledger.Account
 
-	AckedPerSecond   float64 `json:"acknowledged_per_second"`
-	ServerCPUSeconds float64 `json:"server_cpu_seconds"`
-	CPUPerAck        float64 `json:"server_cpu_us_per_acknowledged,omitempty"`
-	CPUPerDelivery   float64 `json:"server_cpu_us_per_delivery,omitempty"`
-	ServerRSS        uint64  `json:"server_rss_bytes"`
+	AckedPerSecond   float64   `json:"acknowledged_per_second"`
+	ServerCPUSeconds float64   `json:"server_cpu_seconds"`
+	CPUPerAck        float64   `json:"server_cpu_us_per_acknowledged,omitempty"`
+	CPUPerDelivery   float64   `json:"server_cpu_us_per_delivery,omitempty"`
+	CPUPerJoin       []float64 `json:"server_cpu_us_per_join,omitempty"`
+	RSSPerConnection float64   `json:"server_rss_bytes_per_connection,omitempty"`
+	ServerRSS        uint64    `json:"server_rss_bytes"`
 }
 
 func main() {
@@ -89,10 +95,14 @@ func run(ctx context.Context, args []string) error {
 	}
 	var o options
 	flags := flag.NewFlagSet("peers "+args[0], flag.ContinueOnError)
-	flags.IntVar(&o.members, "members", 1000, "members of the room (nats, centrifuge)")
-	flags.Float64Var(&o.rate, "rate", 20, "messages per second (nats, centrifuge)")
+	flags.IntVar(&o.rooms, "rooms", 1, "rooms: subjects or channels")
+	flags.IntVar(&o.streams, "streams", 1, "streams that the rooms are spread over (jetstream)")
+	flags.BoolVar(&o.json, "json", false, "use JSON instead of protobuf (centrifuge)")
+	flags.StringVar(&o.tls, "tls", "", "directory with tls.crt and tls.key for 127.0.0.1; SSL_CERT_FILE must name their authority (nats, centrifuge)")
+	flags.IntVar(&o.members, "members", 1000, "members of each room (nats, centrifuge)")
+	flags.Float64Var(&o.rate, "rate", 20, "messages per second over all rooms; 0: nobody speaks")
 	flags.IntVar(&o.size, "size", 128, "bytes of a message")
-	flags.IntVar(&o.outstanding, "outstanding", 256, "messages without an answer (jetstream)")
+	flags.IntVar(&o.outstanding, "outstanding", 256, "messages without an answer; 0: send at --rate (jetstream)")
 	flags.IntVar(&o.publishers, "publishers", 16, "publishing connections (jetstream)")
 	flags.DurationVar(&o.duration, "duration", 10*time.Second, "how long to measure")
 	flags.DurationVar(&o.warmup, "warmup", 2*time.Second, "how long to load before measuring")
@@ -100,6 +110,9 @@ func run(ctx context.Context, args []string) error {
 	flags.BoolVar(&o.sync, "sync", true, "sync_interval: always (jetstream)")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
+	}
+	if o.streams < 1 || o.rooms < o.streams || o.publishers < 1 || o.members < 1 {
+		return errors.New("--streams, --publishers and --members must be at least 1, and --rooms at least --streams")
 	}
 	result, err := peers[args[0]](ctx, o)
 	if err != nil {

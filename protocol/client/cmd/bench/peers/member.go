@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/lean"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // A dialect describes the differences between the WebSocket protocols of the servers. The
@@ -18,10 +19,10 @@ import (
 type dialect struct {
 	subprotocol string
 	op          byte
-	hello       []byte // joins the room
-	ready       []byte // part of the answer that confirms the join
-	ping, pong  []byte // the server's ping, and the answer that it requires
-	publish     func(dst, text []byte) []byte
+	hello       func(room string) []byte // joins the room
+	ready       []byte                   // part of the answer that confirms the join
+	ping, pong  []byte                   // the server's ping, and the answer that it requires
+	publish     func(room string, text []byte) []byte
 }
 
 // member is one connection that listens.
@@ -91,7 +92,9 @@ func (m *member) Closed(error) {
 	}
 }
 
-// fanout measures one publisher and o.members members at target.
+func roomName(i int) string { return fmt.Sprintf("room%d", i) }
+
+// fanout measures one publisher and the members of all rooms at target.
 func fanout(ctx context.Context, o options, target *url.URL, d dialect, servers []*process, result *Result) error {
 	loop, err := lean.NewLoop()
 	if err != nil {
@@ -99,13 +102,22 @@ func fanout(ctx context.Context, o options, target *url.URL, d dialect, servers 
 	}
 	defer loop.Close()
 	l := ledger.New()
-	id := l.Publisher(0)
+	for room := range o.rooms {
+		l.Publisher(room) // it gets the number of its room
+	}
+	if o.tls != "" {
+		target.Scheme = "wss"
+	}
+	empty, err := proc.Read(pidsOf(servers))
+	if err != nil {
+		return err
+	}
 	var lost atomic.Uint64
-	members := make([]*member, o.members+1)
+	members := make([]*member, o.rooms*o.members+1)
 	for i := range members {
 		members[i] = &member{d: d, in: make(chan struct{}), lost: &lost}
 		if i > 0 {
-			members[i].track = l.Member(0)
+			members[i].track = l.Member(i % o.rooms)
 		}
 	}
 	defer func() {
@@ -115,7 +127,7 @@ func fanout(ctx context.Context, o options, target *url.URL, d dialect, servers 
 	}()
 	var publisher *lean.Conn
 	group, gctx := errgroup.WithContext(ctx)
-	group.SetLimit(16)
+	group.SetLimit(32) // as in "barrage bench"
 	for i, m := range members {
 		group.Go(func() error {
 			nc, err := lean.Dialer{}.Dial(gctx, target, i)
@@ -131,10 +143,11 @@ func fanout(ctx context.Context, o options, target *url.URL, d dialect, servers 
 			if err != nil {
 				return err
 			}
+			room := roomName(i % o.rooms)
 			if i == 0 {
-				publisher = c
+				publisher, room = c, "publisher" // so it receives nothing
 			}
-			if err := c.Write(lean.AppendFrame(nil, d.op, d.hello)); err != nil {
+			if err := c.Write(lean.AppendFrame(nil, d.op, d.hello(room))); err != nil {
 				return err
 			}
 			select {
@@ -148,12 +161,20 @@ func fanout(ctx context.Context, o options, target *url.URL, d dialect, servers 
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("connect members: %w", err)
 	}
+	joined, err := proc.Read(pidsOf(servers))
+	if err != nil {
+		return err
+	}
 	var failed error
 	err = measure(ctx, o, l, servers, result, func(ctx context.Context) {
-		ledger.Pace(ctx, o.rate, func(_ int, due int64) {
+		if o.rate <= 0 {
+			return
+		}
+		ledger.Pace(ctx, o.rate, func(i int, due int64) {
+			id := i % o.rooms
 			n := l.Sent(id)
 			text := ledger.AppendMessage(nil, id, n, due, o.size)
-			if err := publisher.Write(lean.AppendFrame(nil, d.op, d.publish(nil, text))); err != nil {
+			if err := publisher.Write(lean.AppendFrame(nil, d.op, d.publish(roomName(id), text))); err != nil {
 				failed = err
 				l.Refused(id, err.Error())
 				return
@@ -164,6 +185,8 @@ func fanout(ctx context.Context, o options, target *url.URL, d dialect, servers 
 		})
 	})
 	result.Rate, result.CPUPerAck = o.rate, 0
+	result.CPUPerJoin = []float64{(joined.CPU - empty.CPU).Seconds() * 1e6 / float64(len(members))}
+	result.RSSPerConnection = (float64(result.ServerRSS) - float64(empty.RSS)) / float64(len(members))
 	if n := lost.Load(); n > 0 {
 		result.Problems = append(result.Problems, fmt.Sprintf("%d connections broke", n))
 	}

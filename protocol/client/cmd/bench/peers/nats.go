@@ -8,14 +8,22 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
 )
+
+// retries is how often a message is sent again, every 250 ms, while its stream has no leader.
+const retries = 40
+
+// maxPending bounds the unanswered messages of a connection to JetStream.
+const maxPending = 1 << 16
 
 func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 	opts := &server.Options{ServerName: c.Name, Host: "127.0.0.1", Port: c.Port, NoLog: true, NoSigs: true}
@@ -29,6 +37,13 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 		opts.Port = -1
 		opts.Websocket = server.WebsocketOpts{Host: "127.0.0.1", Port: c.Port, NoTLS: true}
 		opts.MaxPending = 512 << 20 // never disconnect a slow member
+	}
+	if c.TLS != "" {
+		config, err := c.tlsConfig()
+		if err != nil {
+			return err
+		}
+		opts.Websocket.NoTLS, opts.Websocket.TLSConfig = false, config
 	}
 	s, err := server.NewServer(opts)
 	if err != nil {
@@ -52,25 +67,27 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 	if err != nil {
 		return result, err
 	}
-	s, err := startServer(ctx, "nats", serverConfig{Name: "n1", Port: ports[0]})
+	s, err := startServer(ctx, "nats", serverConfig{Name: "n1", Port: ports[0], TLS: o.tls})
 	if err != nil {
 		return result, err
 	}
 	defer s.stop()
 	target := &url.URL{Scheme: "ws", Host: fmt.Sprintf("127.0.0.1:%d", ports[0]), Path: "/"}
 	return result, fanout(ctx, o, target, dialect{
-		op:    0x2,
-		hello: []byte("CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":false,\"protocol\":1}\r\nSUB room 1\r\nPING\r\n"),
+		op: 0x2,
+		hello: func(room string) []byte {
+			return []byte("CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":false,\"protocol\":1}\r\nSUB " + room + " 1\r\nPING\r\n")
+		},
 		ready: []byte("PONG\r\n"),
 		ping:  []byte("PING\r\n"), pong: []byte("PONG\r\n"),
-		publish: func(dst, text []byte) []byte {
-			dst = fmt.Appendf(dst, "PUB room %d\r\n", len(text))
+		publish: func(room string, text []byte) []byte {
+			dst := fmt.Appendf(nil, "PUB %s %d\r\n", room, len(text))
 			return append(append(dst, text...), "\r\n"...)
 		},
 	}, []*process{s}, &result)
 }
 
-// measureJetStream: durable publishes to a stream with three replicas.
+// measureJetStream: durable publishes to streams with three replicas.
 func measureJetStream(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "nats-server JetStream R3 file", Version: server.VERSION, Note: "sync_interval: always; no deduplication"}
 	if !o.sync {
@@ -104,7 +121,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	l := ledger.New()
 	o.members = 0
 	result.Outstanding = o.outstanding
-	publishers, err := openStream(ctx, o, ports[:3], l)
+	publishers, err := openStreams(ctx, o, ports[:3], l)
 	defer func() {
 		for _, p := range publishers {
 			p.nc.Close()
@@ -115,16 +132,30 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	}
 	err = measure(ctx, o, l, servers, &result, func(ctx context.Context) {
 		var all sync.WaitGroup
-		for _, p := range publishers {
-			all.Go(func() { p.saturate(ctx, max(1, o.outstanding/len(publishers)), o.size) })
+		var sent atomic.Int64
+		next := func() string { // the rooms take turns
+			room := int(sent.Add(1)) % o.rooms
+			return fmt.Sprintf("s%d.%d", room%o.streams, room)
+		}
+		// Streams answer in any order, so each outstanding message has its own goroutine.
+		for i := range o.outstanding {
+			all.Go(func() {
+				for ctx.Err() == nil {
+					publishers[i%len(publishers)].publish(next(), ledger.Now(), o.size)
+				}
+			})
+		}
+		if o.outstanding == 0 && o.rate > 0 {
+			ledger.Pace(ctx, o.rate, func(i int, due int64) {
+				all.Go(func() { publishers[i%len(publishers)].publish(next(), due, o.size) })
+			})
 		}
 		all.Wait()
 	})
 	return result, err
 }
 
-// streamPublisher is one connection that publishes to its own subject of the
-// one stream.
+// streamPublisher is one connection that publishes.
 type streamPublisher struct {
 	nc     *nats.Conn
 	js     jetstream.JetStream
@@ -132,7 +163,7 @@ type streamPublisher struct {
 	id     int
 }
 
-func openStream(ctx context.Context, o options, ports []int, l *ledger.Ledger) ([]*streamPublisher, error) {
+func openStreams(ctx context.Context, o options, ports []int, l *ledger.Ledger) ([]*streamPublisher, error) {
 	var publishers []*streamPublisher
 	for i := range o.publishers {
 		// Each connects to any node, as NATS clients do: they do not search for the
@@ -143,69 +174,52 @@ func openStream(ctx context.Context, o options, ports []int, l *ledger.Ledger) (
 		}
 		p := &streamPublisher{nc: nc, ledger: l, id: l.Publisher(i)}
 		publishers = append(publishers, p)
-		if p.js, err = jetstream.New(nc, jetstream.WithPublishAsyncMaxPending(2*o.outstanding)); err != nil {
+		if p.js, err = jetstream.New(nc, jetstream.WithPublishAsyncMaxPending(maxPending), jetstream.WithPublishAsyncTimeout(drain)); err != nil {
 			return publishers, err
 		}
 	}
-	if len(publishers) == 0 {
-		return nil, errors.New("--publishers: at least 1")
-	}
-	deadline, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for { // the cluster elects its leader first
-		attempt, cancel := context.WithTimeout(deadline, 2*time.Second)
-		_, err := publishers[0].js.CreateStream(attempt, jetstream.StreamConfig{
-			Name: "ROOMS", Subjects: []string{"room.*"}, Storage: jetstream.FileStorage, Replicas: 3,
+	var group errgroup.Group
+	group.SetLimit(16)
+	for i := range o.streams {
+		group.Go(func() error { return createStream(ctx, publishers[0].js, fmt.Sprintf("s%d", i)) })
+	}
+	return publishers, group.Wait()
+}
+
+// createStream retries until ctx ends, because the cluster elects its leader first.
+func createStream(ctx context.Context, js jetstream.JetStream, name string) error {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		_, err := js.CreateStream(attempt, jetstream.StreamConfig{
+			Name: name, Subjects: []string{name + ".*"}, Storage: jetstream.FileStorage, Replicas: 3,
 		})
+		if err == nil { // a stream exists before its leader accepts messages
+			_, err = js.Publish(attempt, name+".ready", nil)
+		}
 		cancel()
 		if err == nil {
-			return publishers, nil
+			return nil
 		}
-		if wait(deadline, 200*time.Millisecond) != nil {
-			return publishers, fmt.Errorf("create stream: %w", err)
+		if ledger.Wait(ctx, 200*time.Millisecond) != nil {
+			return fmt.Errorf("create stream %s: %w", name, err)
 		}
 	}
 }
 
-func (p *streamPublisher) saturate(ctx context.Context, outstanding, size int) {
-	slots := make(chan struct{}, outstanding)
-	subject := fmt.Sprintf("room.%d", p.id)
-	var answers sync.WaitGroup
-	defer answers.Wait()
-	// A slot's goroutine waits for the answers one after the other, as they are
-	// given in order.
-	type sent struct {
-		n      uint32
-		at     int64
-		answer jetstream.PubAckFuture
+// publish sends one message and records its answer.
+func (p *streamPublisher) publish(subject string, due int64, size int) {
+	n := p.ledger.Sent(p.id)
+	answer, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, due, size), jetstream.WithRetryAttempts(retries))
+	if err != nil {
+		p.ledger.Refused(p.id, err.Error())
+		return
 	}
-	flying := make(chan sent, outstanding)
-	answers.Go(func() {
-		for s := range flying {
-			select {
-			case <-s.answer.Ok():
-				p.ledger.Acked(p.id, s.n, s.at, ledger.Now())
-			case err := <-s.answer.Err():
-				p.ledger.Unknown(p.id, s.n, err.Error())
-			}
-			<-slots
-		}
-	})
-	defer close(flying)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case slots <- struct{}{}:
-		}
-		at := ledger.Now()
-		n := p.ledger.Sent(p.id)
-		answer, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, at, size))
-		if err != nil {
-			p.ledger.Refused(p.id, err.Error())
-			<-slots
-			continue
-		}
-		flying <- sent{n, at, answer}
+	select {
+	case <-answer.Ok():
+		p.ledger.Acked(p.id, n, due, ledger.Now())
+	case err := <-answer.Err():
+		p.ledger.Unknown(p.id, n, err.Error())
 	}
 }

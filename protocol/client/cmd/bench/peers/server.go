@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 )
@@ -30,6 +32,12 @@ type serverConfig struct {
 	Routes  []int // JetStream: everybody's
 	Sync    bool
 	Cluster bool
+	TLS     string // directory with tls.crt and tls.key; empty: no TLS
+}
+
+func (c serverConfig) tlsConfig() (*tls.Config, error) {
+	pair, err := tls.LoadX509KeyPair(filepath.Join(c.TLS, "tls.crt"), filepath.Join(c.TLS, "tls.key"))
+	return &tls.Config{Certificates: []tls.Certificate{pair}}, err
 }
 
 // roles are the servers that this program can run.
@@ -99,7 +107,13 @@ func startServer(ctx context.Context, role string, config serverConfig) (*proces
 	return s, nil
 }
 
-func (s *process) pid() int { return s.cmd.Process.Pid }
+func pidsOf(servers []*process) []int {
+	var pids []int
+	for _, s := range servers {
+		pids = append(pids, s.cmd.Process.Pid)
+	}
+	return pids
+}
 
 // stop ends the process and waits for it.
 func (s *process) stop() {
@@ -111,7 +125,7 @@ func (s *process) stop() {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Second):
 		s.cmd.Process.Kill() //nolint:errcheck // an error means that it has ended already
 		<-ended
 	}
