@@ -4,21 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
 	"github.com/barrage-im/barrage/protocol/peer/pki"
-	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -27,13 +24,29 @@ const (
 	startTimeout = time.Minute
 )
 
-// A cluster is three core nodes and three edges as an operator would run them,
-// a pair in each of the regions r1, r2 and r3, with the leaders in r1.
+// A setup describes the cluster that a trial needs.
+type setup struct {
+	shards     int
+	edges      int
+	processors int  // of each process; 0: all
+	fresh      bool // earlier load would change the figure, so the cluster is not shared
+}
+
+var (
+	usual = setup{shards: 1, edges: nodes}
+	fresh = setup{shards: 1, edges: nodes, fresh: true}
+)
+
+// A cluster is three core nodes in the regions r1, r2 and r3, with the leaders in r1, and
+// edges that are spread over these regions.
 type cluster struct {
+	setup    setup
+	log      *os.File // of all servers
 	dir      string
 	cores    []*exec.Cmd
 	edges    []*exec.Cmd
 	ws       []string // the edges' WebSocket URLs
+	wss      []string
 	tcp      []string
 	key      string   // private key file that tokens are signed with
 	env      []string // of the servers
@@ -42,13 +55,39 @@ type cluster struct {
 	ready    []string // readiness URLs
 }
 
-func startCluster(ctx context.Context, barrage, dir string, log *os.File, env []string) (_ *cluster, err error) {
-	c := &cluster{dir: dir, env: env, key: filepath.Join(dir, "tokens.key")}
+// use returns the running cluster if it fits, or else replaces it.
+func (s *suite) use(ctx context.Context, on setup) (_ *cluster, err error) {
+	if s.cluster == nil || s.cluster.setup != on || on.fresh {
+		s.stopCluster()
+		s.cluster, err = s.startCluster(ctx, on)
+	}
+	return s.cluster, err
+}
+
+func (s *suite) stopCluster() {
+	if s.cluster != nil {
+		s.cluster.stop()
+		s.cluster = nil
+	}
+}
+
+func (s *suite) startCluster(ctx context.Context, on setup) (_ *cluster, err error) {
+	dir, err := os.MkdirTemp(s.work, "cluster")
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{setup: on, dir: dir, env: environment(on.processors), key: filepath.Join(dir, "tokens.key")}
+	if c.log, err = os.Create(filepath.Join(dir, "log")); err != nil {
+		return nil, err
+	}
 	defer func() {
 		if err != nil {
+			err = fmt.Errorf("start a cluster: %w\nlast lines of the servers:\n%s", err, c.lastLines())
 			c.stop()
 		}
 	}()
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
 	ca, err := pki.NewCA("bench", time.Now())
 	if err != nil {
 		return nil, err
@@ -56,7 +95,7 @@ func startCluster(ctx context.Context, barrage, dir string, log *os.File, env []
 	if err := c.keys(ca); err != nil {
 		return nil, err
 	}
-	ports, err := freePorts(2*nodes + 3*nodes)
+	ports, err := freePorts(2*nodes + 4*on.edges)
 	if err != nil {
 		return nil, err
 	}
@@ -75,21 +114,31 @@ func startCluster(ctx context.Context, barrage, dir string, log *os.File, env []
 			"--ops-listen", ops, "--home", "r1", "--survive", "region", "--log-level", "warn",
 		}
 		if i == 0 {
-			args = append(args, "--bootstrap")
+			args = append(args, "--bootstrap", "--shards", strconv.Itoa(on.shards))
 		} else {
 			args = append(args, "--join", c.address[0])
 		}
-		cmd, err := c.start(ca, pki.Core, name, barrage, log, args)
+		cmd, err := c.start(ca, pki.Core, name, s.barrage, args)
 		if err != nil {
 			return nil, err
 		}
 		c.cores = append(c.cores, cmd)
 		c.ready = append(c.ready, "http://"+ops+"/readyz")
+		// A process that starts too early waits for seconds before it tries again.
+		if err := retry(ctx, func() error { return get(ctx, c.ready[i]) }); err != nil {
+			return nil, err
+		}
 	}
-	for i := range nodes {
-		name, ws, tcp, ops := fmt.Sprintf("e%d", i+1), next(), next(), next()
-		cmd, err := c.start(ca, pki.Edge, name, barrage, log, []string{
-			"edge-node", "--name", name, "--region", fmt.Sprintf("r%d", i+1), "--core", c.address[i],
+	for _, step := range []func(context.Context) error{c.openRates, c.formed} {
+		if err := retry(ctx, func() error { return step(ctx) }); err != nil {
+			return nil, err
+		}
+	}
+	for i := range on.edges {
+		name, ws, wss, tcp, ops := fmt.Sprintf("e%d", i+1), next(), next(), next(), next()
+		cmd, err := c.start(ca, pki.Edge, name, s.barrage, []string{
+			"edge-node", "--name", name, "--region", fmt.Sprintf("r%d", i%nodes+1), "--core", c.address[i%nodes], "--anonymous",
+			"--listen-https", wss, "--listen-cert", filepath.Join(s.webTLS(), "tls.crt"), "--listen-key", filepath.Join(s.webTLS(), "tls.key"),
 			"--listen-http", ws, "--listen-tcp", tcp, "--ops-listen", ops, "--auth-keys", "EdDSA:" + filepath.Join(dir, "tokens.pub"),
 			"--limits-frame-rate", "1000000", "--limits-frame-burst", "1000000",
 			"--limits-read-rate", "1000000", "--limits-read-burst", "1000000", "--log-level", "warn",
@@ -98,17 +147,16 @@ func startCluster(ctx context.Context, barrage, dir string, log *os.File, env []
 			return nil, err
 		}
 		c.edges = append(c.edges, cmd)
+		c.wss = append(c.wss, "wss://"+wss+"/v1/ws")
 		c.ws, c.tcp = append(c.ws, "ws://"+ws+"/v1/ws"), append(c.tcp, "tcp://"+tcp)
 		c.ready = append(c.ready, "http://"+ops+"/readyz")
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	for _, url := range c.ready {
 		if err := retry(ctx, func() error { return get(ctx, url) }); err != nil {
 			return nil, err
 		}
 	}
-	return c, retry(ctx, func() error { return c.openRates(ctx) })
+	return c, nil
 }
 
 func (c *cluster) keys(ca *pki.CA) error {
@@ -126,7 +174,7 @@ func (c *cluster) keys(ca *pki.CA) error {
 	return errors.Join(os.WriteFile(c.key, private, 0o600), os.WriteFile(filepath.Join(c.dir, "tokens.pub"), public, 0o600))
 }
 
-func (c *cluster) start(ca *pki.CA, role pki.Role, name, barrage string, log *os.File, args []string) (*exec.Cmd, error) {
+func (c *cluster) start(ca *pki.CA, role pki.Role, name, barrage string, args []string) (*exec.Cmd, error) {
 	certificate, err := ca.Issue(role, name, []string{"127.0.0.1"}, 24*time.Hour)
 	if err != nil {
 		return nil, err
@@ -136,46 +184,53 @@ func (c *cluster) start(ca *pki.CA, role pki.Role, name, barrage string, log *os
 		return nil, err
 	}
 	cmd := exec.Command(barrage, append(args, "--tls", dir)...) //nolint:noctx // stop ends it
-	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, log, log
+	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, c.log, c.log
 	return cmd, cmd.Start()
 }
 
-// openRates raises the limits that a benchmark would reach. All other settings are the
-// defaults.
-func (c *cluster) openRates(ctx context.Context) error {
-	conn, err := grpc.NewClient("passthrough:///"+c.address[0], grpc.WithNoProxy(),
-		grpc.WithTransportCredentials(credentials.NewTLS(c.operator.ClientConfig(pki.Core, "h2"))))
-	if err != nil {
+// restart kills a core node, starts it again and waits until it is ready.
+func (c *cluster) restart(ctx context.Context, node int) error {
+	old := c.cores[node]
+	kill(old)
+	cmd := exec.Command(old.Path, old.Args[1:]...) //nolint:noctx // stop ends it
+	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, c.log, c.log
+	if err := cmd.Start(); err != nil {
 		return err
 	}
-	defer conn.Close()
-	operator := rpc.NewOperatorClient(conn)
-	now, err := operator.GetPolicies(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return err
-	}
-	result, err := operator.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: []*rpc.Policy{{
-		Pattern: "bench-*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
-		RetainMessages: 1_000_000, RetainBytes: 1 << 30, // what one load sends, to be read back
-	}}})
-	if err == nil && result.GetCode() != 0 {
-		err = fmt.Errorf("set policies: code %d: %s", result.GetCode(), result.GetMessage())
-	}
-	return err
+	c.cores[node] = cmd
+	return retry(ctx, func() error { return get(ctx, c.ready[node]) })
 }
 
-// stop ends the processes that start started, edges first.
+// stop ends the processes and removes their data.
 func (c *cluster) stop() {
-	for _, cmds := range [][]*exec.Cmd{c.edges, c.cores} {
-		for _, cmd := range cmds {
-			cmd.Process.Signal(syscall.SIGTERM) //nolint:errcheck // it may have ended
-		}
-		for _, cmd := range cmds {
-			kill := time.AfterFunc(3*time.Second, func() { cmd.Process.Kill() }) //nolint:errcheck // likewise
-			cmd.Wait()                                                           //nolint:errcheck // the exit status does not affect the results
-			kill.Stop()
-		}
+	for _, cmd := range slices.Concat(c.edges, c.cores) {
+		kill(cmd)
 	}
+	c.log.Close()
+	os.RemoveAll(c.dir) // the end of the run tries again, and reports an error
+}
+
+func kill(cmd *exec.Cmd) {
+	cmd.Process.Kill() //nolint:errcheck // it may have ended
+	cmd.Wait()         //nolint:errcheck // the exit status does not affect the results
+}
+
+func (c *cluster) lastLines() []byte {
+	text, _ := os.ReadFile(c.log.Name())
+	return text[max(0, len(text)-2000):]
+}
+
+// flags tell "barrage bench" where to connect, and which processes to measure.
+func (c *cluster) flags(servers []string, measured []*exec.Cmd) []string {
+	return []string{"--server", strings.Join(servers, ","), "--server-pid", pids(measured), "--token-key", c.key}
+}
+
+// environment limits a process to this number of processors; 0 means all.
+func environment(processors int) []string {
+	if processors == 0 {
+		return os.Environ()
+	}
+	return append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", processors))
 }
 
 func pids(cmds []*exec.Cmd) string {
@@ -216,20 +271,20 @@ func get(ctx context.Context, url string) error {
 	return nil
 }
 
+// freePorts returns addresses below the range that Linux gives to outgoing connections.
+// Otherwise one of those could take a port before its server listens.
 func freePorts(n int) ([]string, error) {
+	const first, end = 20_000, 32_768
 	var list []string
-	var held []net.Listener
-	defer func() {
-		for _, l := range held {
+	for port := first + rand.IntN(10_000); len(list) < n; port++ {
+		if port == end {
+			return nil, fmt.Errorf("fewer than %d ports below %d are free", n, end)
+		}
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)) //nolint:noctx // closed at once
+		if err == nil {
+			list = append(list, l.Addr().String())
 			l.Close()
 		}
-	}()
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // closed at once
-		if err != nil {
-			return nil, err
-		}
-		held, list = append(held, l), append(list, l.Addr().String())
 	}
 	return list, nil
 }

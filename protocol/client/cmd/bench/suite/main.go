@@ -1,12 +1,13 @@
 // Command suite measures Barrage and comparable servers, in one run on one machine. It
 // starts three core processes and three edges with mutual TLS and signed tokens, with
-// data on disk, and the other servers of the module peers. They are measured in turns
-// (Barrage, peer, Barrage). It prints the tables of docs/performance.md.
+// data on disk, and the other servers of the module peers. They are measured in turns.
+// It prints the tables of docs/performance.md.
 //
 //	go run ./protocol/client/cmd/bench/suite --dir /var/tmp
 //
-// It stops at the first row in which messages were lost, duplicated, reordered or never
-// answered.
+// Tables go to standard output, progress to standard error. A row in which messages were
+// lost, duplicated, reordered or not acknowledged shows no figure. The other rows still
+// run, and the exit code is 1.
 package main
 
 import (
@@ -19,11 +20,14 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 type options struct {
@@ -36,6 +40,45 @@ type options struct {
 	idle    int
 	rounds  int
 	rooms   int
+}
+
+// A suite is one run.
+type suite struct {
+	options
+	work     string
+	stdout   io.Writer
+	stderr   io.Writer
+	cluster  *cluster // nil if none is running
+	failures atomic.Int32
+}
+
+// tables are in the order of the page.
+var tables = []struct {
+	name  string
+	print func(*suite, context.Context)
+}{
+	{"publish", (*suite).publish},
+	{"shards", (*suite).shards},
+	{"single", (*suite).single},
+	{"writer", (*suite).writer},
+	{"pace", (*suite).pace},
+	{"quiet", (*suite).quiet},
+	{"small", (*suite).small},
+	{"fanout", (*suite).fanout},
+	{"scale", (*suite).scale},
+	{"join", (*suite).join},
+	{"idle", (*suite).idleMemory},
+	{"quic", (*suite).quic},
+	{"storm", (*suite).storm},
+	{"rooms", (*suite).manyRooms},
+}
+
+func tableNames() []string {
+	var names []string
+	for _, table := range tables {
+		names = append(names, table.name)
+	}
+	return names
 }
 
 func main() {
@@ -54,13 +97,16 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
 	flags.StringVar(&o.barrage, "barrage", "", "barrage binary (default: built from this tree)")
 	flags.StringVar(&o.peers, "peers", "", "peers binary (default: built from this tree; none leaves the peers out)")
-	flags.StringVar(&o.only, "only", "publish,spread,follower,fanout,idle,storm", "rows to measure")
-	flags.IntVar(&o.seconds, "seconds", 10, "length of a measurement")
-	flags.IntVar(&o.members, "members", 1000, "members of the fan-out and the storm")
-	flags.IntVar(&o.idle, "idle", 5000, "connections of the idle row")
-	flags.IntVar(&o.rounds, "rounds", 2, "measurements of Barrage in each row; the peers are measured between them")
-	flags.IntVar(&o.rooms, "rooms", 16, "rooms of the spread row, a publisher each")
+	flags.StringVar(&o.only, "only", strings.Join(tableNames(), ","), "tables to measure")
+	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
+	flags.IntVar(&o.members, "members", 1000, "members of fanout and storm, and of each edge of scale; rooms of small")
+	flags.IntVar(&o.idle, "idle", 5000, "connections of join and idle")
+	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each row; the rows of a table take turns")
+	flags.IntVar(&o.rooms, "rooms", 600_000, "rooms on the node that is killed")
 	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if err := o.check(); err != nil {
 		return err
 	}
 	dir, err := filepath.Abs(o.dir) // the peers are built in another directory
@@ -85,22 +131,63 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		}
 	}
 	s := &suite{options: o, work: work, stdout: stdout, stderr: stderr}
-	s.heading()
-	for _, row := range rows {
-		if !strings.Contains(","+o.only+",", ","+row.name+",") {
-			continue
-		}
-		s.processors = row.processors
-		// Each row has new servers, so that no row affects the next.
-		before := proc.Processors()
-		if err := s.withCluster(ctx, row.measure); err != nil {
-			return fmt.Errorf("%s: %w", row.name, err)
-		}
-		if _, stolen, _ := proc.Processors().Since(before); stolen >= 0.5 {
-			fmt.Fprintf(s.stdout, "\nOther guests of the host used %.0f %% of the processor time during the run.\n", stolen)
+	if err := s.writeWebTLS(); err != nil {
+		return err
+	}
+	s.heading(args)
+	return s.printTables(ctx)
+}
+
+func (o *options) check() error {
+	for name := range strings.SplitSeq(o.only, ",") {
+		if !slices.Contains(tableNames(), name) {
+			return fmt.Errorf("--only %q: choose from %s", name, strings.Join(tableNames(), ", "))
 		}
 	}
+	if min(o.seconds, o.rounds, o.members, o.rooms) < 1 {
+		return errors.New("--seconds, --rounds, --members and --rooms must be at least 1")
+	}
+	if o.idle < 1000 || o.idle%1000 != 0 {
+		return fmt.Errorf("--idle %d: give a multiple of 1000, the size of a room", o.idle)
+	}
 	return nil
+}
+
+func (s *suite) printTables(ctx context.Context) error {
+	for _, table := range tables {
+		if !slices.Contains(strings.Split(s.only, ","), table.name) {
+			continue
+		}
+		began, before := time.Now(), proc.Processors()
+		table.print(s, ctx)
+		s.stopCluster() // so that no table affects the next
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, stolen, _ := proc.Processors().Since(before); stolen >= 0.5 {
+			fmt.Fprintf(s.stdout, "\nCPU steal: %.0f %% meanwhile.\n", stolen)
+		}
+		fmt.Fprintf(s.stderr, "table %s took %.0f s\n", table.name, time.Since(began).Seconds())
+	}
+	if n := s.failures.Load(); n > 0 {
+		return fmt.Errorf("%s failed; the lines that begin with FAILED say why", count(int(n), "row"))
+	}
+	return nil
+}
+
+// webTLS is the directory with the certificate that all servers show to clients.
+func (s *suite) webTLS() string { return filepath.Join(s.work, "web-tls") }
+
+func (s *suite) writeWebTLS() error {
+	ca, err := pki.NewCA("web", time.Now())
+	if err != nil {
+		return err
+	}
+	certificate, err := ca.Issue(pki.Core, "web", []string{"127.0.0.1"}, 24*time.Hour)
+	if err != nil {
+		return err
+	}
+	return certificate.Write(s.webTLS())
 }
 
 func build(ctx context.Context, dir, out, pkg string) error {
@@ -112,7 +199,8 @@ func build(ctx context.Context, dir, out, pkg string) error {
 	return nil
 }
 
-func (s *suite) heading() {
+func (s *suite) heading(args []string) {
 	fmt.Fprintf(s.stdout, "Measured %s on %s.\n", time.Now().UTC().Format("2006-01-02 15:04 UTC"), proc.Machine())
-	fmt.Fprintf(s.stdout, "Command: `go run ./protocol/client/cmd/bench/suite %s`\n", strings.Join(os.Args[1:], " "))
+	fmt.Fprintf(s.stdout, "Command: `go run ./protocol/client/cmd/bench/suite %s`\n", strings.Join(args, " "))
+	fmt.Fprintf(s.stdout, "Each figure is the median of %s. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
 }

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+)
+
+// crowd returns the flags for --idle connections in rooms of this size.
+func (s *suite) crowd(size int) string {
+	return fmt.Sprintf("--rooms %d --members %d", s.idle/size, size)
+}
+
+func (s *suite) join(ctx context.Context) {
+	edge := column{"CPU-µs, edge or peer", 0, func(r result) float64 { return r.CPUPerJoin[0] }}
+	cores := column{"CPU-µs, three core nodes", 0, func(r result) (sum float64) {
+		for _, v := range r.CPUPerJoin[1:] {
+			sum += v
+		}
+		return sum
+	}}
+	signed := func(c *cluster) []string { return c.flags(c.ws[:1], slices.Concat(c.edges[:1], c.cores)) }
+	unsigned := func(c *cluster) []string { return append(signed(c), "--token-key", "") }
+	var trials, judged []*trial
+	for _, size := range []int{10, 1000} {
+		detail, load := ", rooms of "+number(size, 0), s.crowd(size)+" --warmup 300ms --duration 1ms"
+		own := s.own("Barrage"+detail, fresh, "idle --settle 0s "+load, unsigned)
+		judged = append(judged, own)
+		trials = append(trials, own, s.own("Barrage"+detail+", Ed25519 token", fresh, "idle --settle 0s "+load, signed))
+		trials = append(trials, s.webPeers(detail, load+" --rate 0")...)
+	}
+	s.inTurns(ctx, trials...)
+	verdicts := bars{}
+	for _, t := range judged {
+		verdicts[t] = []string{"edge " + atMost(t.median(edge.of), 180, "µs"), "core " + atMost(t.median(cores.of), 100, "µs")}
+	}
+	s.table("Connect and join: "+count(s.idle, "WebSocket client")+", 32 at a time, into new rooms; without a signed token unless the row names one.",
+		trials, verdicts, edge, cores)
+}
+
+func (s *suite) idleMemory(ctx context.Context) {
+	resident := column{"resident KB a connection", 1, func(r result) float64 { return r.RSSPerConnection / 1e3 }}
+	load := s.crowd(1000) + " --duration 13s"
+	plain := append([]*trial{s.own("Barrage edge", fresh, "idle --settle 0s "+load, toEdge)}, s.webPeers("", load+" --rate 0")...)
+	secure := append([]*trial{s.own("Barrage edge, TLS", fresh, "idle --settle 0s "+load, func(c *cluster) []string {
+		return c.flags(c.wss[:1], c.edges[:1])
+	})}, s.webPeers(", TLS", load+" --rate 0", "--tls", s.webTLS())...)
+	for range s.rounds {
+		for _, trials := range [][]*trial{plain, secure} {
+			var all sync.WaitGroup // most of the time is waiting, so they run together
+			for _, t := range trials {
+				all.Go(func() { s.once(ctx, t) })
+			}
+			all.Wait()
+		}
+	}
+	s.table(count(s.idle, "idle WebSocket connection")+" in rooms of 1,000, on a new server, 14 s after the last join.", slices.Concat(plain, secure), bars{
+		plain[0]:  {atMost(plain[0].median(resident.of), 4, "KB")},
+		secure[0]: {atMost(secure[0].median(resident.of), 20, "KB")},
+	}, resident)
+}
+
+var heapLine = regexp.MustCompile(`heap and stacks: (\d+) bytes`)
+
+// quic takes its figures from a test, because the load generator has no QUIC.
+func (s *suite) quic(ctx context.Context) {
+	heap := column{"heap and stacks, KB a connection", 1, func(r result) float64 { return r.kb }}
+	test := func(name, subtest string) *trial {
+		return &trial{name: name, run: func(ctx context.Context) (result, error) {
+			text, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-v",
+				"-run", "^TestAnIdleQUICConnectionIsBounded$/^"+subtest+"$", "./protocol/transport").CombinedOutput()
+			if err != nil {
+				return result{}, fmt.Errorf("go test (run the suite from the top of the tree): %w\n%s", err, text)
+			}
+			found := heapLine.FindSubmatch(text)
+			if found == nil {
+				return result{}, fmt.Errorf("the test printed no line %q:\n%s", heapLine, text)
+			}
+			size, err := strconv.ParseFloat(string(found[1]), 64)
+			return result{kb: size / 1e3}, err
+		}}
+	}
+	quic, web := test("QUIC", "quic"), test("WebTransport", "wt")
+	s.inTurns(ctx, quic, web)
+	s.table("An idle connection over QUIC, in the server's transport.", []*trial{quic, web},
+		bars{quic: {atMost(quic.median(heap.of), 48, "KB")}, web: {atMost(web.median(heap.of), 80, "KB")}}, heap)
+}
+
+func (s *suite) storm(ctx context.Context) {
+	own := s.own(count(s.members, "member"), usual, fmt.Sprintf("storm --members %d --rate 20", s.members), toEdge)
+	s.inTurns(ctx, own)
+	// With a gap, a loss or a duplicate, the trial has failed and the row says so.
+	s.table("All members are cut off at once while 20 messages/s are sent; each resumes from its position.", []*trial{own},
+		bars{own: {"no gap, loss or duplicate: met"}}, column{"all up to date after ms", 0, func(r result) float64 { return r.Storm.LiveMS }})
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"fmt"
+)
+
+// toEdge connects to the edge of the leaders' region, and measures it alone.
+func toEdge(c *cluster) []string { return c.flags(c.ws[:1], c.edges[:1]) }
+
+// webPeers makes the trials of the two WebSocket servers. detail follows their names.
+func (s *suite) webPeers(detail, load string, more ...string) []*trial {
+	return []*trial{s.peer("nats-server"+detail, 0, "nats "+load, more...), s.peer("centrifuge"+detail, 0, "centrifuge "+load, more...)}
+}
+
+func (s *suite) quiet(ctx context.Context) {
+	var trials []*trial
+	for i, name := range []string{"member at the leader's edge", "member at a follower's edge"} {
+		trials = append(trials, s.own(name, usual, "fanout --members 1 --rate 5 --publish-only", func(c *cluster) []string {
+			return append(c.flags(c.ws[i:i+1], nil), "--publish-server", c.ws[0])
+		}))
+	}
+	s.inTurns(ctx, trials...)
+	later := trials[1].median(deliveryP50.of) - trials[0].median(deliveryP50.of)
+	s.table("A quiet room (5 messages/s, published at the leader's edge): from publish to delivery.", trials,
+		bars{trials[1]: {"p50 " + atMost(later, 5, "ms later")}}, deliveryP50, deliveryP99)
+}
+
+func (s *suite) small(ctx context.Context) {
+	// nats-server pings each connection two seconds after it has connected.
+	load := fmt.Sprintf("--rooms %d --members 10 --warmup 2500ms", s.members)
+	own := s.own("Barrage edge, acknowledgement included", fresh, "fanout --rate 1 --publish-only --encoding json "+load, toEdge)
+	trials := append([]*trial{own}, s.webPeers("", fmt.Sprintf("%s --json --rate %d", load, s.members))...)
+	s.inTurns(ctx, trials...)
+	s.table(fmt.Sprintf("%s rooms of 10 WebSocket members, %[1]s messages/s of 128 B in all. Members of Barrage and centrifuge receive JSON.", number(s.members, 0)),
+		trials, bars{own: {atMost(own.median(perDelivery.of), 24, "µs")}}, perDelivery, deliveryP50, deliveryP99)
+}
+
+func (s *suite) fanout(ctx context.Context) {
+	at := func(perSecond int) []*trial {
+		detail, load := fmt.Sprintf(", %d messages/s", perSecond), fmt.Sprintf("--members %d --rate %d", s.members, perSecond)
+		return append([]*trial{s.own("Barrage edge"+detail, usual, "fanout "+load, toEdge)}, s.webPeers(detail, load)...)
+	}
+	trials, hot := at(20), at(500)
+	trials = append(trials, hot...)
+	s.inTurns(ctx, trials...)
+	s.table("One room of "+count(s.members, "WebSocket member")+", binary messages of 128 B.", trials, bars{
+		trials[0]: {atMost(trials[0].median(perDelivery.of), 12, "µs")},
+		hot[0]:    {atMost(hot[0].median(perDelivery.of), 0.5, "µs")},
+	}, perDelivery, deliveryP50, deliveryP99)
+}
+
+func (s *suite) scale(ctx context.Context) {
+	each := max(1, s.members/100) // rooms for each edge
+	on := func(edges int, detail, flags string) *trial {
+		return s.own(count(edges, "edge")+", "+count(edges*each, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
+			fmt.Sprintf("fanout --rooms %d --connections %d --members 100 --rate 2 --publish-only %s", edges*each, edges, flags),
+			func(c *cluster) []string { return c.flags(c.ws, c.edges) })
+	}
+	trials := []*trial{on(1, "", ""), on(10, ", each room on one edge", ""), on(10, ", each room on all edges", "--scatter")}
+	s.inTurns(ctx, trials...)
+	verdicts := bars{}
+	for _, t := range trials[1:] {
+		verdicts[t] = []string{atMost(perDelivery.ratio(t, trials[0]), 1.2, "× one edge's cost")}
+	}
+	s.table("Ten times the members and rooms on ten times the edges: rooms of 100 members with 2 messages/s each; processor time of all edges.",
+		trials, verdicts, perDelivery, deliveryP50, deliveryP99)
+}

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func (c *cluster) dial(node int) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+c.address[node], grpc.WithNoProxy(),
+		grpc.WithTransportCredentials(credentials.NewTLS(c.operator.ClientConfig(pki.Core, "h2"))))
+}
+
+func (c *cluster) shardsOf(ctx context.Context, node int) ([]*rpc.ShardStatus, error) {
+	conn, err := c.dial(node)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	status, err := rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range status.GetNodes() {
+		if n.GetNode().GetAddress() == c.address[node] {
+			return n.GetShards(), nil
+		}
+	}
+	return nil, fmt.Errorf("the core node at %s reports no status", c.address[node])
+}
+
+// formed returns an error until the first node leads all shards and all nodes vote. With
+// fewer voters, an acknowledgement would not wait for a follower.
+func (c *cluster) formed(ctx context.Context) error {
+	shards, err := c.shardsOf(ctx, 0)
+	for _, s := range shards {
+		if s.GetState() != "leader" || len(s.GetVoters()) != nodes {
+			return fmt.Errorf("shard %d has the leader %q and the voters %v", s.GetShard(), s.GetLeader(), s.GetVoters())
+		}
+	}
+	return err
+}
+
+func (c *cluster) hasRooms(ctx context.Context, node, want int) error {
+	shards, err := c.shardsOf(ctx, node)
+	if err != nil {
+		return err
+	}
+	rooms := 0
+	for _, s := range shards {
+		rooms += int(s.GetRooms())
+	}
+	if rooms != want {
+		return fmt.Errorf("the node has %d rooms instead of %d", rooms, want)
+	}
+	return nil
+}
+
+// openRates raises the limits that a benchmark would reach. All other settings are the
+// defaults.
+func (c *cluster) openRates(ctx context.Context) error {
+	conn, err := c.dial(0)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	operator := rpc.NewOperatorClient(conn)
+	now, err := operator.GetPolicies(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	result, err := operator.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: []*rpc.Policy{{
+		Pattern: "bench-*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
+		RetainMessages: 1_000_000, RetainBytes: 1 << 30, // what one load sends, to be read back
+	}}})
+	if err == nil && result.GetCode() != 0 {
+		err = fmt.Errorf("set policies: code %d: %s", result.GetCode(), result.GetMessage())
+	}
+	return err
+}

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+)
+
+// saturateSeconds bounds a load at full speed, because a room retains at most a million
+// messages to be read back.
+const saturateSeconds = 7
+
+const saturated = "128 B, 256 outstanding in all, on disk on a majority of three before the acknowledgement; processor time of the three servers together."
+
+// toCores sends through the edge of the leaders' region, and measures the core nodes.
+func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.cores) }
+
+// connections is the same for any number of rooms, so that rows differ only in their
+// rooms. 5,000 rooms need this many, because a connection may publish to 256.
+const connections = 20
+
+func (s *suite) saturate(on setup, rooms, clients int) *trial {
+	publishers := 1 // of a room: so many that all connections have the same number
+	for rooms*publishers%clients != 0 {
+		publishers++
+	}
+	return s.own("Barrage, "+count(rooms, "room")+", "+count(clients, "connection"), on, fmt.Sprintf(
+		"publish --rooms %d --publishers %d --connections %d --outstanding 256 --read-back --duration %ds",
+		rooms, publishers, clients, min(s.seconds, saturateSeconds)), toCores)
+}
+
+func (s *suite) jetStream(processors, streams int) *trial {
+	return s.peer("JetStream, "+count(streams, "stream")+", 16 connections", processors, fmt.Sprintf(
+		"jetstream --streams %d --rooms %[1]d --publishers 16 --outstanding 256 --duration %ds", streams, min(s.seconds, saturateSeconds)))
+}
+
+func oneRoomBars(t *trial) []string {
+	return []string{atMost(t.median(perMessage.of), 8, "µs"), atLeast(t.median(rate.of), 80_000, "a second")}
+}
+
+func jetStreamBars(own, peer *trial) []string {
+	return []string{"Barrage " + atLeast(rate.ratio(own, peer), 4, "× this rate"), atMost(perMessage.ratio(own, peer), 0.2, "× this cost")}
+}
+
+func (s *suite) overRooms(on setup) []*trial {
+	var trials []*trial
+	for _, rooms := range []int{1, 16, 200, 5000} {
+		trials = append(trials, s.saturate(on, rooms, connections))
+	}
+	return trials
+}
+
+func manyRoomsBars(own []*trial, factor float64) bars {
+	verdicts := bars{}
+	for _, t := range own[1:] {
+		verdicts[t] = []string{atMost(perMessage.ratio(t, own[0]), factor, "× one room's cost")}
+	}
+	return verdicts
+}
+
+func (s *suite) publish(ctx context.Context) {
+	own, peers := s.overRooms(usual), []*trial{s.jetStream(0, 1), s.jetStream(0, 16), s.jetStream(0, 200)}
+	alone := s.saturate(usual, 1, 1)
+	trials := slices.Concat([]*trial{alone}, own, peers)
+	for range s.rounds {
+		for _, t := range trials {
+			if t.peer {
+				s.stopCluster() // its compactions would slow the peer
+			}
+			s.once(ctx, t)
+		}
+	}
+	verdicts := manyRoomsBars(own, 1.5)
+	verdicts[alone], verdicts[own[0]] = oneRoomBars(alone), oneRoomBars(own[0])
+	verdicts[peers[0]], verdicts[peers[1]] = jetStreamBars(own[0], peers[0]), jetStreamBars(own[1], peers[1])
+	s.table("Durable publish with one shard: "+saturated, trials, verdicts, rate, perMessage, ackP50, ackP99)
+}
+
+func (s *suite) shards(ctx context.Context) {
+	own := s.overRooms(setup{shards: 8, edges: nodes})
+	s.inTurns(ctx, own...)
+	s.table("Durable publish with eight shards: "+saturated, own, manyRoomsBars(own, 3), rate, perMessage, ackP50, ackP99)
+}
+
+func (s *suite) single(ctx context.Context) {
+	own, peer := s.saturate(setup{shards: 1, edges: nodes, processors: 1}, 1, 1), s.jetStream(1, 1)
+	s.inTurns(ctx, own, peer)
+	s.table("Durable publish with `GOMAXPROCS=1` for each process: "+saturated, []*trial{own, peer},
+		bars{own: oneRoomBars(own), peer: jetStreamBars(own, peer)}, rate, perMessage, ackP50, ackP99)
+}
+
+func (s *suite) writer(ctx context.Context) {
+	own := s.own("Barrage", usual, "publish --rooms 1 --outstanding 1 --read-back", toCores)
+	disk := &trial{name: "two syncs of this disk", run: s.twoSyncs}
+	trials := []*trial{own, disk, s.peer("JetStream", 0, "jetstream --outstanding 1 --publishers 1")}
+	s.inTurns(ctx, trials...)
+	s.table("One writer that waits for each acknowledgement.", trials,
+		bars{own: {"p50 " + atMost(own.median(ackP50.of)-disk.median(ackP50.of), 0.8, "ms above two syncs")}}, ackP50, ackP99, perMessage)
+}
+
+// twoSyncs times two small appends with a sync after each: the leader's, then a follower's.
+func (s *suite) twoSyncs(context.Context) (r result, err error) {
+	f, err := os.CreateTemp(s.work, "syncs")
+	if err != nil {
+		return r, err
+	}
+	defer f.Close()
+	entry, ms := make([]byte, 256), make([]float64, 300)
+	for i := range ms {
+		began := time.Now()
+		for range 2 {
+			if _, err := f.Write(entry); err != nil {
+				return r, err
+			}
+			if err := f.Sync(); err != nil {
+				return r, err
+			}
+		}
+		ms[i] = time.Since(began).Seconds() * 1e3
+	}
+	slices.Sort(ms)
+	r.Ack.P50, r.Ack.P99 = ms[len(ms)/2], ms[len(ms)*99/100]
+	return r, nil
+}
+
+func (s *suite) pace(ctx context.Context) {
+	share := column{"% of a processor", 1, func(r result) float64 { return 100 * r.ServerCPUSeconds / r.Seconds }}
+	var trials []*trial
+	for _, perSecond := range []int{0, 100, 1000} {
+		name, load := "nobody speaks", "idle --rooms 1000 --members 1 --settle 0s"
+		if perSecond > 0 {
+			name, load = count(perSecond, "message")+"/s", fmt.Sprintf("fanout --rooms 1000 --members 1 --publish-only --rate %g", float64(perSecond)/1000)
+		}
+		trials = append(trials, s.own("Barrage, "+name, fresh, load, toCores),
+			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)))
+	}
+	s.inTurns(ctx, trials...)
+	verdicts := bars{}
+	for i, bar := range []float64{2, 12, 35} {
+		verdicts[trials[2*i]] = []string{atMost(trials[2*i].median(share.of), bar, "%")}
+	}
+	s.table("An ordinary pace over 1,000 rooms with one member each: the three servers together, and the time until the acknowledgement. "+
+		"JetStream has one stream of 1,000 subjects, and no consumer.", trials, verdicts, share, ackP50, ackP99)
+}

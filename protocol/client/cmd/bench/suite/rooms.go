@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+)
+
+func (s *suite) manyRooms(ctx context.Context) {
+	before := column{"resident KB a room", 2, func(r result) float64 { return r.kb }}
+	after := column{"the same after the restart", 2, func(r result) float64 { return r.kbLater }}
+	ready := column{"ready after s", 1, func(r result) float64 { return r.readySeconds }}
+	own := &trial{name: count(s.rooms, "room"), run: s.fillAndKill}
+	s.inTurns(ctx, own)
+	s.table("A core node with one message in each room. It is a follower, killed right after the last message and started again.", []*trial{own}, bars{own: {
+		atMost(own.median(before.of), 1.2, "KB"), atMost(own.median(after.of), 1.2, "KB after the restart"), atMost(own.median(ready.of), 4.5, "s"),
+	}}, before, after, ready)
+}
+
+func (s *suite) fillAndKill(ctx context.Context) (r result, err error) {
+	const node = nodes - 1
+	c, err := s.use(ctx, fresh)
+	if err != nil {
+		return r, err
+	}
+	empty, err := proc.Read([]int{c.cores[node].Process.Pid})
+	if err != nil {
+		return r, err
+	}
+	// perRoom waits until the node has every room. Only its message creates a room.
+	perRoom := func() (float64, error) {
+		if err := retry(ctx, func() error { return c.hasRooms(ctx, node, s.rooms) }); err != nil {
+			return 0, err
+		}
+		used, err := proc.Read([]int{c.cores[node].Process.Pid})
+		return (float64(used.RSS) - float64(empty.RSS)) / 1e3 / float64(s.rooms), err
+	}
+	if err := fill(ctx, c.tcp[0], s.rooms); err != nil {
+		return r, err
+	}
+	if r.kb, err = perRoom(); err != nil {
+		return r, err
+	}
+	killed := time.Now()
+	if err := c.restart(ctx, node); err != nil {
+		return r, err
+	}
+	r.kbLater, err = perRoom()
+	r.readySeconds = time.Since(killed).Seconds()
+	return r, err
+}
+
+// fill publishes one message to each of n rooms, and waits for all acknowledgements.
+func fill(ctx context.Context, edge string, n int) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(4)
+	for first := 0; first < n && ctx.Err() == nil; first += protocol.MaxRooms {
+		group.Go(func() error { return fillSome(ctx, edge, first, min(protocol.MaxRooms, n-first)) })
+	}
+	return group.Wait()
+}
+
+// fillSome publishes to n rooms over one connection.
+func fillSome(ctx context.Context, edge string, first, n int) error {
+	c, err := client.Dial(ctx, client.Config{
+		Endpoints: []string{edge},
+		Token:     func(context.Context) (string, error) { return fmt.Sprintf("anonymous:u%d", first), nil },
+	})
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", edge, err)
+	}
+	defer c.Close()
+	answers := make(chan error, n)
+	answer := func(_ client.Ack, err error) { answers <- err }
+	for i := range n {
+		if err := c.PublishAsync(fmt.Sprintf("bench-%d", first+i), client.Message{Text: "hello"}, answer); err != nil {
+			answers <- err
+		}
+	}
+	for range n {
+		select {
+		case err = <-answers:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if err != nil {
+			return fmt.Errorf("publish to the rooms from %d on: %w", first, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"strings"
+)
+
+// A column is one figure of each row.
+type column struct {
+	head   string
+	digits int
+	of     func(result) float64
+}
+
+var (
+	rate        = column{"messages/s", 0, func(r result) float64 { return r.AckedPerSecond }}
+	perMessage  = column{"CPU-µs a message", 1, func(r result) float64 { return r.CPUPerAck }}
+	perDelivery = column{"CPU-µs a delivery", 2, func(r result) float64 { return r.CPUPerDelivery }}
+	ackP50      = column{"p50 ms", 2, func(r result) float64 { return r.Ack.P50 }}
+	ackP99      = column{"p99 ms", 1, func(r result) float64 { return r.Ack.P99 }}
+	deliveryP50 = column{"p50 ms", 2, func(r result) float64 { return r.Delivery.P50 }}
+	deliveryP99 = column{"p99 ms", 1, func(r result) float64 { return r.Delivery.P99 }}
+)
+
+// ratio returns a's figure divided by b's.
+func (c column) ratio(a, b *trial) float64 { return a.median(c.of) / b.median(c.of) }
+
+// bars are the verdicts of the rows that have a bar.
+type bars map[*trial][]string
+
+// table prints a row for each trial, in Markdown.
+func (s *suite) table(title string, trials []*trial, verdicts bars, columns ...column) {
+	head := []string{""}
+	for _, c := range columns {
+		head = append(head, c.head)
+	}
+	head = append(head, "bar")
+	fmt.Fprintf(s.stdout, "\n%s\n\n| %s |\n|%s\n", title, strings.Join(head, " | "), strings.Repeat("---|", len(head)))
+	for _, t := range trials {
+		if t.run == nil {
+			continue
+		}
+		cells := []string{t.label()}
+		for _, c := range columns {
+			if v := t.median(c.of); math.IsNaN(v) || v == 0 {
+				cells = append(cells, "–")
+			} else {
+				cells = append(cells, number(v, c.digits))
+			}
+		}
+		verdict := strings.Join(verdicts[t], "; ")
+		if t.failed {
+			verdict = "**failed**"
+		}
+		fmt.Fprintf(s.stdout, "| %s | %s |\n", strings.Join(cells, " | "), verdict)
+	}
+}
+
+// label is the name, with a peer's version after its first word.
+func (t *trial) label() string {
+	for _, r := range t.results {
+		if r.RateLimited > 0 {
+			return t.name + " (slowed by the highest rate that a policy allows)"
+		}
+		if r.Version != "" {
+			server, _, _ := strings.Cut(t.name, ",")
+			return server + " " + strings.TrimPrefix(r.Version, "v") + t.name[len(server):]
+		}
+	}
+	return t.name
+}
+
+// number formats v with commas between thousands.
+func number[T int | float64](v T, digits int) string {
+	text := fmt.Sprintf("%.*f", digits, float64(v))
+	whole, _, _ := strings.Cut(text, ".")
+	for i := len(whole) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+// count returns "1 room" or "5,000 rooms".
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return number(n, 0) + " " + noun
+}
+
+func atMost(v, bar float64, unit string) string { return judge("≤", v, bar, unit, v <= bar) }
+
+func atLeast(v, bar float64, unit string) string { return judge("≥", v, bar, unit, v >= bar) }
+
+func judge(sign string, v, bar float64, unit string, met bool) string {
+	text := fmt.Sprintf("%s %s %s: ", sign, strings.TrimSuffix(number(bar, 1), ".0"), unit)
+	switch {
+	case math.IsNaN(v):
+		return text + "not measured"
+	case met:
+		text += "met"
+	default:
+		text += "missed"
+	}
+	if strings.HasPrefix(unit, "×") { // no column shows a ratio
+		text += fmt.Sprintf(" (%.2f)", v)
+	}
+	return text
+}

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+)
+
+func TestATableShowsMediansVerdictsAndFailures(t *testing.T) {
+	// A rate of 0 stands for a round with a refused message.
+	rates := func(name string, values ...float64) *trial {
+		return &trial{name: name, run: func(context.Context) (r result, _ error) {
+			if r.AckedPerSecond, values = values[0], values[1:]; r.AckedPerSecond == 0 {
+				r.Refused = 1
+			}
+			return r, nil
+		}}
+	}
+	var out strings.Builder
+	s := &suite{options: options{rounds: 3, peers: "none"}, stdout: &out, stderr: io.Discard}
+	bad, good := rates("bad", 5, 0, 5), rates("good", 9000, 1000, 2000)
+	trials := []*trial{bad, good, s.jetStream(0, 1)}
+	s.inTurns(t.Context(), trials...)
+	v := good.median(rate.of)
+	s.table("Title.", trials, bars{good: {atLeast(v, 1500, "a"), atMost(v, 1500, "b"), atMost(rate.ratio(good, bad), 1.5, "×")}}, rate)
+	want := `
+Title.
+
+|  | messages/s | bar |
+|---|---|---|
+| bad | – | **failed** |
+| good | 2,000 | ≥ 1,500 a: met; ≤ 1,500 b: missed; ≤ 1.5 ×: not measured |
+`
+	if out.String() != want || s.failures.Load() != 1 {
+		t.Errorf("%d failures and%s\nwant 1 and%s", s.failures.Load(), &out, want)
+	}
+}
+
+func TestAFailedRowFailsTheRunAtItsEnd(t *testing.T) {
+	var out strings.Builder
+	dir := t.TempDir()
+	err := run(t.Context(), []string{"--dir", dir, "--barrage", dir + "/missing", "--peers", "none", "--only", "quiet,storm"}, &out, io.Discard)
+	if err == nil || strings.Count(out.String(), "**failed**") != 3 {
+		t.Errorf("got %v and\n%s\nwant an error and three failed rows", err, &out)
+	}
+}
+
+func TestBadFlagsAreRefused(t *testing.T) {
+	for flag, value := range map[string]string{"--only": "storm,fly", "--rounds": "0", "--idle": "1500"} {
+		if err := run(t.Context(), []string{flag, value}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), flag) {
+			t.Errorf("%s %s: %v; want an error that names the flag", flag, value, err)
+		}
+	}
+}
