@@ -29,7 +29,7 @@ func (s *suite) quiet(ctx context.Context) {
 func (s *suite) small(ctx context.Context) {
 	// nats-server pings each connection two seconds after it has connected.
 	load := fmt.Sprintf("--rooms %d --members 10 --warmup 2500ms", s.members)
-	own := s.own("Barrage edge, acknowledgement included", fresh, "fanout --rate 1 --publish-only --encoding json "+load, toEdge)
+	own := s.own("Barrage edge, acknowledgement included", fresh, "fanout --rate 1 --publish-only --parallel 256 --encoding json "+load, toEdge)
 	trials := append([]*trial{own}, s.webPeers("", fmt.Sprintf("%s --json --rate %d", load, s.members))...)
 	s.inTurns(ctx, trials...)
 	s.table(fmt.Sprintf("%s rooms of 10 WebSocket members, %[1]s messages/s of 128 B in all. Members of Barrage and centrifuge receive JSON.", number(s.members, 0)),
@@ -54,7 +54,7 @@ func (s *suite) scale(ctx context.Context) {
 	each := max(1, s.members/100) // rooms for each edge
 	on := func(edges int, detail, flags string) *trial {
 		return s.own(count(edges, "edge")+", "+count(edges*each, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
-			fmt.Sprintf("fanout --rooms %d --connections %d --members 100 --rate 2 --publish-only %s", edges*each, edges, flags),
+			fmt.Sprintf("fanout --rooms %d --connections %d --members 100 --rate 2 --publish-only --parallel 256 %s", edges*each, edges, flags),
 			func(c *cluster) []string { return c.flags(c.ws, c.edges) })
 	}
 	trials := []*trial{on(1, "", ""), on(10, ", each room on one edge", ""), on(10, ", each room on all edges", "--scatter")}
