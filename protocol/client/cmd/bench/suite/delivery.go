@@ -51,10 +51,10 @@ func (s *suite) fanout(ctx context.Context) {
 }
 
 func (s *suite) scale(ctx context.Context) {
-	each := max(1, s.members/100) // rooms for each edge
+	const each = 10 // rooms for each edge
 	on := func(edges int, detail, flags string) *trial {
 		return s.own(count(edges, "edge")+", "+count(edges*each, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
-			fmt.Sprintf("fanout --rooms %d --connections %d --members 100 --rate 2 --publish-only --parallel 256 %s", edges*each, edges, flags),
+			fmt.Sprintf("fanout --rooms %d --connections %d --members 20 --rate 5 --publish-only --parallel 256 %s", edges*each, edges, flags),
 			func(c *cluster) []string { return c.flags(c.ws, c.edges) })
 	}
 	trials := []*trial{on(1, "", ""), on(10, ", each room on one edge", ""), on(10, ", each room on all edges", "--scatter")}
@@ -63,6 +63,6 @@ func (s *suite) scale(ctx context.Context) {
 	for _, t := range trials[1:] {
 		verdicts[t] = []string{atMost(perDelivery.ratio(t, trials[0]), 1.2, "× one edge's cost")}
 	}
-	s.table("Ten times the members and rooms on ten times the edges: rooms of 100 members with 2 messages/s each; processor time of all edges.",
+	s.table("Ten times the members and rooms on ten times the edges: rooms of 20 members with 5 messages/s each; processor time of all edges.",
 		trials, verdicts, perDelivery, deliveryP50, deliveryP99)
 }
