@@ -89,6 +89,9 @@ func TestAShardWithoutTrafficDeletesItsOldLog(t *testing.T) {
 	c, m := one(t, func(cfg *Config) {
 		cfg.SegmentAge, cfg.SilentFor, cfg.SegmentBytes = time.Second, time.Millisecond, 1<<20
 		cfg.SnapshotEntries, cfg.TrailingEntries, cfg.SnapshotInterval = 4, 8, 100*time.Millisecond
+		codec := cfg.Codec(1)
+		codec.Tick = func() []byte { return tallySection("tick") }
+		cfg.Codec = func(uint32) Codec { return codec }
 	})
 	c.put(1, secret)
 	dir := filepath.Join(m.cfg.Dir, "shard-1", "log")
