@@ -32,8 +32,9 @@ PURE := . ./docs ./docs/released ./docs/released/write \
 
 # One set of flags for programs, tests and tools, so that a package is compiled once.
 # It is also that of the image and of the lab. Only the race detector needs another.
+# The tag lets the linker remove unused methods (ADR 33).
 export CGO_ENABLED := 0
-export GOFLAGS := $(strip $(GOFLAGS) -trimpath)
+export GOFLAGS := $(strip -tags=grpcnotrace $(GOFLAGS) -trimpath)
 # A compiler that collects its garbage less often needs a tenth less time.
 BUILD := GOGC=400 go build
 

@@ -32,7 +32,7 @@ func barrage(t *testing.T, tags string) string {
 		if err != nil {
 			return "", err
 		}
-		cmd := exec.Command("go", "build", "-ldflags=-w", "-tags", tags, "-o", path, "../..") //nolint:noctx // shared by all tests
+		cmd := exec.Command("go", "build", "-ldflags=-w", "-tags", "grpcnotrace,"+tags, "-o", path, "../..") //nolint:noctx // shared by all tests
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("build barrage: %w\n%s", err, out)
 		}

@@ -21,6 +21,10 @@ import (
 // release is the variable that holds the program's version. The linker sets it.
 const release = "github.com/barrage-im/barrage/protocol/ops.release"
 
+// tags leave out gRPC's debugging pages, which no process serves. Their templates would
+// make the linker keep every exported method (ADR 33).
+const tags = "grpcnotrace"
+
 // known has the platforms that images are made for. Each has its compiler setting,
 // which would otherwise come from the environment.
 var known = map[string]string{"linux/amd64": "GOAMD64=v1", "linux/arm64": "GOARM64=v8.0"}
@@ -52,7 +56,7 @@ func compile(ctx context.Context, pkg, version string, platform v1.Platform, pat
 	if version != "" {
 		link += " -X " + release + "=" + version
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", link, "-o", path, pkg)
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", tags, "-ldflags", link, "-o", path, pkg)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+platform.OS, "GOARCH="+platform.Architecture,
 		known[platform.String()], "GOFLAGS=", "GOEXPERIMENT=", "GOWORK=off")
 	cmd.Stdout, cmd.Stderr = stderr, stderr

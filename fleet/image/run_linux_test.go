@@ -72,6 +72,7 @@ func newContainer(t *testing.T, image v1.Image) *container {
 	}
 	root := t.TempDir()
 	unpack(t, image, root)
+	checkNoTemplates(t, filepath.Join(root, "barrage"))
 	c.command = append([]string{"netns", "exec", c.network, "chroot", "--userspec=" + config.Config.User, root}, config.Config.Entrypoint...)
 	return c
 }
@@ -167,6 +168,19 @@ func (c *container) get(t *testing.T, port, host, path string, header ...string)
 	}()
 	<-done
 	return status, body
+}
+
+// checkNoTemplates fails if a program can execute templates. Even a stripped program has
+// the names of its functions.
+func checkNoTemplates(t *testing.T, path string) {
+	t.Helper()
+	program, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bytes.Contains(program, []byte("text/template.(*state).evalField")) {
+		t.Error("the program executes templates, so the linker has kept every exported method; see ADR 33")
+	}
 }
 
 var printed = regexp.MustCompile(`open +http://localhost:8080/#token=(\S+)`)

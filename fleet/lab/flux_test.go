@@ -54,7 +54,7 @@ func supplies(t *testing.T) (s supply) {
 	t.Helper()
 	dir := t.TempDir()
 	s.planted = filepath.Join(dir, "barrage")
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-trimpath", "-tags", "plantedbugs", "-ldflags=-w", "-o", s.planted, ".")
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-trimpath", "-tags", "grpcnotrace,plantedbugs", "-ldflags=-w", "-o", s.planted, ".")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v: %s", build, err, out)
