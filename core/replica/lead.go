@@ -59,7 +59,9 @@ func (s *Shard) lead(ctx context.Context) {
 	s.raft.RegisterObserver(observer)
 	defer s.raft.DeregisterObserver(observer)
 
-	tick := time.NewTicker(min(tickEvery, s.node.cfg.Heartbeat/2))
+	// Only a leader has ticks: waking up is most of what an idle follower costs.
+	every := min(tickEvery, s.node.cfg.Heartbeat/2)
+	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
 		select {
@@ -67,13 +69,17 @@ func (s *Shard) lead(ctx context.Context) {
 			return
 		case lead := <-s.notify:
 			s.setLeading(lead)
+			tick.Reset(every)
 		case <-observations:
 			s.leaderChanged()
+			s.updateMetrics()
 		case <-tick.C:
 			s.updateMetrics()
 			if s.elected.Load() {
 				s.tick()
 				s.checkStuck(ctx)
+			} else {
+				tick.Stop()
 			}
 		}
 	}
