@@ -89,7 +89,7 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 		if scheme == "wss" {
 			web := secure.Clone()
 			web.NextProtos = []string{"http/1.1"}
-			at.web = tls.NewListener(ln, web)
+			at.web = transport.NewTLSListener(ln, web)
 		}
 		d.web = append(d.web, at)
 	}

@@ -17,12 +17,14 @@ import (
 type conn struct {
 	// Set before the first byte is read, never changed.
 	owner *connSet
+	id    uint64 // unique within owner
 	opts  *Options
 	nc    net.Conn
 	raw   syscall.RawConn // nil if bytes cannot be written directly to the socket (TLS, QUIC)
 	info  Info
 
-	in inbound // owned by the reading goroutine
+	in      inbound // owned by the reading goroutine
+	parking parking
 
 	closing atomic.Bool // set under mu; the reading goroutine reads it without mu
 
@@ -61,7 +63,7 @@ func (c *conn) write(image []byte) error {
 		n, err := c.try.write(c.raw, image)
 		if err != nil {
 			c.closed = true
-			_ = c.nc.Close() // wakes the reader, which notifies the handler
+			c.abort()
 			return err
 		}
 		image = image[n:]
@@ -85,7 +87,7 @@ func (c *conn) drain(image []byte) {
 			} // the reader gets any other error itself
 			c.closed = true
 			c.mu.Unlock()
-			_ = c.nc.Close()
+			c.abort()
 			return
 		}
 		c.mu.Lock()
@@ -188,6 +190,7 @@ func (c *conn) closeWith(image []byte, status uint16, cause *protocol.Error) {
 	c.closing.Store(true)
 	c.cause = cause
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.opts.CloseWait))
+	defer c.wake() // a parked connection would not notice the deadline
 	if c.busy {
 		c.last = image
 		// The current write gets only this long to finish.
@@ -210,7 +213,7 @@ func (c *conn) endWrites() {
 		_ = half.CloseWrite()
 		return
 	}
-	_ = c.nc.Close()
+	c.abort()
 }
 
 // arm sets the read deadline; 0 removes it.

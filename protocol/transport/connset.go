@@ -17,16 +17,19 @@ type Accept func(Conn) Handler
 
 // connSet owns the goroutines of a listener's connections.
 type connSet struct {
-	opts *Options
+	opts     *Options
+	portable bool // for tests: park no connection, as on systems without epoll
 
-	mu     sync.Mutex // guards the fields below
-	conns  map[*conn]struct{}
+	mu     sync.Mutex       // guards the fields below
+	conns  map[uint64]*conn // by id
+	lastID uint64
+	poller *poller // started by the first connection that can be parked, stopped by wait
 	closed bool
 	wg     sync.WaitGroup
 }
 
 func newConnSet(o Options) *connSet {
-	return &connSet{opts: o.withDefaults(), conns: make(map[*conn]struct{})}
+	return &connSet{opts: o.withDefaults(), conns: make(map[uint64]*conn)}
 }
 
 // start runs a connection on a goroutine of its own. ready, if set, prepares the
@@ -45,10 +48,32 @@ func (s *connSet) start(nc net.Conn, info Info, accept Accept, ready func(*conn)
 		_ = nc.Close()
 		return
 	}
-	s.conns[c] = struct{}{}
+	s.lastID++
+	c.id = s.lastID
+	if c.socket() != nil && !s.portable {
+		if s.poller == nil {
+			s.poller = startPoller(s.wake)
+		}
+		c.parking.poller = s.poller
+	}
+	s.conns[c.id] = c
 	s.wg.Add(1)
 	s.mu.Unlock()
+	if p := c.parking.poller; p != nil {
+		p.workers.run(func() { s.run(c, accept, ready) })
+		return
+	}
 	go s.run(c, accept, ready)
+}
+
+// wake wakes a connection, unless it has ended.
+func (s *connSet) wake(id uint64) {
+	s.mu.Lock()
+	c := s.conns[id]
+	s.mu.Unlock()
+	if c != nil {
+		c.wake()
+	}
 }
 
 func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
@@ -63,7 +88,7 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 	}
 	if handler := accept(c); handler != nil {
 		c.attend(handler)
-		s.serve(c)
+		c.serve()
 		return
 	}
 	if c.closing.Load() {
@@ -73,28 +98,40 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 	s.forget(c)
 }
 
-// serve reads until the connection ends and passes the cause to the handler. An event
-// loop would replace this function.
-func (s *connSet) serve(c *conn) {
-	err := c.read()
-	if errors.Is(err, errSettled) {
-		go s.serve(c)
-		return
+// serve reads until the connection is parked or ends. It passes the cause of the end to
+// the handler.
+func (c *conn) serve() {
+	switch err := c.read(); {
+	case errors.Is(err, errParked):
+	case errors.Is(err, errSettled):
+		go c.serve()
+	default:
+		c.handler.OnClose(c.finish(err))
+		c.owner.forget(c)
 	}
-	c.handler.OnClose(c.finish(err))
-	s.forget(c)
 }
 
 // forget removes a connection from the set.
 func (s *connSet) forget(c *conn) {
 	s.mu.Lock()
-	delete(s.conns, c)
+	delete(s.conns, c.id)
 	s.mu.Unlock()
 	s.wg.Done()
 }
 
 // wait returns when every connection has ended.
-func (s *connSet) wait() { s.wg.Wait() }
+func (s *connSet) wait() {
+	s.wg.Wait()
+	var unused *poller
+	s.mu.Lock()
+	if len(s.conns) == 0 {
+		unused, s.poller = s.poller, nil
+	}
+	s.mu.Unlock()
+	if unused != nil {
+		unused.stop()
+	}
+}
 
 // close ends every connection with CloseDraining and waits for them. It takes at most
 // Options.CloseWait. Sessions that drain close their connections earlier.
@@ -102,7 +139,7 @@ func (s *connSet) close() {
 	s.mu.Lock()
 	s.closed = true
 	conns := make([]*conn, 0, len(s.conns))
-	for c := range s.conns {
+	for _, c := range s.conns {
 		conns = append(conns, c)
 	}
 	s.mu.Unlock()

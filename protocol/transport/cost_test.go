@@ -171,13 +171,13 @@ func TestAnIdleConnectionIsSmall(t *testing.T) {
 	}
 	const n = 2000
 	t.Run("tcp", func(t *testing.T) {
-		before := resident()
+		before := transport.SettledUse()
 		w := newCrowd(t, n)
 		frame := protocol.AppendFrame(nil, make([]byte, 300))
 		checkIdle(t, w, before, frame, n)
 	})
 	t.Run("ws", func(t *testing.T) {
-		before := resident()
+		before := transport.SettledUse()
 		w := newWebSocketCrowd(t, n)
 		frame := append([]byte{0x82, 0x80 | 126, 302 >> 8, 302 & 0xff, 0, 0, 0, 0}, protocol.AppendFrame(nil, make([]byte, 300))...)
 		checkIdle(t, w, before, frame, n)
@@ -185,7 +185,7 @@ func TestAnIdleConnectionIsSmall(t *testing.T) {
 }
 
 // idleBytes is the limit of heap and stack memory for one idle connection.
-const idleBytes = 6 << 10
+const idleBytes = 1536
 
 func checkIdle(t *testing.T, w *crowd, before int64, frame []byte, n int) {
 	t.Helper()

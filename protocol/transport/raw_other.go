@@ -17,7 +17,9 @@ type rawWrite struct{}
 
 func (*rawWrite) write(syscall.RawConn, []byte) (int, error) { return 0, errors.ErrUnsupported }
 
+func readNow(syscall.RawConn, []byte) (int, error) { return 0, errors.ErrUnsupported }
+
 type rawRead struct{}
 
-func (*rawRead) read(syscall.RawConn) ([]byte, error) { return nil, errors.ErrUnsupported }
-func (*rawRead) done()                                {}
+func (*rawRead) read(syscall.RawConn, bool) ([]byte, error) { return nil, errors.ErrUnsupported }
+func (*rawRead) done()                                      {}

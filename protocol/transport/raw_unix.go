@@ -68,17 +68,19 @@ var readBuffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}
 // rawRead waits for bytes without using a buffer.
 type rawRead struct {
 	call func(fd uintptr) bool
+	wait bool
 	buf  *[16 << 10]byte
 	n    int
 	err  error
 }
 
-// read returns the next bytes. Call done when they have been parsed.
-func (r *rawRead) read(raw syscall.RawConn) ([]byte, error) {
+// read returns the next bytes. Call done when they have been parsed. If there are none,
+// it waits or returns errNoBytes.
+func (r *rawRead) read(raw syscall.RawConn, wait bool) ([]byte, error) {
 	if r.call == nil {
 		r.call = r.once
 	}
-	r.n, r.err = 0, nil
+	r.wait = wait
 	if err := raw.Read(r.call); err != nil {
 		return nil, err
 	}
@@ -97,23 +99,34 @@ func (r *rawRead) done() {
 
 func (r *rawRead) once(fd uintptr) bool {
 	r.buf = readBuffers.Get().(*[16 << 10]byte)
-	for {
-		n, err := syscall.Read(int(fd), r.buf[:])
-		switch {
-		case errors.Is(err, syscall.EINTR):
-			continue
-		case errors.Is(err, syscall.EAGAIN):
-			r.done()
-			return false
-		case err != nil:
-			r.err = err
-		case n == 0:
-			r.err = io.EOF
-		}
-		r.n = n
-		if r.err != nil {
-			r.done()
-		}
+	if r.n, r.err = readSocket(fd, r.buf[:]); r.err != nil {
+		r.done()
+	}
+	return !r.wait || !errors.Is(r.err, errNoBytes)
+}
+
+// readNow reads into b without waiting.
+func readNow(raw syscall.RawConn, b []byte) (n int, err error) {
+	if ended := raw.Read(func(fd uintptr) bool {
+		n, err = readSocket(fd, b)
 		return true
+	}); ended != nil {
+		return 0, ended
+	}
+	return n, err
+}
+
+// readSocket is one read(2). b is not empty.
+func readSocket(fd uintptr, b []byte) (int, error) {
+	for {
+		switch n, err := sysRead(fd, b); {
+		case errors.Is(err, syscall.EINTR):
+		case err != nil:
+			return 0, err
+		case n == 0:
+			return 0, io.EOF
+		default:
+			return n, nil
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -67,40 +68,63 @@ func (c *conn) deliver(frame []byte) error {
 	return nil
 }
 
+// read passes frames to the handler. It returns why this goroutine stops reading.
 func (c *conn) read() error {
-	if c.raw != nil {
-		return c.readRaw()
-	}
-	buf := make([]byte, 1<<10) // small, because TLS itself buffers a whole record
 	for {
-		n, err := c.nc.Read(buf)
-		if n > 0 {
-			if err := c.consume(buf[:n]); err != nil {
-				return err
-			}
+		first := c.in.frames == 0
+		var err error
+		if wait := c.beginRead(); c.raw != nil {
+			err = c.readRaw(wait)
+		} else {
+			err = c.readLayered(wait)
+		}
+		if errors.Is(err, errNoBytes) && c.parking.parks() {
+			err = c.park()
 		}
 		if err != nil {
 			return err
+		}
+		if first && c.in.frames > 0 && !c.parking.parks() {
+			return errSettled
 		}
 	}
 }
 
-func (c *conn) readRaw() error {
-	for {
-		b, err := c.in.raw.read(c.raw)
-		if err != nil {
+// readRaw reads once from the socket.
+func (c *conn) readRaw(wait bool) error {
+	b, err := c.in.raw.read(c.raw, wait)
+	if err != nil {
+		return err
+	}
+	defer c.in.raw.done()
+	return c.consume(b)
+}
+
+// layeredBuffer is small, because TLS and QUIC have buffers themselves, and because a
+// read that waits keeps it.
+type layeredBuffer [1 << 10]byte
+
+var layeredBuffers = sync.Pool{New: func() any { return new(layeredBuffer) }}
+
+// readLayered reads once through TLS or QUIC.
+func (c *conn) readLayered(wait bool) error {
+	buf := layeredBuffers.Get().(*layeredBuffer)
+	defer layeredBuffers.Put(buf)
+	if !wait {
+		below := belowTLS(c.nc)
+		below.noWait = true
+		defer func() { below.noWait = false }()
+	}
+	n, err := c.nc.Read(buf[:])
+	if n > 0 {
+		if err := c.consume(buf[:n]); err != nil {
 			return err
 		}
-		before := c.in.frames
-		err = c.consume(b)
-		c.in.raw.done()
-		if err != nil {
-			return err
-		}
-		if before == 0 && c.in.frames > 0 {
-			return errSettled
+		if errors.Is(err, errNoBytes) {
+			return nil // these bytes may have set a deadline, so it is too early to park
 		}
 	}
+	return err
 }
 
 // consume parses the bytes read and updates the read deadline. The deadline for the first

@@ -65,10 +65,13 @@ type rig struct {
 	shut     func()
 }
 
+// portable after "tcp" or "tls" selects the read path of systems without epoll.
+const portable = "-portable"
+
 // everyTransport runs body for each transport.
 func everyTransport(t *testing.T, o Options, body func(t *testing.T, r *rig)) {
 	t.Helper()
-	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "wss/proto", "quic", "wt"} {
+	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "wss/proto", "quic", "wt", "tcp" + portable, "tls" + portable} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			body(t, newRig(t, name, o, nil))
@@ -78,6 +81,7 @@ func everyTransport(t *testing.T, o Options, body func(t *testing.T, r *rig)) {
 
 func newRig(t *testing.T, name string, o Options, accept Accept) *rig {
 	t.Helper()
+	name, unparked := strings.CutSuffix(name, portable)
 	r := &rig{sessions: make(chan *recorder, 16)}
 	if accept == nil {
 		accept = func(c Conn) Handler {
@@ -113,6 +117,9 @@ func newRig(t *testing.T, name string, o Options, accept Accept) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if unparked {
+		l.(*Listener).set.portable = true
+	}
 	r.url = schemes[name] + "://" + l.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -144,9 +151,7 @@ func (r *rig) serveHTTP(t *testing.T, scheme string, ws *WebSocket, config *tls.
 	done := make(chan error, 1)
 	go func() {
 		if config != nil {
-			srv.TLSConfig = config
-			done <- srv.ServeTLS(ln, "", "")
-			return
+			ln = NewTLSListener(ln, config)
 		}
 		done <- srv.Serve(ln)
 	}()

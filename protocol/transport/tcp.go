@@ -74,7 +74,7 @@ func (l *Listener) start(nc net.Conn, accept Accept) {
 		l.set.start(nc, info, accept, nil)
 		return
 	}
-	l.set.start(tls.Server(nc, l.tls), info, accept, l.handshake)
+	l.set.start(serverTLS(nc, l.tls), info, accept, l.handshake)
 }
 
 func (l *Listener) handshake(c *conn) error {

@@ -1,0 +1,4 @@
+package transport
+
+// SettledUse is for the tests outside of the package.
+var SettledUse = settledUse

@@ -1,0 +1,134 @@
+package transport
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync/atomic"
+	"syscall"
+)
+
+// parking lets a connection wait for its next frame without a goroutine. Only a
+// connection without a read deadline is parked. Deadlines, and the descriptor itself,
+// stay with package net.
+type parking struct {
+	poller *poller // never changed; nil: the connection is never parked
+	state  atomic.Int32
+
+	// Owned by the reading goroutine.
+	watched bool // the poller reports events of the socket
+	refused bool // the kernel could not watch the socket
+}
+
+// States of parking. The reader sets reading before it looks at the socket, and parks
+// only if the state is still the same. So an event in between is never lost.
+const (
+	reading int32 = iota
+	woken         // there is a reader, and it must look again
+	parked        // there is no reader
+)
+
+// errParked ends the reader of a parked connection. The next reader may be running
+// already, so this one must not touch the connection again.
+var errParked = errors.New("transport: parked")
+
+// errNoBytes is the result of a read that would have to wait. crypto/tls continues with
+// an incomplete record after it, because it is a temporary net.Error.
+var errNoBytes net.Error = syscall.EAGAIN
+
+// parks reports whether the connection can ever be parked.
+func (p *parking) parks() bool { return p.poller != nil && !p.refused }
+
+// beginRead precedes every read. It reports whether the read must wait for bytes.
+func (c *conn) beginRead() (wait bool) {
+	c.parking.state.Store(reading)
+	return !c.parking.parks() || c.in.armed != 0 || c.closing.Load()
+}
+
+// park follows a read that found no bytes. It returns errParked, or nil if the caller
+// must read again.
+func (c *conn) park() error {
+	p := &c.parking
+	if !p.watched {
+		if p.poller.events.watch(c.socket(), c.id) != nil {
+			p.refused = true
+			return nil
+		}
+		p.watched = true
+	}
+	if p.state.CompareAndSwap(reading, parked) {
+		return errParked
+	}
+	return nil
+}
+
+// wake makes a reader look at the connection. Any goroutine may call it at any time.
+func (c *conn) wake() {
+	if c.parking.state.Swap(woken) == parked {
+		c.parking.poller.workers.run(c.serve)
+	}
+}
+
+// abort closes the socket and wakes the reader, which notifies the handler. The kernel
+// reports no event for a descriptor that was closed.
+func (c *conn) abort() {
+	_ = c.nc.Close()
+	c.wake()
+}
+
+// socket returns the socket to watch, or nil if reads of the connection always wait.
+func (c *conn) socket() syscall.RawConn {
+	if below := belowTLS(c.nc); below != nil {
+		return below.raw
+	}
+	return c.raw
+}
+
+// A tlsSocket is the connection below TLS. Only crypto/tls knows whether it has buffered
+// a record, so a connection is parked when crypto/tls asks for bytes and there are none.
+type tlsSocket struct {
+	net.Conn
+	raw    syscall.RawConn
+	noWait bool // Read returns errNoBytes instead of waiting; owned by the reading goroutine
+}
+
+// serverTLS is tls.Server for a connection that can be parked.
+func serverTLS(nc net.Conn, config *tls.Config) *tls.Conn {
+	return tls.Server(&tlsSocket{Conn: nc, raw: rawConn(nc)}, config)
+}
+
+// belowTLS returns the socket of a connection from serverTLS, and otherwise nil.
+func belowTLS(nc net.Conn) (below *tlsSocket) {
+	if secure, ok := nc.(*tls.Conn); ok {
+		below, _ = secure.NetConn().(*tlsSocket)
+	}
+	return below
+}
+
+func (s *tlsSocket) NetConn() net.Conn { return s.Conn }
+
+func (s *tlsSocket) Read(b []byte) (int, error) {
+	if s.noWait {
+		return readNow(s.raw, b)
+	}
+	return s.Conn.Read(b)
+}
+
+// NewTLSListener is tls.NewListener for the server of a WebSocket handler. On Linux its
+// connections need no goroutine while they are idle.
+func NewTLSListener(ln net.Listener, config *tls.Config) net.Listener {
+	return tlsListener{ln, config}
+}
+
+type tlsListener struct {
+	net.Listener
+	config *tls.Config
+}
+
+func (l tlsListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return serverTLS(nc, l.config), nil
+}
