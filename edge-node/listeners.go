@@ -158,7 +158,7 @@ func (d *listeners) open(e *Edge, opts Options) error {
 	transport.CountRefused(d.server, d.options.Refused)
 	for _, at := range d.web {
 		d.serving.Go(func() {
-			if err := d.server.Serve(at.web); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+			if err := d.server.Serve(d.ws.Listener(at.web)); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 				d.fail(err)
 			}
 		})

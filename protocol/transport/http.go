@@ -39,7 +39,7 @@ func NewHTTPServer(handler http.Handler) *http.Server {
 // closes the connection.
 func withoutBody(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		if r.ContentLength != 0 || len(r.TransferEncoding) > 0 {
+		if hasBody(r) {
 			rw.Header().Set("Connection", "close")
 			http.Error(rw, "requests to this server must not have a body", http.StatusBadRequest)
 			return
@@ -50,6 +50,8 @@ func withoutBody(next http.Handler) http.Handler {
 		next.ServeHTTP(rw, r)
 	})
 }
+
+func hasBody(r *http.Request) bool { return r.ContentLength != 0 || len(r.TransferEncoding) > 0 }
 
 // heardKey is the key of a request's context for a flag: has the connection brought a
 // valid request?

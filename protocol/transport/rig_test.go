@@ -153,7 +153,7 @@ func (r *rig) serveHTTP(t *testing.T, scheme string, ws *WebSocket, config *tls.
 		if config != nil {
 			ln = NewTLSListener(ln, config)
 		}
-		done <- srv.Serve(ln)
+		done <- srv.Serve(ws.Listener(ln))
 	}()
 	r.shut = func() {
 		_ = srv.Close()

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -61,6 +62,17 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // answered by Error
 	}
+	w.start(ws, r, begin)
+}
+
+// Listener returns ln with a shortcut, on Linux and without TLS: a valid handshake for
+// WebSocketPath that arrives whole is answered inside Accept. The HTTP server, which would
+// spend two goroutines and 10 KB on it, gets all other connections unread. Do not use it
+// if handlers in front of w must see every request.
+func (w *WebSocket) Listener(ln net.Listener) net.Listener { return w.shortcut(ln) }
+
+// start runs a connection after its handshake.
+func (w *WebSocket) start(ws *websocket.Conn, r *http.Request, begin time.Time) {
 	nc := ws.NetConn()
 	info := Info{Transport: "ws", Format: WSBinary, Remote: nc.RemoteAddr(), Origin: r.Header.Get("Origin"), Since: begin}
 	if r.TLS != nil {
