@@ -173,6 +173,7 @@ func (c *Client) runTimers(ctx context.Context) {
 	defer renew.Stop()
 	react := time.NewTicker(protocol.ReactionInterval)
 	defer react.Stop()
+	var gathered <-chan time.Time // nil: no new room waits
 	for {
 		select {
 		case <-ctx.Done():
@@ -182,6 +183,14 @@ func (c *Client) runTimers(ctx context.Context) {
 			c.statePresence()
 		case <-react.C:
 			c.sendReactions()
+		case <-c.roster.hurry:
+			if gathered == nil {
+				gathered = time.After(gatherRooms)
+			}
+		case <-gathered:
+			gathered = nil
+			c.statePresence()
+			c.roster.hurryUnsent()
 		case <-renew.C:
 			c.renewLeases()
 		}

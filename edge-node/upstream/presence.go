@@ -13,13 +13,26 @@ const (
 	maxPresenceUsers = 256 // about 16 KiB of names
 )
 
+// A join of a room that does not exist waits for the presence command that creates it.
+const (
+	// gatherRooms is how long new rooms are collected when they come in quick succession.
+	// Each command costs the core nodes a log entry.
+	gatherRooms = 5 * time.Millisecond
+	// hurryRooms bounds the attempts at that interval, in case core does not answer.
+	hurryRooms = time.Second
+)
+
 // roster has the members of each room on this edge, and what core knows of them. Core is
 // sent totals, not changes, so a join and a leave between two presence commands cancel
 // each other out.
 type roster struct {
-	mu    sync.Mutex // guards everything below
-	rooms map[string]*roomRoster
-	dirty map[uint32]map[string]*roomRoster // rooms with changes that core has not been sent, by shard
+	hurry chan struct{} // has room for one: a new room waits to be sent
+
+	mu     sync.Mutex // guards everything below
+	rooms  map[string]*roomRoster
+	dirty  map[uint32]map[string]*roomRoster // rooms with changes that core has not been sent, by shard
+	unsent int                               // rooms that are unsent
+	newest time.Time                         // when the last room was added
 }
 
 type roomRoster struct {
@@ -28,6 +41,7 @@ type roomRoster struct {
 	stated   uint32 // sessions, as core was last sent it
 	users    map[string]*userRoster
 	changed  map[string]*userRoster
+	unsent   bool // no presence command has considered this room yet
 	full     bool // core knows nothing of this room: send all users
 	// countsOnly: the room is above its roster limit, so core ignores names.
 	countsOnly bool
@@ -41,20 +55,23 @@ type userRoster struct {
 }
 
 func (r *roster) init() {
+	r.hurry = make(chan struct{}, 1)
 	r.rooms = make(map[string]*roomRoster)
 	r.dirty = make(map[uint32]map[string]*roomRoster)
 }
 
 // Enter adds a session of a user to a room. The first member of a room is sent to core
-// immediately, later ones are collected.
+// immediately, or after gatherRooms if other rooms are new too. Later members are collected.
 func (c *Client) Enter(room, user, name string) {
 	shard, known := c.shard(room)
 	r := &c.roster
 	r.mu.Lock()
 	rr := r.rooms[room]
-	first := rr == nil
+	first, alone := rr == nil, false
 	if first {
-		rr = &roomRoster{name: room, users: make(map[string]*userRoster), changed: make(map[string]*userRoster), named: true}
+		rr = &roomRoster{name: room, users: make(map[string]*userRoster), changed: make(map[string]*userRoster), named: true, unsent: true}
+		alone = time.Since(r.newest) > timerEvery
+		r.unsent, r.newest = r.unsent+1, time.Now()
 		r.rooms[room] = rr
 	}
 	rr.sessions++
@@ -70,8 +87,23 @@ func (c *Client) Enter(room, user, name string) {
 		r.mark(shard, rr)
 	}
 	r.mu.Unlock()
-	if first {
+	if alone {
 		c.statePresence()
+	}
+	if first {
+		r.hurryUnsent()
+	}
+}
+
+// hurryUnsent asks runTimers for a presence command soon, if a new room needs one.
+func (r *roster) hurryUnsent() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.unsent > 0 && time.Since(r.newest) < hurryRooms {
+		select {
+		case r.hurry <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -189,6 +221,10 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 	for name, rr := range rooms {
 		if len(out) == maxPresenceRooms || users >= maxPresenceUsers {
 			return out
+		}
+		if rr.unsent {
+			rr.unsent = false
+			r.unsent--
 		}
 		p, all := rr.state(maxPresenceUsers - users)
 		if p != nil {

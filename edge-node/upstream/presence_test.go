@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -111,4 +113,41 @@ func TestFreshLaneIsToldEverything(t *testing.T) {
 	if got := stated(rr, 10); got != "1 ann=1 replace" {
 		t.Errorf("got %s", got)
 	}
+}
+
+// Joins wait for these commands.
+func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Client{cfg: Config{TTL: time.Hour, Hold: time.Hour}, lanes: map[uint32]*lane{}}
+		c.roster.init()
+		c.link.Store(&link{})
+		c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
+		go c.runTimers(t.Context())
+		// answer acts as if core had answered, and checks the number of commands so far.
+		answer := func(when string, want int) {
+			t.Helper()
+			synctest.Wait()
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			l := c.lane(1, time.Now())
+			l.presence = 0
+			if got := len(l.queue) - 1; got != want { // the first is the lease
+				t.Errorf("%s: %d presence commands, want %d", when, got, want)
+			}
+		}
+		c.Enter("a", "ann", "")
+		answer("one new room", 1)
+		c.Enter("b", "ann", "")
+		c.Enter("c", "ann", "")
+		answer("two more at once", 1)
+		time.Sleep(2 * gatherRooms)
+		c.Enter("d", "ann", "")
+		time.Sleep(3 * gatherRooms)
+		answer("another before core has answered", 2)
+		time.Sleep(gatherRooms)
+		answer("after the answer", 3)
+		c.Enter("d", "ben", "")
+		time.Sleep(3 * gatherRooms)
+		answer("a second member", 3)
+	})
 }
