@@ -184,8 +184,9 @@ func TestAnIdleConnectionIsSmall(t *testing.T) {
 	})
 }
 
-// idleBytes is the limit of heap and stack memory for one idle connection.
-const idleBytes = 1536
+// idleBytes is the limit of heap and stack memory for one idle connection. The smallest
+// stack of a goroutine is larger.
+const idleBytes = 2000
 
 func checkIdle(t *testing.T, w *crowd, before int64, frame []byte, n int) {
 	t.Helper()

@@ -46,12 +46,12 @@ func (guest) OnWritable()      {}
 func (guest) OnClose(error)    {}
 
 // TestAnIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against
-// a limit: about ten times that of a TCP connection. Operators need to know this number.
+// a limit: about thirty times that of a TCP connection. Operators need to know this number.
 func TestAnIdleQUICConnectionIsBounded(t *testing.T) {
 	if testing.Short() || RaceDetector {
 		t.Skip("measures memory, with hundreds of connections; the race detector needs extra memory")
 	}
-	for name, limit := range map[string]int64{"quic": 62 << 10, "wt": 110 << 10} {
+	for name, limit := range map[string]int64{"quic": 48_000, "wt": 85_000} {
 		t.Run(name, func(t *testing.T) {
 			came := make(guest, guests)
 			r := newRig(t, name, Options{HandshakeTimeout: time.Minute}, func(Conn) Handler { return came })

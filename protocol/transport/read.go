@@ -15,6 +15,7 @@ import (
 type inbound struct {
 	parser parser
 	raw    rawRead
+	more   bool          // the last read filled its buffer
 	frames uint64        // number of frames passed to the handler
 	armed  uint64        // number of the frame that the read deadline is for, from 1; 0: no deadline
 	hold   time.Duration // how long to wait before the next frame, set by the handler
@@ -100,22 +101,32 @@ func (c *conn) readRaw(wait bool) error {
 	return c.consume(b)
 }
 
-// layeredBuffer is small, because TLS and QUIC have buffers themselves, and because a
-// read that waits keeps it.
+// layeredBuffer is small, because TLS and QUIC have buffers themselves.
 type layeredBuffer [1 << 10]byte
 
 var layeredBuffers = sync.Pool{New: func() any { return new(layeredBuffer) }}
 
+// idleBuffer is the size of the buffer with which a connection that cannot be parked
+// waits for its next frame, in bytes. Heartbeats fit.
+const idleBuffer = 64
+
 // readLayered reads once through TLS or QUIC.
 func (c *conn) readLayered(wait bool) error {
-	buf := layeredBuffers.Get().(*layeredBuffer)
-	defer layeredBuffers.Put(buf)
+	var buf []byte
+	if wait && !c.in.more {
+		buf = make([]byte, idleBuffer)
+	} else {
+		pooled := layeredBuffers.Get().(*layeredBuffer)
+		defer layeredBuffers.Put(pooled)
+		buf = pooled[:]
+	}
 	if !wait {
 		below := belowTLS(c.nc)
 		below.noWait = true
 		defer func() { below.noWait = false }()
 	}
-	n, err := c.nc.Read(buf[:])
+	n, err := c.nc.Read(buf)
+	c.in.more = n == len(buf)
 	if n > 0 {
 		if err := c.consume(buf[:n]); err != nil {
 			return err

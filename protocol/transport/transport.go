@@ -59,8 +59,8 @@ var ErrBusy = errors.New("transport: the previous write is not finished")
 
 // Conn is the server's side of one client connection.
 //
-// The transport reads and calls the Handler. Whether it uses one goroutine per connection
-// or one event loop per core is an implementation detail.
+// The transport reads and calls the Handler. The calls may come from different
+// goroutines. One that blocks delays only its own connection.
 type Conn interface {
 	Info() Info
 
