@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"syscall"
+
+	"github.com/barrage-im/barrage/protocol/peer/socket"
 )
 
 // rawConn returns the socket below nc, or nil if bytes cannot be written to it directly.
@@ -48,7 +50,7 @@ func (w *rawWrite) write(raw syscall.RawConn, b []byte) (int, error) {
 
 func (w *rawWrite) once(fd uintptr) bool {
 	for {
-		n, err := syscall.Write(int(fd), w.b)
+		n, err := socket.Write(fd, w.b)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 			continue
@@ -119,7 +121,7 @@ func readNow(raw syscall.RawConn, b []byte) (n int, err error) {
 // readSocket is one read(2). b is not empty.
 func readSocket(fd uintptr, b []byte) (int, error) {
 	for {
-		switch n, err := sysRead(fd, b); {
+		switch n, err := socket.Read(fd, b); {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:
 			return 0, err

@@ -1,4 +1,4 @@
-// Package socket reads and writes TCP connections between processes at less cost.
+// Package socket reads and writes TCP connections at less cost.
 //
 // Go treats every system call as one that may block. In a process that was idle, it wakes the runtime's monitor thread,
 // which then polls every 20 µs. For a single small message, that costs more than the call. Go's sockets never block,

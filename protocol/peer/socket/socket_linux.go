@@ -12,7 +12,7 @@ import (
 )
 
 // maxCall bounds the bytes of one system call, because the goroutine cannot be preempted during it.
-const maxCall = 256 << 10
+const maxCall = 1 << 20
 
 // Direct returns a connection that behaves like c. Anything but a TCP connection is returned as it is.
 func Direct(c net.Conn) net.Conn {
@@ -37,12 +37,12 @@ func (c *conn) Read(p []byte) (int, error) {
 		return c.TCPConn.Read(p)
 	}
 	var n int
-	var errno syscall.Errno
+	var errno error
 	err := c.raw.Read(func(fd uintptr) bool {
-		n, errno = call(syscall.SYS_READ, fd, p)
-		return errno != syscall.EAGAIN
+		n, errno = Read(fd, p)
+		return !errors.Is(errno, syscall.EAGAIN)
 	})
-	if err == nil && errno == 0 && n == 0 {
+	if err == nil && errno == nil && n == 0 {
 		return 0, io.EOF
 	}
 	return n, c.failure("read", err, errno)
@@ -50,24 +50,29 @@ func (c *conn) Read(p []byte) (int, error) {
 
 func (c *conn) Write(p []byte) (int, error) {
 	var written int
-	var errno syscall.Errno
+	var errno error
 	err := c.raw.Write(func(fd uintptr) bool {
-		for errno = 0; written < len(p) && errno == 0; {
+		for errno = nil; written < len(p) && errno == nil; {
 			var n int
-			n, errno = call(syscall.SYS_WRITE, fd, p[written:])
+			n, errno = Write(fd, p[written:])
 			written += n
 		}
-		return errno != syscall.EAGAIN
+		return !errors.Is(errno, syscall.EAGAIN)
 	})
 	return written, c.failure("write", err, errno)
 }
 
-// call reads or writes once. p is not empty.
-func call(trap, fd uintptr, p []byte) (int, syscall.Errno) {
+// Read is syscall.Read for a socket that never blocks.
+func Read(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_READ, fd, p) }
+
+// Write is syscall.Write for a socket that never blocks.
+func Write(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_WRITE, fd, p) }
+
+func call(trap, fd uintptr, p []byte) (int, error) {
 	for {
-		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&p[0])), uintptr(min(len(p), maxCall)))
+		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(min(len(p), maxCall)))
 		if errno == 0 {
-			return int(n), 0
+			return int(n), nil
 		}
 		if errno != syscall.EINTR {
 			return 0, errno
@@ -76,8 +81,8 @@ func call(trap, fd uintptr, p []byte) (int, syscall.Errno) {
 }
 
 // failure returns the error that package net would return, or nil. waiting is the error of a deadline or of Close.
-func (c *conn) failure(op string, waiting error, errno syscall.Errno) error {
-	if waiting == nil && errno == 0 {
+func (c *conn) failure(op string, waiting, errno error) error {
+	if waiting == nil && errno == nil {
 		return nil
 	}
 	cause := errors.Unwrap(waiting)
