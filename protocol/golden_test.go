@@ -52,6 +52,7 @@ func goldenFrames() []golden {
 		{"client_history", client(7, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: "lobby", From: 42, Limit: 100, Reverse: true, Epoch: "2s"}}})},
 		{"client_members", client(8, &wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby", Cursor: "ada", Limit: 100}}})},
 		{"client_ping", client(9, &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})},
+		{"client_join_sample", client(16, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby", Samples: true, DeliverRate: 20}}})},
 		{"client_react", client(14, &wire.ClientFrame{Command: &wire.ClientFrame_React{React: &wire.React{Room: "lobby", Kind: "heart", Count: 3}}})},
 		{"client_watch_reactions", client(15, &wire.ClientFrame{Command: &wire.ClientFrame_WatchReactions{WatchReactions: &wire.WatchReactions{Room: "lobby"}}})},
 		{"client_moderate_mute", client(10, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: &wire.Moderate{Room: "lobby", Action: protocol.Mute, User: "eve", DurationMs: 600_000, Reason: "spam"}}})},

@@ -188,6 +188,9 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 		dst = append(dst, `,"purge":`...)
 		dst = appendJSONString(dst, mark.Purge)
 	}
+	if mark.Moderator {
+		dst = append(dst, `,"moderator":true`...)
+	}
 	return append(dst, '}'), true
 }
 

@@ -3,14 +3,15 @@ package protocol
 import "encoding/binary"
 
 // A record's mark holds what is known of a message beyond its publisher's text: fields 8,
-// 9, 11 and 12 of barrage.v1.Message. It is stored between time and body, so it can be read
+// 9 and 11 to 13 of barrage.v1.Message. It is stored between time and body, so it can be read
 // without parsing the body. A plain record has no mark and uses no bytes for it.
 
 const (
-	retractsTag = 8 << 3
-	goneTag     = 9<<3 | 2
-	shadowTag   = 11 << 3
-	purgeTag    = 12<<3 | 2
+	retractsTag  = 8 << 3
+	goneTag      = 9<<3 | 2
+	shadowTag    = 11 << 3
+	purgeTag     = 12<<3 | 2
+	moderatorTag = 13 << 3
 )
 
 // Why a record has no content: Message.gone.
@@ -28,11 +29,16 @@ type RecordMark struct {
 	// then one of them, or the message's own seq: readers that do not know Purge must not
 	// take the reason for an ordinary message.
 	Purge string
+	// Moderator: its sender was a moderator or an owner. A shadow message never has this mark.
+	Moderator bool
 }
 
 func (m *RecordMark) size() int {
 	n := numberLen(m.Retracts) + fieldLen(len(m.Gone)) + fieldLen(len(m.Purge))
 	if m.Shadow {
+		n += 2
+	}
+	if m.Moderator {
 		n += 2
 	}
 	return n
@@ -44,7 +50,11 @@ func (m *RecordMark) append(dst []byte) []byte {
 	if m.Shadow {
 		dst = append(dst, shadowTag, 1)
 	}
-	return appendField(dst, purgeTag, m.Purge)
+	dst = appendField(dst, purgeTag, m.Purge)
+	if m.Moderator {
+		dst = append(dst, moderatorTag, 1)
+	}
+	return dst
 }
 
 // cutMark splits the mark from the body. b is a message after seq and time. ok is false
@@ -78,9 +88,16 @@ func cutMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 		}
 		mark.Purge, b = string(text), rest
 	}
+	if len(b) > 0 && b[0] == moderatorTag {
+		v, n := binary.Uvarint(b[1:])
+		if n <= 0 {
+			return RecordMark{}, b, false
+		}
+		mark.Moderator, b = v != 0, b[1+n:]
+	}
 	// Refuse fields that are repeated or out of order: a copy of the record would read
 	// differently.
-	again := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == shadowTag || b[0] == purgeTag)
+	again := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == shadowTag || b[0] == purgeTag || b[0] == moderatorTag)
 	return mark, b, !again
 }
 

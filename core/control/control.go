@@ -266,6 +266,9 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 	if err == nil && c.Level() >= rpc.LevelReactions {
 		err = rpc.CheckReactions(in.Policies)
 	}
+	if err == nil && c.Level() >= rpc.LevelSamples {
+		err = rpc.CheckDeliverRates(in.Policies)
+	}
 	if err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}

@@ -173,3 +173,21 @@ func TestAdmissionIsCheckedFromLevel2(t *testing.T) {
 		}
 	}
 }
+
+func TestDeliverRateIsCheckedFromLevel2(t *testing.T) {
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", 2, &rpc.LevelDecision{Revision: 1, Level: 2})))
+	set := func(rate uint32, want string) {
+		t.Helper()
+		got := codes(r.must(t, 1000, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: &rpc.PutPolicies{
+			Expect: r.State().GetPolicies().GetVersion(), Policies: []*rpc.Policy{{Pattern: "*", DeliverRate: rate}},
+		}}}))
+		if got != want {
+			t.Errorf("rate %d: %s, want %s", rate, got, want)
+		}
+	}
+	set(7, "ok")
+	r.must(t, 1000, raiseLevel(2))
+	set(7, "bad_argument")
+	set(20, "ok")
+}

@@ -472,6 +472,8 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 		o.keys[id] = published{r.Seq, e.Time, r.TimeMs, c.body}
 		if c.verdict == 3 {
 			o.marks[place{at, r.Seq}] = protocol.RecordMark{Shadow: true}
+		} else if o.level == 2 && c.rank >= uint32(rpc.Rank_MODERATOR) {
+			o.marks[place{at, r.Seq}] = protocol.RecordMark{Moderator: true}
 		}
 	case code.Temporary():
 		o.held[edge][c.room] = true

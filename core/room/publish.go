@@ -32,7 +32,10 @@ type publish struct {
 // verdictShadow is the highest filter verdict in a publish: only the sender and moderators see the message.
 const verdictShadow = 3
 
-var shadowMark = protocol.RecordMark{Shadow: true}
+var (
+	shadowMark    = protocol.RecordMark{Shadow: true}
+	moderatorMark = protocol.RecordMark{Moderator: true}
+)
 
 // decode returns false for a body that no edge sends: with an unknown, truncated or invalid field.
 func (p *publish) decode(b []byte) bool {
@@ -163,6 +166,8 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 	var mark *protocol.RecordMark
 	if p.verdict == verdictShadow {
 		mark = &shadowMark
+	} else if p.rank >= uint64(rpc.Rank_MODERATOR) && s.Level() >= rpc.LevelSamples {
+		mark = &moderatorMark
 	}
 	res.TimeMs = s.day.Of(s.time)
 	res.Seq = r.append(s.time, res.TimeMs, h, bodyHash, mark, p.body)

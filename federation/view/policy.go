@@ -41,6 +41,7 @@ type Policy struct {
 	Hook           string   `json:"hook,omitempty" yaml:"hook"`
 	Admission      string   `json:"admission,omitempty" yaml:"admission"`
 	Reactions      []string `json:"reactions,omitempty" yaml:"reactions"`
+	DeliverRate    uint32   `json:"deliver_rate,omitempty" yaml:"deliver_rate"`
 }
 
 // Size is a number of bytes. In a file it may have a unit, such as 8MiB.

@@ -2033,6 +2033,7 @@ type Policy struct {
 	Hook           string                 `protobuf:"bytes,21,opt,name=hook,proto3" json:"hook,omitempty"`                                            // the external check: off (also when empty), open: pass when it does not answer, closed: refuse then
 	Admission      string                 `protobuf:"bytes,22,opt,name=admission,proto3" json:"admission,omitempty"`                                  // whether the application's back end is asked who may join: off (also when empty), open: everybody may when it does not answer, closed: nobody then
 	Reactions      []string               `protobuf:"bytes,23,rep,name=reactions,proto3" json:"reactions,omitempty"`                                  // the kinds that members may react with; empty: the built-in ones; only "off": none
+	DeliverRate    uint32                 `protobuf:"varint,24,opt,name=deliver_rate,json=deliverRate,proto3" json:"deliver_rate,omitempty"`          // messages per second that viewers get at most: 5, 10, 20 or 50; 0: all
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2226,6 +2227,13 @@ func (x *Policy) GetReactions() []string {
 		return x.Reactions
 	}
 	return nil
+}
+
+func (x *Policy) GetDeliverRate() uint32 {
+	if x != nil {
+		return x.DeliverRate
+	}
+	return 0
 }
 
 // Result answers one command of a Section. code is a row of the code table, 0
@@ -2469,7 +2477,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\areplays\x18\x04 \x01(\x04R\areplays\"X\n" +
 	"\bPolicies\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xd3\x05\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xf6\x05\n" +
 	"\x06Policy\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x1c\n" +
 	"\tplacement\x18\x02 \x01(\tR\tplacement\x12'\n" +
@@ -2498,7 +2506,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x0ffilter_severity\x18\x14 \x01(\rR\x0efilterSeverity\x12\x12\n" +
 	"\x04hook\x18\x15 \x01(\tR\x04hook\x12\x1c\n" +
 	"\tadmission\x18\x16 \x01(\tR\tadmission\x12\x1c\n" +
-	"\treactions\x18\x17 \x03(\tR\treactions\"\xc3\x01\n" +
+	"\treactions\x18\x17 \x03(\tR\treactions\x12!\n" +
+	"\fdeliver_rate\x18\x18 \x01(\rR\vdeliverRate\"\xc3\x01\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +

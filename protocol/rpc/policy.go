@@ -57,7 +57,7 @@ type policyNumber struct {
 	most uint64
 }
 
-// policyNumbers are all numbers in a policy; docs/policies.md explains them.
+// policyNumbers are the numbers in a policy that have a range; docs/policies.md explains them.
 var policyNumbers = []policyNumber{
 	{"retain_messages", 1000, MaxRetainMessages},
 	{"retain_bytes", 1 << 20, MaxRetainBytes},
@@ -137,6 +137,17 @@ func CheckAdmission(policies []*Policy) error {
 	for _, p := range policies {
 		if all := []string{"off", "open", "closed"}; p.Admission != "" && !slices.Contains(all, p.Admission) {
 			return fmt.Errorf("policy of pattern %.80q: admission %.80q: use one of %v", p.Pattern, p.Admission, all)
+		}
+	}
+	return nil
+}
+
+// CheckDeliverRates returns an error for a bad deliver_rate. The first release accepts every
+// value, so control may only call this from LevelSamples on.
+func CheckDeliverRates(policies []*Policy) error {
+	for _, p := range policies {
+		if protocol.CheckDeliverRate(p.GetDeliverRate()) != nil {
+			return fmt.Errorf("policy of pattern %.80q: deliver_rate %d: use one of %v, or 0 for all messages", p.GetPattern(), p.GetDeliverRate(), protocol.DeliverRates())
 		}
 	}
 	return nil

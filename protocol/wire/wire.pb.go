@@ -1581,6 +1581,8 @@ type Join struct {
 	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Since         *uint64                `protobuf:"varint,3,opt,name=since,proto3,oneof" json:"since,omitempty"`
 	Recent        uint32                 `protobuf:"varint,4,opt,name=recent,proto3" json:"recent,omitempty"`
+	Samples       bool                   `protobuf:"varint,5,opt,name=samples,proto3" json:"samples,omitempty"`                            // the client understands samples: the deliver_rate of the room's policy applies
+	DeliverRate   uint32                 `protobuf:"varint,6,opt,name=deliver_rate,json=deliverRate,proto3" json:"deliver_rate,omitempty"` // a sample of 5, 10, 20 or 50 messages a second, whatever the policy says
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1639,6 +1641,20 @@ func (x *Join) GetSince() uint64 {
 func (x *Join) GetRecent() uint32 {
 	if x != nil {
 		return x.Recent
+	}
+	return 0
+}
+
+func (x *Join) GetSamples() bool {
+	if x != nil {
+		return x.Samples
+	}
+	return false
+}
+
+func (x *Join) GetDeliverRate() uint32 {
+	if x != nil {
+		return x.DeliverRate
 	}
 	return 0
 }
@@ -2507,7 +2523,7 @@ func (x *Pong) GetTimeMs() int64 {
 
 // Message is one entry of a room's log. Its encoded form, field 15 of batch,
 // joined and messages, is made once, by core, and shared by everybody. Fields 8
-// to 12 come before 3 to 7 there.
+// to 13 come before 3 to 7 there.
 type Message struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Seq      uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -2523,6 +2539,7 @@ type Message struct {
 	// This message takes back everything that this user has written before it: stop
 	// showing that. retracts is then one of these messages, or this message's own seq.
 	Purge         string `protobuf:"bytes,12,opt,name=purge,proto3" json:"purge,omitempty"`
+	Moderator     bool   `protobuf:"varint,13,opt,name=moderator,proto3" json:"moderator,omitempty"` // its sender was a moderator or an owner: every sample has it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2634,13 +2651,20 @@ func (x *Message) GetPurge() string {
 	return ""
 }
 
-// Batch carries consecutive messages.
+func (x *Message) GetModerator() bool {
+	if x != nil {
+		return x.Moderator
+	}
+	return false
+}
+
+// Batch carries consecutive messages, or a sample of them.
 type Batch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Merged        uint64                 `protobuf:"varint,3,opt,name=merged,proto3" json:"merged,omitempty"`   // messages merged into others by a hot-room rule
-	Dropped       uint64                 `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"` // messages left out by a hot-room rule
+	Merged        uint64                 `protobuf:"varint,3,opt,name=merged,proto3" json:"merged,omitempty"`   // left out of the sample, with the same content as one of its messages
+	Dropped       uint64                 `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"` // all others that are left out
 	Messages      []*Message             `protobuf:"bytes,15,rep,name=messages,proto3" json:"messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3890,12 +3914,14 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"*\n" +
 	"\tRefreshed\x12\x1d\n" +
 	"\n" +
-	"expires_ms\x18\x01 \x01(\x03R\texpiresMs\"m\n" +
+	"expires_ms\x18\x01 \x01(\x03R\texpiresMs\"\xaa\x01\n" +
 	"\x04Join\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x19\n" +
 	"\x05since\x18\x03 \x01(\x04H\x00R\x05since\x88\x01\x01\x12\x16\n" +
-	"\x06recent\x18\x04 \x01(\rR\x06recentB\b\n" +
+	"\x06recent\x18\x04 \x01(\rR\x06recent\x12\x18\n" +
+	"\asamples\x18\x05 \x01(\bR\asamples\x12!\n" +
+	"\fdeliver_rate\x18\x06 \x01(\rR\vdeliverRateB\b\n" +
 	"\x06_since\"\xc3\x02\n" +
 	"\x06Joined\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -3963,7 +3989,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\bsessions\x18\x03 \x01(\rR\bsessions\"\x06\n" +
 	"\x04Ping\"\x1f\n" +
 	"\x04Pong\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xfa\x01\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\x98\x02\n" +
 	"\aMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x16\n" +
@@ -3975,7 +4001,8 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\bretracts\x18\b \x01(\x04R\bretracts\x12\x12\n" +
 	"\x04gone\x18\t \x01(\tR\x04gone\x12\x16\n" +
 	"\x06shadow\x18\v \x01(\bR\x06shadow\x12\x14\n" +
-	"\x05purge\x18\f \x01(\tR\x05purge\"\x94\x01\n" +
+	"\x05purge\x18\f \x01(\tR\x05purge\x12\x1c\n" +
+	"\tmoderator\x18\r \x01(\bR\tmoderator\"\x94\x01\n" +
 	"\x05Batch\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x16\n" +

@@ -62,6 +62,9 @@ func writeRoom(w io.Writer, r view.Room) error {
 			row("  everybody else is", "%s", p.Role)
 		}
 		row("  filter", "%s, from severity %d; external check %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
+		if p.DeliverRate != 0 {
+			row("  viewers get", "a sample of %d messages a second", p.DeliverRate)
+		}
 		if len(p.Reactions) > 0 {
 			row("  reactions", "%s", strings.Join(p.Reactions, ", "))
 		}

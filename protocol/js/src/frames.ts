@@ -138,6 +138,8 @@ export interface Join {
   epoch?: string;
   since?: number;
   recent?: number;
+  samples?: boolean;
+  deliver_rate?: number;
 }
 
 export interface Joined {
@@ -239,6 +241,7 @@ export interface Message {
   gone?: string;
   shadow?: boolean;
   purge?: string;
+  moderator?: boolean;
 }
 
 export interface Batch {

@@ -1,0 +1,105 @@
+package protocol
+
+import (
+	"bytes"
+	"slices"
+)
+
+// DeliverRates returns the rates of samples, in messages per second. There are only a few,
+// so that the members of a room share encoded batches.
+func DeliverRates() [NumDeliverRates]uint32 { return [...]uint32{5, 10, 20, 50} }
+
+// NumDeliverRates is the number of DeliverRates.
+const NumDeliverRates = 4
+
+// CheckDeliverRate returns BadArgument unless rate is 0 or one of DeliverRates.
+func CheckDeliverRate(rate uint32) error {
+	if rates := DeliverRates(); rate != 0 && !slices.Contains(rates[:], rate) {
+		return Errorf(BadArgument, "deliver_rate %d: use one of %v, or leave it out", rate, rates)
+	}
+	return nil
+}
+
+// A Sample is a part of a run of records, and counts what it leaves out up to Last.
+type Sample struct {
+	Records []byte
+	Last    uint64 // seq of the last of Records
+	Merged  uint64 // left out, with the same kind, text and data as an ordinary message of Records
+	Dropped uint64 // all others that are left out
+	// Ordinary counts the records that were kept for being the newest.
+	Ordinary int
+}
+
+// SampleRecords chooses the newest keep ordinary messages of a run, and all retractions and
+// messages of moderators. It also keeps the last record, because a client learns its position
+// only from a message. The sample ends early if it would exceed size bytes, but has at least
+// one record. A damaged run is an error (Corrupt).
+func SampleRecords(records []byte, keep, size int) (Sample, error) {
+	older := -keep // ordinary messages that are left out
+	err := ForEachMarkedRecord(records, func(_ uint64, mark RecordMark, _ []byte) bool {
+		if mark.ordinary() {
+			older++
+		}
+		return true
+	})
+	if err != nil {
+		return Sample{}, err
+	}
+	var s Sample
+	var kept [][]byte // contents of the ordinary messages
+	var skipped uint64
+	at, before := 0, 0 // records[:before] precede the first of kept
+	err = ForEachMarkedRecord(records, func(seq uint64, mark RecordMark, record []byte) bool {
+		at += len(record)
+		if mark.ordinary() {
+			older--
+		}
+		if !mark.essential() && at < len(records) && (older >= 0 || !mark.ordinary()) {
+			skipped++
+			return true
+		}
+		if len(s.Records) > 0 && len(s.Records)+len(record) > size {
+			return false
+		}
+		s.Records, s.Last, s.Dropped = append(s.Records, record...), seq, skipped
+		if mark.ordinary() {
+			if kept == nil {
+				before = at - len(record)
+			}
+			kept = append(kept, recordContent(record))
+		}
+		return true
+	})
+	s.Ordinary, s.Merged = len(kept), countRepeats(records[:before], kept)
+	s.Dropped -= s.Merged
+	return s, err
+}
+
+// essential reports whether every sample has the record. A purge has Retracts too.
+func (m *RecordMark) essential() bool { return m.Retracts != 0 || m.Moderator && m.Gone == "" }
+
+// ordinary reports whether the record competes for a place in a sample. One without content
+// does not, so hidden messages never displace visible ones.
+func (m *RecordMark) ordinary() bool { return m.Gone == "" && !m.essential() }
+
+// countRepeats counts the ordinary messages of a checked run that have one of the contents,
+// which it sorts.
+func countRepeats(records []byte, contents [][]byte) (n uint64) {
+	slices.SortFunc(contents, bytes.Compare)
+	_ = ForEachMarkedRecord(records, func(_ uint64, mark RecordMark, record []byte) bool {
+		if _, found := slices.BinarySearchFunc(contents, recordContent(record), bytes.Compare); found && mark.ordinary() {
+			n++
+		}
+		return true
+	})
+	return n
+}
+
+// recordContent returns the encoded kind, text and data of a record.
+func recordContent(record []byte) []byte {
+	r, ok := openRecord(record)
+	for ok && len(r.body) > 0 && (r.body[0] == senderTag || r.body[0] == nameTag) {
+		_, r.body, ok = cutText(r.body)
+	}
+	return r.body
+}
