@@ -82,6 +82,9 @@ type joinRequest struct {
 	Since  *uint64 `json:"since,omitempty"`
 	Recent uint64  `json:"recent,omitempty"`
 
+	Samples     bool   `json:"samples,omitempty"`
+	DeliverRate uint64 `json:"deliver_rate,omitempty"`
+
 	reactions bool // the reader wants their totals too
 }
 
@@ -100,6 +103,12 @@ func eventsJoin(r *http.Request) (joinRequest, *protocol.Error) {
 	var err error
 	if join.reactions, err = strconv.ParseBool(cmp.Or(q.Get("reactions"), "false")); err != nil {
 		return join, protocol.Errorf(protocol.BadArgument, "reactions: use true or false")
+	}
+	if join.Samples, err = strconv.ParseBool(cmp.Or(q.Get("samples"), "false")); err != nil {
+		return join, protocol.Errorf(protocol.BadArgument, "samples: use true or false")
+	}
+	if join.DeliverRate, err = strconv.ParseUint(cmp.Or(q.Get("deliver_rate"), "0"), 10, 32); err != nil {
+		return join, protocol.Errorf(protocol.BadArgument, "deliver_rate: use one of %v", protocol.DeliverRates())
 	}
 	last := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("after"))
 	if last == "" {
@@ -208,8 +217,9 @@ type serverFrame struct {
 		Messages  []json.RawMessage `json:"messages,omitempty"`
 	}
 	Batch *struct {
-		Epoch    string
-		Messages []json.RawMessage
+		Epoch           string
+		Merged, Dropped uint64
+		Messages        []json.RawMessage
 	}
 	Gap, Presence, Room json.RawMessage
 	Reactions           json.RawMessage
@@ -264,6 +274,9 @@ func (s *eventStream) frame(b []byte) error {
 	case f.Reactions != nil:
 		s.event("", 0, "reactions", f.Reactions)
 	case f.Batch != nil:
+		if b := f.Batch; b.Merged+b.Dropped > 0 {
+			s.event("", 0, "sample", map[string]uint64{"merged": b.Merged, "dropped": b.Dropped})
+		}
 		s.messages(f.Batch.Epoch, f.Batch.Messages)
 	case f.Gap != nil:
 		s.gap(s.join.Epoch, 0, f.Gap)

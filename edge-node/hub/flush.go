@@ -63,6 +63,10 @@ type flush struct {
 	private map[privateKey][]byte
 
 	delivery *delivery // nil: none of the messages is traced
+
+	samples *samples // nil: every member gets this batch
+	omitted omitted
+	lazy    bool // perhaps no member needs images, so they are made on demand and kept in private
 }
 
 // A privateKey identifies the members that share a private image: the sessions of one
@@ -70,28 +74,29 @@ type flush struct {
 type privateKey struct {
 	format transport.Format
 	user   string
+	public bool // instead: the members of a lazy flush that see no shadow message
 }
 
 // imageFor returns the image for a member. If the batch has shadow messages that the
 // member may see, it is a private image. The member shares it with the other sessions of
 // its user or, if it is a moderator, with the other moderators.
 func (f *flush) imageFor(m *Member) []byte {
-	if len(f.shadows) == 0 {
+	if len(f.shadows) == 0 && !f.lazy {
 		return f.images[m.format]
 	}
 	v := m.view()
-	if !v.seesAny(f.shadows) {
+	key := privateKey{format: m.format, public: !v.seesAny(f.shadows)}
+	if key.public && !f.lazy {
 		return f.images[m.format]
 	}
-	key := privateKey{format: m.format}
-	if !v.moderates {
+	if !key.public && !v.moderates {
 		key.user = v.user
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	image, made := f.private[key]
 	if !made {
-		image, _ = batchImage(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows)) // if nil, sendBacklog serves the member instead
+		image, _ = batchImage(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted) // if nil, sendBacklog serves the member instead
 		if f.private == nil {
 			f.private = make(map[privateKey][]byte)
 		}
@@ -119,17 +124,18 @@ func (r *Room) flush() {
 	if len(r.traced) > 0 {
 		f.delivery = r.deliver(f, now)
 	}
+	r.sample(f, now)
 	f.cut = f.to < r.tail.head
 	formats := r.formats
 	r.mu.Unlock()
 
-	if f.to > f.from {
+	if f.to > f.from && !f.lazy {
 		records = plantReorder(records)
 		for format, n := range formats {
 			if n == 0 {
 				continue
 			}
-			image, err := batchImage(transport.Format(format), r.name, f.epoch, records)
+			image, err := batchImage(transport.Format(format), r.name, f.epoch, records, omitted{})
 			if err != nil { // sendBacklog serves each member of this format instead
 				r.hub.log.Error("could not encode records", "err", err)
 				continue
@@ -176,28 +182,39 @@ func (f *flush) send(s *memberGroup) {
 	h := f.room.hub
 	clock := h.clock.Load()
 	writes, size, busy := 0, 0, 0
+	var covered, leftOut uint64
 	s.mu.Lock()
 	for _, m := range s.members {
 		if m.state != live {
 			continue
 		}
-		if m.cursor != f.from || m.epoch != f.epoch {
-			if m.epoch != f.epoch || m.cursor < f.to {
+		b := f
+		if f.samples != nil {
+			b = f.samples.batches[m.wish.under(f.samples.policy)]
+		}
+		if b == nil { // the first member of its tier has just joined
+			m.sendBacklog()
+			continue
+		}
+		if m.cursor != b.from || m.epoch != f.epoch {
+			if m.epoch != f.epoch || m.cursor < b.to {
 				m.sendBacklog()
 			}
 			continue
 		}
-		if f.from == f.to {
+		if b.from == b.to {
 			continue
 		}
-		image := f.imageFor(m)
+		image := b.imageFor(m)
 		if image == nil { // the first member with this format joined while the batch was encoded
 			m.sendBacklog()
 			continue
 		}
 		switch err := m.conn.Send(image); {
 		case err == nil:
-			m.cursor = f.to
+			m.cursor = b.to
+			covered += b.to - b.from
+			leftOut += b.omitted.count()
 			m.sent.Store(clock)
 			writes++
 			size += len(image)
@@ -213,7 +230,10 @@ func (f *flush) send(s *memberGroup) {
 	f.delivery.add(writes, busy)
 	h.met.writes.Add(float64(writes))
 	h.met.bytes.Add(float64(size))
-	h.met.deliveries.Add(float64(writes) * float64(f.to-f.from))
+	h.met.deliveries.Add(float64(covered - leftOut))
+	if leftOut > 0 {
+		h.met.omitted.Add(float64(leftOut))
+	}
 }
 
 // flushDone flushes again if messages have arrived meanwhile.

@@ -261,6 +261,9 @@ func (r *Room) close() {
 	if r.reactions.timer != nil {
 		r.reactions.timer.Stop()
 	}
+	if r.sampling != nil && r.sampling.timer != nil {
+		r.sampling.timer.Stop()
+	}
 	if r.timer != nil {
 		r.timer.Stop()
 	}

@@ -11,11 +11,16 @@ func frameImage(f transport.Format, frame *wire.ServerFrame) []byte {
 	return f.AppendImage(nil, protocol.AppendServer(nil, f.Encoding(), frame))
 }
 
+// omitted counts the messages that a batch leaves out: see protocol.Sample.
+type omitted struct{ merged, dropped uint64 }
+
+func (o omitted) count() uint64 { return o.merged + o.dropped }
+
 // batchImage encodes a batch of records for connections of this format. An error means
 // that the records are damaged.
-func batchImage(f transport.Format, room string, epoch uint64, records []byte) ([]byte, error) {
+func batchImage(f transport.Format, room string, epoch uint64, records []byte, o omitted) ([]byte, error) {
 	buf := make([]byte, 0, len(records)+len(room)+64)
-	frame, err := protocol.AppendBatch(buf, f.Encoding(), room, protocol.FormatEpoch(epoch), 0, 0, records)
+	frame, err := protocol.AppendBatch(buf, f.Encoding(), room, protocol.FormatEpoch(epoch), o.merged, o.dropped, records)
 	if err != nil {
 		return nil, err
 	}

@@ -78,6 +78,9 @@ func (h *Hub) answer(m *Member) {
 		r.mu.Unlock()
 		h.readFor(job{member: m})
 		return
+	case m.tier() != everything: // only a batch can say what it leaves out
+		how, reply.Recovered = "tail", true
+		after, start = req.Since, req.Since
 	default:
 		how = "tail"
 		reply.Recovered = true
@@ -127,6 +130,7 @@ func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Join
 	r.mu.Lock()
 	r.formats[m.format]++
 	r.count++
+	r.wishes[m.wish]++
 	var s *memberGroup
 	if len(r.groups)*groupSize < r.count {
 		s = &memberGroup{}
@@ -178,6 +182,10 @@ func (h *Hub) Leave(m *Member) {
 	r.mu.Lock()
 	r.formats[m.format]--
 	r.count--
+	r.wishes[m.wish]--
+	if r.count == 0 {
+		r.sampling.restart()
+	}
 	r.mu.Unlock()
 	h.release(m)
 }

@@ -53,6 +53,7 @@ const (
 type Member struct {
 	conn   transport.Conn
 	format transport.Format
+	wish   tier          // never changed after the join
 	sent   *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
 
 	owner Owner
@@ -172,7 +173,7 @@ func (m *Member) sendBacklog() {
 	r := m.room
 	for {
 		r.mu.Lock()
-		epoch, flushed, covered := r.epoch, r.flushed, r.tail.covers(m.cursor)
+		epoch, flushed, covered := r.epoch, r.flushedTo(m.tier()), r.tail.covers(m.cursor)
 		var records []byte
 		var shadows []shadow
 		var last uint64
@@ -205,10 +206,11 @@ func (m *Member) sendBacklog() {
 	}
 }
 
-// sendBatch sends records and moves the cursor to last. It returns false if the
+// sendBatch sends records, or a sample of them, and moves the cursor to last. It returns false if the
 // connection did not accept them. Caller holds group.mu.
 func (m *Member) sendBatch(epoch uint64, records []byte, last uint64) bool {
-	image, err := batchImage(m.format, m.room.name, epoch, records)
+	records, o := m.thin(records, last)
+	image, err := batchImage(m.format, m.room.name, epoch, records, o)
 	if err != nil {
 		m.room.hub.met.dropped.WithLabelValues("corrupt").Inc()
 		m.state = reading
@@ -218,7 +220,8 @@ func (m *Member) sendBatch(epoch uint64, records []byte, last uint64) bool {
 	if !m.send(image) {
 		return false
 	}
-	m.room.hub.met.deliveries.Add(float64(last - m.cursor))
+	m.room.hub.met.deliveries.Add(float64(last - m.cursor - o.count()))
+	m.room.hub.met.omitted.Add(float64(o.count()))
 	m.cursor = last
 	return true
 }

@@ -4,6 +4,7 @@ import "github.com/prometheus/client_golang/prometheus"
 
 type metrics struct {
 	deliveries prometheus.Counter
+	omitted    prometheus.Counter
 	writes     prometheus.Counter
 	bytes      prometheus.Counter
 	flushes    prometheus.Counter
@@ -26,6 +27,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 	}
 	m := &metrics{
 		deliveries: counter("deliveries_total", "Messages sent to members."),
+		omitted:    counter("omitted_total", "Messages that were left out of samples, counted for each member."),
 		writes:     counter("writes_total", "Writes to connections on behalf of rooms."),
 		bytes:      counter("sent_bytes_total", "Bytes of those writes."),
 		flushes:    counter("flushes_total", "Flushes of rooms."),
@@ -44,7 +46,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		return m, nil
 	}
 	all := []prometheus.Collector{
-		m.deliveries, m.writes, m.bytes, m.flushes, m.window, m.lagged, m.feedGaps, m.reads, m.gaps, m.dropped, m.joins, m.sanctions,
+		m.deliveries, m.omitted, m.writes, m.bytes, m.flushes, m.window, m.lagged, m.feedGaps, m.reads, m.gaps, m.dropped, m.joins, m.sanctions,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_tail_bytes", Help: "Bytes of all room tails."}, func() float64 { return float64(h.tails.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_rooms", Help: "Rooms with a tail on this edge."}, func() float64 {
 			h.mu.Lock()

@@ -135,6 +135,8 @@ func (h *Hub) joinBehind(ctx context.Context, m *Member) {
 	case code == protocol.OK && h.tooFar(req.Since, flushed):
 		start = tailBase
 		reply.Gap = &wire.Gap{Room: r.name, First: req.Since + 1, Last: start, Reason: "slow", Epoch: reply.Epoch}
+	case code == protocol.OK && m.tier() != everything: // only a batch can say what it leaves out
+		reply.Recovered = true
 	case code == protocol.OK && page.GetCount() > 0:
 		reply.Recovered, reply.First = true, page.GetFirst()
 		start = page.GetStart() + uint64(page.GetCount()) - 1
@@ -147,6 +149,12 @@ func (h *Hub) joinBehind(ctx context.Context, m *Member) {
 		return
 	default: // the tail came from a replica that is ahead of this one: the member catches up later
 		reply.Recovered = true
+	}
+	if list := m.retractionsIn(epoch, req.Since, reply.GetGap().GetLast()); len(list) > 0 { // catchUp continues from the first
+		start = list[0].seq - 1
+		if reply.Gap.Last = start; start == req.Since {
+			reply.Gap, reply.Recovered = nil, true
+		}
 	}
 	if reply.Gap != nil {
 		h.met.gaps.WithLabelValues(reply.Gap.Reason).Inc()
@@ -243,10 +251,28 @@ func (h *Hub) catchUp(ctx context.Context, m *Member) {
 		h.retry(m)
 		return
 	}
-	if m.sendGap(gap) {
-		m.cursor = max(m.cursor, gap.Last)
+	last := gap.Last
+	for _, x := range m.retractionsIn(epoch, cursor, last) {
+		if !m.skipTo(x.seq-1, gap) || !m.sendBatch(epoch, x.record, x.seq) {
+			return
+		}
+	}
+	if m.skipTo(last, gap) {
 		m.sendBacklog()
 	}
+}
+
+// skipTo moves the cursor forward to last, and sends gap with the range in between. It returns
+// false if the connection did not accept that. Caller holds group.mu.
+func (m *Member) skipTo(last uint64, gap *wire.Gap) bool {
+	if last <= m.cursor {
+		return true
+	}
+	if gap.First, gap.Last = m.cursor+1, last; !m.sendGap(gap) {
+		return false
+	}
+	m.cursor = last
+	return true
 }
 
 // needsNoHistory reports whether a cursor needs no history: the tail has all messages

@@ -57,6 +57,9 @@ type Room struct {
 
 	reactions reactions
 
+	wishes   [byPolicy + 1]int32 // members in groups, by Member.wish
+	sampling *sampling           // nil until a member gets samples
+
 	traced []traced // messages of the tail that are traced and not flushed
 }
 
@@ -96,10 +99,12 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	case begin || r.epoch != s.GetEpoch():
 		r.hub.tails.Add(-int64(r.tail.bytes))
 		r.tail.reset(s.GetStart())
+		r.sampling.restart()
 		r.epoch, r.flushed, r.sweep = s.GetEpoch(), s.GetStart(), true
 	case s.GetStart() > r.tail.head: // the messages in between are only in history, if they still exist
 		r.hub.tails.Add(-int64(r.tail.bytes))
 		r.tail.reset(s.GetStart())
+		r.sampling.restart()
 		r.flushed, r.sweep = s.GetStart(), true
 	}
 	r.live = true
@@ -169,11 +174,14 @@ func (r *Room) Block(b *rpc.Block) {
 	if len(b.GetTraces()) > 0 {
 		r.follow(b.GetTraces(), now)
 	}
+	if r.sampling != nil {
+		r.sampling.remember(r.epoch, r.tail.head-uint64(added), b.GetRecords())
+	}
 	limit := r.hub.cfg.TailBytes
 	if r.hub.tails.Load() > r.hub.cfg.TotalTailBytes {
 		limit = min(limit, max(size/2, minTailBytes))
 	}
-	r.tail.trim(limit, r.hub.cfg.TailMessages, r.flushed)
+	r.tail.trim(limit, r.hub.cfg.TailMessages, r.flushedToAll())
 	r.hub.tails.Add(int64(r.tail.bytes - size))
 	r.pace.add(added, now)
 	waiters := r.ready()
@@ -201,6 +209,7 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 	}
 	r.hub.tails.Add(-int64(r.tail.bytes))
 	r.tail.reset(g.GetLast())
+	r.sampling.restart()
 	r.flushed, r.sweep = g.GetLast(), true
 	waiters := r.ready()
 	r.queueFlush()

@@ -25,6 +25,10 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		s.refuse(id, protocol.Errorf(protocol.BadArgument, "recent must be at most %d; read more with history", protocol.MaxRecent))
 		return
 	}
+	if err := protocol.CheckDeliverRate(j.GetDeliverRate()); err != nil {
+		s.refuse(id, asError(err))
+		return
+	}
 	if j.GetEpoch() != "" {
 		epoch, err := protocol.ParseEpoch(j.GetEpoch())
 		if err != nil {
@@ -38,6 +42,9 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		feedOf = s.feedOf(room)
 	}
 	m := hub.NewMember(s, s.conn, &s.sent, req)
+	if s.srv.samples(j) {
+		m.AcceptSamples(j.GetDeliverRate())
+	}
 	s.mu.Lock()
 	if s.phase != connected {
 		s.mu.Unlock()

@@ -1,0 +1,173 @@
+package hub
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// sampleEvery is the time between two batches of a room that is faster than a sampler's
+// rate. At the lowest rate each batch has one message.
+const sampleEvery = 200 * time.Millisecond
+
+// A tier says which messages a member gets: all, or a sample at the rate
+// protocol.DeliverRates()[tier-1].
+type tier uint8
+
+const (
+	everything tier = 0
+	byPolicy   tier = protocol.NumDeliverRates + 1 // stands for the tier of the room's policy
+)
+
+// tierOf returns everything for an unknown rate, which control accepts below
+// rpc.LevelSamples.
+func tierOf(rate uint32) tier {
+	rates := protocol.DeliverRates()
+	return tier(slices.Index(rates[:], rate) + 1)
+}
+
+func (t tier) rate() float64 { return float64(protocol.DeliverRates()[t-1]) }
+
+// under resolves byPolicy.
+func (t tier) under(policy tier) tier {
+	if t == byPolicy {
+		return policy
+	}
+	return t
+}
+
+// AcceptSamples lets the member get a sample at one of protocol.DeliverRates, or with 0 at the
+// rate of the room's policy. Call it before Hub.Join.
+func (m *Member) AcceptSamples(rate uint32) {
+	if m.wish = tierOf(rate); rate == 0 {
+		m.wish = byPolicy
+	}
+}
+
+func (m *Member) tier() tier { return m.wish.under(m.room.policyTier()) }
+
+func (r *Room) policyTier() tier { return tierOf(r.policy.Load().GetDeliverRate()) }
+
+// sampling is the state of a room in which a member has had samples. Room.mu guards it.
+type sampling struct {
+	samplers    [byPolicy]*sampler // by tier; nil: no member has it
+	timer       *time.Timer        // flushes the messages that samplers hold back
+	retractions []retraction       // by ascending seq
+}
+
+// A sampler is the cursor that the members of a tier share, with a token bucket that holds
+// the messages of one second.
+type sampler struct {
+	cursor   uint64 // tail.base <= cursor <= Room.flushed
+	tokens   float64
+	filled   time.Time
+	nextTurn time.Time // no batch that leaves messages out is made before this
+}
+
+// samples are the batches of one flush for the tiers.
+type samples struct {
+	policy  tier
+	batches [byPolicy]*flush // nil: no member had the tier when the flush began
+}
+
+// sample adds a batch for each tier that has members. Caller holds mu.
+func (r *Room) sample(f *flush, now time.Time) {
+	policy := r.policyTier()
+	wait := time.Duration(math.MaxInt64)
+	for t := everything + 1; t < byPolicy; t++ {
+		if r.wishes[t] == 0 && (t != policy || r.wishes[byPolicy] == 0) {
+			if r.sampling != nil {
+				r.sampling.samplers[t] = nil
+			}
+			continue
+		}
+		if r.sampling == nil {
+			r.sampling = &sampling{}
+		}
+		if f.samples == nil {
+			f.samples, f.lazy = &samples{policy: policy, batches: [byPolicy]*flush{everything: f}}, true
+		}
+		s := r.sampling.samplers[t]
+		if s == nil {
+			s = &sampler{cursor: f.from, tokens: t.rate(), filled: now, nextTurn: now}
+			r.sampling.samplers[t] = s
+		}
+		b := &flush{room: r, epoch: f.epoch, from: s.cursor, lazy: true}
+		sample := s.next(&r.tail, f.to, t.rate(), now)
+		b.records, b.to, b.omitted = sample.Records, s.cursor, omitted{sample.Merged, sample.Dropped}
+		b.shadows = r.tail.shadows(b.from, b.to)
+		if b.omitted.count() > 0 { // only the last record can be a placeholder
+			b.shadows = r.tail.shadows(b.to-1, b.to)
+		}
+		f.samples.batches[t] = b
+		if s.cursor < f.to {
+			wait = min(wait, s.nextTurn.Sub(now))
+		}
+	}
+	switch {
+	case wait == math.MaxInt64:
+	case r.sampling.timer == nil:
+		r.sampling.timer = time.AfterFunc(wait, r.flushHeld)
+	default:
+		r.sampling.timer.Reset(wait)
+	}
+}
+
+// next returns what the tier gets now of the messages up to seq to, and moves the cursor.
+// While the tokens suffice, nothing is left out and nothing waits.
+func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample protocol.Sample) {
+	s.tokens, s.filled = min(rate, s.tokens+rate*now.Sub(s.filled).Seconds()), now
+	switch {
+	case s.cursor == to:
+		return sample
+	case float64(to-s.cursor) <= s.tokens:
+		sample.Records, sample.Last = t.read(s.cursor, to, maxBatch)
+		sample.Ordinary = int(sample.Last - s.cursor)
+	case now.Before(s.nextTurn):
+		return sample
+	default:
+		records, _ := t.read(s.cursor, to, math.MaxInt)
+		sample, _ = protocol.SampleRecords(records, int(s.tokens), maxBatch) // they were checked when they arrived
+	}
+	s.cursor, s.tokens, s.nextTurn = sample.Last, max(0, s.tokens-float64(sample.Ordinary)), now
+	if s.cursor == to { // otherwise the batch is full, and the rest follows immediately
+		s.nextTurn = now.Add(sampleEvery)
+	}
+	return sample
+}
+
+// flushHeld flushes the room even if no further message has arrived.
+func (r *Room) flushHeld() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.closed {
+		r.sweep = true
+		r.queueFlush()
+	}
+}
+
+// flushedTo returns the newest seq that was sent to a tier. Caller holds mu.
+func (r *Room) flushedTo(t tier) uint64 {
+	if r.sampling != nil && r.sampling.samplers[t] != nil {
+		return r.sampling.samplers[t].cursor
+	}
+	return r.flushed
+}
+
+// flushedToAll returns the newest seq that no tier waits for. Caller holds mu.
+func (r *Room) flushedToAll() uint64 {
+	seq := r.flushed
+	for t := everything + 1; r.sampling != nil && t < byPolicy; t++ {
+		seq = min(seq, r.flushedTo(t))
+	}
+	return seq
+}
+
+// restart drops the samplers, because the tail begins anew or the room is empty. s may be nil.
+func (s *sampling) restart() {
+	if s != nil {
+		clear(s.samplers[:])
+	}
+}

@@ -1,0 +1,73 @@
+package hub
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// thin returns the member's sample of the records in (cursor, last] that it has missed: about as
+// many as its rate allows in the time between the first and the last. Caller holds group.mu.
+func (m *Member) thin(records []byte, last uint64) ([]byte, omitted) {
+	t := m.tier()
+	if t == everything {
+		return records, omitted{}
+	}
+	_, newest, _ := protocol.SplitAtSeq(records, last) // SampleRecords finds damage too
+	seconds := math.Abs(float64(protocol.RecordTime(newest)-protocol.RecordTime(records))) / 1000
+	keep := 1 + t.rate()*seconds
+	m.room.mu.Lock()
+	behind := max(m.room.flushedTo(t), last) - m.cursor
+	m.room.mu.Unlock()
+	if float64(last-m.cursor) <= keep || float64(behind) <= keep+t.rate() { // a sampler allows the same burst
+		return records, omitted{}
+	}
+	sample, err := protocol.SampleRecords(records, int(keep), len(records))
+	if err != nil {
+		return records, omitted{} // as for a member without samples
+	}
+	return sample.Records, omitted{sample.Merged, sample.Dropped}
+}
+
+// maxRetractions bounds the retractions that a sampled room remembers beyond its tail. Each
+// has less than 1 KiB.
+const maxRetractions = 128
+
+// A retraction is the record of a retraction or a purge. In a very busy room a member gets a
+// gap after seconds, and what it shows is spread over too much history to read it again. So
+// its gaps end before each retraction.
+type retraction struct {
+	epoch, seq uint64
+	record     []byte
+}
+
+// remember keeps the retractions among checked records that follow seq after.
+func (s *sampling) remember(epoch, after uint64, records []byte) {
+	_ = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, record []byte) bool {
+		if seq > after && mark.Retracts != 0 && !mark.Shadow {
+			if len(s.retractions) == maxRetractions {
+				s.retractions = slices.Delete(s.retractions, 0, 1)
+			}
+			s.retractions = append(s.retractions, retraction{epoch, seq, bytes.Clone(record)})
+		}
+		return true
+	})
+}
+
+// retractionsIn returns the remembered retractions in (after, to], if the member gets samples.
+func (m *Member) retractionsIn(epoch, after, to uint64) (list []retraction) {
+	r := m.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sampling == nil || m.tier() == everything {
+		return nil
+	}
+	for _, x := range r.sampling.retractions {
+		if x.epoch == epoch && x.seq > after && x.seq <= to {
+			list = append(list, x)
+		}
+	}
+	return list
+}

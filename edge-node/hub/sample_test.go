@@ -1,0 +1,257 @@
+package hub
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// An arena is a hub with one room, and its core, in virtual time.
+type arena struct {
+	Core
+	t    *testing.T
+	hub  *Hub
+	feed upstream.Feed
+
+	mu  sync.Mutex // guards log
+	log [][]byte
+}
+
+func inArena(t *testing.T, rate uint32, test func(*testing.T, *arena)) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &arena{t: t}
+		var err error
+		if a.hub, err = New(Config{TailMessages: 300, Behind: 3000}, a, slog.New(slog.DiscardHandler), nil); err != nil {
+			t.Fatal(err)
+		}
+		defer a.hub.Close()
+		a.policy(rate)
+		test(t, a)
+	})
+}
+
+func (a *arena) policy(rate uint32) {
+	a.hub.SetPolicies(&rpc.Policies{Policies: []*rpc.Policy{{Pattern: "*", DeliverRate: rate}}})
+}
+
+func (a *arena) Subscribe(_ string, feed upstream.Feed) {
+	a.feed = feed
+	feed.Subscribed(&rpc.Subscribed{Epoch: 1})
+}
+
+func (*arena) Enter(_, _, _ string) {}
+func (*arena) Crowded(string, bool) {}
+
+func (a *arena) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	rest := a.log[req.GetFrom()-1:]
+	return &rpc.HistoryPage{Start: req.GetFrom(), Records: slices.Concat(rest[:min(len(rest), pageMessages)]...)}, nil
+}
+
+// say appends a message of eve, and returns its seq.
+func (a *arena) say(mark protocol.RecordMark, text string) uint64 {
+	a.mu.Lock()
+	seq := uint64(len(a.log) + 1)
+	record := protocol.AppendMarkedRecord(nil, seq, time.Now().UnixMilli(), mark, protocol.AppendBody(nil, "eve", "", "", text, nil))
+	a.log = append(a.log, record)
+	a.mu.Unlock()
+	a.feed.Block(&rpc.Block{Epoch: 1, First: seq, Count: 1, Records: record, Crc: protocol.CRC(record)})
+	return seq
+}
+
+// roar appends n messages at a rate.
+func (a *arena) roar(n, rate int) {
+	for i := range n {
+		a.say(protocol.RecordMark{}, fmt.Sprint(i%100))
+		time.Sleep(time.Second / time.Duration(rate))
+	}
+}
+
+// A spectator is a member with its connection. It checks that every seq is accounted for.
+type spectator struct {
+	Owner
+	transport.Conn
+	arena  *arena
+	user   string
+	member *Member
+	busy   atomic.Bool
+
+	mu     sync.Mutex // guards the fields below
+	at     uint64
+	got    map[uint64]*wire.Message
+	images []*byte // of batches
+}
+
+// join adds a member that has chosen a rate. With 0 it has the policy's, with -1 no samples.
+func (a *arena) join(user string, rate int, req JoinRequest) *spectator {
+	s := &spectator{arena: a, user: user, at: req.Since, got: map[uint64]*wire.Message{}}
+	s.member = NewMember(s, s, new(atomic.Int64), req)
+	if rate >= 0 {
+		s.member.AcceptSamples(uint32(rate))
+	}
+	a.hub.Join(s.member, "arena")
+	synctest.Wait()
+	return s
+}
+
+func (s *spectator) Identity() (user, name string) { return s.user, "" }
+func (*spectator) Info() transport.Info            { return transport.Info{Format: transport.Stream} }
+
+func (s *spectator) Joined(m *Member, reply *wire.Joined, _ []byte) {
+	s.mu.Lock()
+	if s.at = max(s.at, reply.GetGap().GetLast()); !m.Join.Resume {
+		s.at = reply.GetHead()
+	}
+	s.mu.Unlock()
+	m.Activate()
+}
+
+func (s *spectator) Send(image []byte) error {
+	if s.busy.Load() {
+		return transport.ErrBusy
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.arena.t
+	raw, _, tooLarge := protocol.NextFrame(image, maxBatch+protocol.MaxMessage)
+	f, err := protocol.DecodeServer(protocol.Proto, raw)
+	if tooLarge != nil || err != nil {
+		t.Error(tooLarge, err)
+	}
+	if g := f.GetGap(); g != nil {
+		if g.GetFirst() != s.at+1 {
+			t.Errorf("%s at %d: gap %v", s.user, s.at, g)
+		}
+		s.at = g.GetLast()
+	}
+	if b := f.GetBatch(); b != nil {
+		end := s.at + b.GetMerged() + b.GetDropped() + uint64(len(b.GetMessages()))
+		for _, m := range b.GetMessages() {
+			if m.GetSeq() <= s.at {
+				t.Errorf("%s: %d follows %d", s.user, m.GetSeq(), s.at)
+			}
+			s.at, s.got[m.GetSeq()] = m.GetSeq(), m
+		}
+		if s.images = append(s.images, &image[0]); s.at != end {
+			t.Errorf("%s: a batch ends at %d, but its counts lead to %d", s.user, s.at, end)
+		}
+	}
+	return nil
+}
+
+// has checks that the member reaches the head, with least to most messages that include seqs.
+func (s *spectator) has(least, most int, seqs ...uint64) {
+	t := s.arena.t
+	t.Helper()
+	time.Sleep(sampleEvery + MaxWindow)
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if head := uint64(len(s.arena.log)); s.at != head || len(s.got) < least || len(s.got) > most {
+		t.Errorf("%s is at %d of %d with %d messages, want %d to %d", s.user, s.at, head, len(s.got), least, most)
+	}
+	for _, seq := range seqs {
+		if s.got[seq] == nil {
+			t.Errorf("%s lacks %d", s.user, seq)
+		}
+	}
+}
+
+func TestMembersShareTheSampleOfTheirRate(t *testing.T) {
+	inArena(t, 20, func(t *testing.T, a *arena) {
+		ann, bob := a.join("ann", 0, JoinRequest{}), a.join("bob", 20, JoinRequest{})
+		eve, old := a.join("eve", 5, JoinRequest{}), a.join("old", -1, JoinRequest{})
+		var essential []uint64
+		for _, mark := range []protocol.RecordMark{{Moderator: true}, {Retracts: 1}, {Retracts: 2, Purge: "troll"}} {
+			a.roar(2500, 5000)
+			essential = append(essential, a.say(mark, "listen"))
+		}
+		late := a.join("late", 0, JoinRequest{})
+		a.roar(2500, 5000)
+		secret := a.say(protocol.RecordMark{Shadow: true}, "secret")
+		ann.has(55, 70, essential...)
+		eve.has(14, 21, essential...)
+		late.has(10, 20)
+		old.has(10_004, 10_004)
+		if !slices.Equal(ann.images, bob.images) || len(ann.images) > 32 {
+			t.Errorf("%d and %d batches, which should be few and the same", len(ann.images), len(bob.images))
+		}
+		if ann.got[secret].GetGone() != protocol.GoneWithheld || old.got[secret].GetText() != "" || eve.got[secret].GetText() != "secret" {
+			t.Errorf("a shadow message: %v and %v, and for its sender %v", ann.got[secret], old.got[secret], eve.got[secret])
+		}
+	})
+}
+
+func TestRoomBelowItsRateLosesNothing(t *testing.T) {
+	inArena(t, 20, func(t *testing.T, a *arena) {
+		ann := a.join("ann", 0, JoinRequest{})
+		a.roar(400, 20)
+		ann.has(400, 400)
+		if len(ann.images) != 400 {
+			t.Errorf("%d batches: messages have waited", len(ann.images))
+		}
+		a.join("back", 0, JoinRequest{Resume: true}).has(400, 400)
+	})
+}
+
+func TestMembersBehindGetSamplesWithEveryRetraction(t *testing.T) {
+	for _, missed := range []int{100, 1000, 5000} { // from the tail, from history, with gaps
+		inArena(t, 10, func(_ *testing.T, a *arena) {
+			slow := a.join("slow", 0, JoinRequest{})
+			a.roar(1, 1)
+			slow.busy.Store(true)
+			var retractions []uint64
+			for range 2 {
+				retractions = append(retractions, a.say(protocol.RecordMark{Retracts: 1}, ""))
+				a.roar(missed, 5000)
+			}
+			a.join("back", 0, JoinRequest{Resume: true, Since: 1}).has(3, 25, retractions...)
+			a.join("further", 0, JoinRequest{Resume: true, Since: 5}).has(2, 25, retractions[1])
+			slow.busy.Store(false)
+			slow.member.Writable()
+			slow.has(3, 25, retractions...)
+		})
+	}
+}
+
+func TestLargeSampleIsSplit(t *testing.T) {
+	inArena(t, 5, func(_ *testing.T, a *arena) {
+		ann := a.join("ann", 0, JoinRequest{})
+		var all []uint64
+		for range 40 {
+			a.roar(10, 5000)
+			all = append(all, a.say(protocol.RecordMark{Moderator: true}, strings.Repeat("x", 30_000)))
+		}
+		ann.has(40, 50, all...)
+	})
+}
+
+func TestSamplesFollowThePolicyAndTheFeed(t *testing.T) {
+	inArena(t, 0, func(_ *testing.T, a *arena) {
+		ann := a.join("ann", 0, JoinRequest{})
+		for _, rate := range []uint32{50, 0, 5} {
+			a.policy(rate)
+			a.roar(1000, 1000)
+		}
+		a.mu.Lock()
+		a.log = append(a.log, run(3001, 1))
+		a.mu.Unlock()
+		a.feed.Gap(&rpc.FeedGap{Epoch: 1, Last: 3001})
+		a.roar(100, 1000)
+		ann.has(1000, 1600)
+	})
+}
