@@ -18,7 +18,7 @@ func (r *Room) enterLocked() {
 		return
 	}
 	r.asked, r.retryAt = l, time.Time{}
-	join := &wire.Join{Room: r.name, Recent: uint32(r.recent)}
+	join := &wire.Join{Room: r.name, Recent: uint32(r.recent), Samples: r.samples, DeliverRate: r.rate}
 	if r.known && !r.restart {
 		since := r.pos.Seq
 		join.Epoch, join.Since = r.pos.Epoch, &since // the server uses recent only if the epoch has changed

@@ -101,7 +101,8 @@ func (a *application) join(l line) {
 	}
 	lost := func(err error) { a.see("lost", map[string]any{"room": l.Room, "code": codeOf(err)}) }
 	recent, _ := l.all["recent"].(float64)
-	r, err := a.c.Join(a.ctx, l.Room, client.JoinOptions{Recent: int(recent)}, client.Events{
+	rate, chosen := l.all["deliver_rate"].(float64)
+	r, err := a.c.Join(a.ctx, l.Room, client.JoinOptions{Recent: int(recent), Samples: !chosen, DeliverRate: uint32(rate)}, client.Events{
 		OnMessages: func(ms []client.Message) {
 			for _, m := range ms {
 				switch {

@@ -23,10 +23,12 @@ const leftTries = 10
 // A Room is a joined room. It stays joined across reconnections until Leave.
 type Room struct {
 	// Set by Join, never changed.
-	c      *Client
-	name   string
-	recent int
-	events Events
+	c       *Client
+	name    string
+	recent  int
+	events  Events
+	samples bool
+	rate    uint32
 
 	// Guarded by Client.mu.
 	gone         bool        // left, or lost permanently
@@ -58,6 +60,7 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 	}
 	first := make(chan error, 1)
 	r := &Room{c: c, name: room, recent: max(0, min(o.Recent, protocol.MaxRecent)), events: events, first: first}
+	r.samples, r.rate = o.Samples, o.DeliverRate
 	if o.Since != nil {
 		r.pos, r.delivered, r.known = Position{Epoch: valid(o.Since.Epoch), Seq: o.Since.Seq}, *o.Since, true
 	}

@@ -58,6 +58,8 @@ type Message struct {
 	// Shadow: only the sender and moderators receive the message, and this user is one of
 	// them.
 	Shadow bool
+	// Moderator: the sender was a moderator or an owner. Every sample has such a message.
+	Moderator bool
 }
 
 // Ack is the acknowledgement of a committed message.
@@ -82,6 +84,7 @@ type Position struct {
 
 // Gap is a range of messages that the application will not receive. One of them may have
 // retracted a message that is still shown: use History to read the current state.
+// The reason "merged" is that of a sample, which leaves out no retraction.
 type Gap struct {
 	First, Last uint64 // inclusive, in Epoch; Last < First when no seq is known
 	Reason      string // "trimmed", "slow", "epoch", "merged"
@@ -191,6 +194,12 @@ type Limits struct {
 type JoinOptions struct {
 	Recent int
 	Since  *Position
+	// Samples accepts a sample of a busy room, at the deliver_rate of its policy. OnGap reports
+	// what is left out, with the reason "merged". That may include the user's own messages: show
+	// them when their Ack arrives.
+	Samples bool
+	// DeliverRate asks for a sample at one of protocol.DeliverRates, whatever the policy says.
+	DeliverRate uint32
 }
 
 // Events are a room's callbacks; nil ones are skipped. All callbacks of a client run one
@@ -242,6 +251,7 @@ func toMessage(epoch string, m *wire.Message) Message {
 	return Message{
 		Seq: m.GetSeq(), Epoch: epoch, Time: time.UnixMilli(m.GetTimeMs()), Sender: m.GetSender(), Name: m.GetName(),
 		Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(), Retracts: m.GetRetracts(), Gone: m.GetGone(), Shadow: m.GetShadow(), Purge: m.GetPurge(),
+		Moderator: m.GetModerator(),
 	}
 }
 

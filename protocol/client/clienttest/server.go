@@ -89,6 +89,7 @@ func (s *Server) Dial(ctx context.Context, endpoint string) (client.Conn, error)
 	}
 	s.nextID++
 	e := &session{s: s, id: fmt.Sprintf("s%d", s.nextID), endpoint: endpoint, orders: map[string]uint64{}, joined: map[string]bool{}, watches: map[string]bool{}}
+	e.joins = map[string]*wire.Join{}
 	if s.JSON {
 		e.enc = protocol.JSON
 	}
@@ -228,13 +229,17 @@ func (s *Server) roomLocked(name string) *room {
 	return r
 }
 
-func (s *Server) appendLocked(name string, m *wire.Message) uint64 {
-	r := s.roomLocked(name)
+func (r *room) append(m *wire.Message) {
 	m.Seq = r.head() + 1
 	if m.GetTimeMs() == 0 {
 		m.TimeMs = time.Now().UnixMilli()
 	}
 	r.log = append(r.log, m)
+}
+
+func (s *Server) appendLocked(name string, m *wire.Message) uint64 {
+	r := s.roomLocked(name)
+	r.append(m)
 	for e := range s.sessions {
 		if e.joined[name] {
 			e.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{

@@ -26,8 +26,9 @@ type session struct {
 	greeted bool
 	orders  map[string]uint64 // last order accepted, by room
 	joined  map[string]bool
-	watches map[string]bool // rooms whose reactions it has asked for since it joined
-	out     []byte          // to the client
+	joins   map[string]*wire.Join // the last one of each room
+	watches map[string]bool       // rooms whose reactions it has asked for since it joined
+	out     []byte                // to the client
 	broken  bool
 	mute    bool // nothing is sent or received
 	late    bool // frames to the client are held back
@@ -215,7 +216,11 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 	if refusal := e.sanctionedLocked(j.GetRoom(), protocol.Ban); refusal != nil {
 		return refusal
 	}
+	if err := protocol.CheckDeliverRate(j.GetDeliverRate()); err != nil {
+		return Refusal(&protocol.Error{Code: protocol.BadArgument, Message: err.Error()})
+	}
 	r := e.s.roomLocked(j.GetRoom())
+	e.joins[j.GetRoom()] = j
 	e.joined[j.GetRoom()] = true
 	delete(e.watches, j.GetRoom())
 	m := &wire.Joined{
@@ -254,8 +259,10 @@ func (e *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
 	r := e.s.roomLocked(p.GetRoom())
 	seq, duplicate := r.keys[e.user+"\x00"+p.GetKey()]
 	if !duplicate {
+		role := e.roleLocked(p.GetRoom())
 		seq = e.s.appendLocked(p.GetRoom(), &wire.Message{
 			Sender: e.user, Name: e.name, Kind: p.GetKind(), Text: p.GetText(), Data: p.GetData(),
+			Moderator: role == protocol.RoleModerator || role == protocol.RoleOwner,
 		})
 		r.keys[e.user+"\x00"+p.GetKey()] = seq
 		if e.s.Appended != nil && e.s.Appended(p, seq) {

@@ -77,13 +77,13 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     if (same && seq <= was.seq) return [];
     at = { epoch, seq };
     if (!was) return [];
-    // Everybody else has the same gap.
-    if (same) setTimeout(reread, between(0, 2000));
+    // Everybody else has the same gap. A sample leaves out no retraction.
+    if (same && reason !== "merged") setTimeout(reread, between(0, 2000));
     return [{ gap: { first: same ? was.seq + 1 : 1, last: seq || undefined, reason: same ? reason! : "epoch", epoch } }];
   };
 
   /** Takes consecutive messages; some may have been left out on purpose. */
-  const take = (arrivals: Arrival<T>[], messages: readonly Read<wire.Message>[] = [], holes?: number) => {
+  const take = (arrivals: Arrival<T>[], messages: readonly Read<wire.Message>[] = [], holes?: number | boolean) => {
     for (const m of messages) {
       if (m.seq! <= at!.seq) continue;
       if (m.seq! > at!.seq + 1 && !holes) {
@@ -123,6 +123,8 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
             recent: lost ? maxRecent : Math.min(options.recent ?? 50, maxRecent),
             epoch: since?.epoch,
             since: since?.seq,
+            samples: options.deliverRate !== 0,
+            deliver_rate: options.deliverRate,
           },
         },
         (refused, { joined } = {}) => {
@@ -157,6 +159,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
                 joined.gap?.reason ?? "trimmed",
               ),
               joined.messages,
+              options.deliverRate !== 0, // a shared connection answers with the sample that it has
             );
             core.tick();
           }

@@ -91,6 +91,8 @@ export interface FakeRoom {
   sanction(action: SanctionOf, user: string, options?: { for?: number; reason?: string }): void;
   /** Milliseconds between two messages of a user. */
   slow(ms: number): void;
+  /** The `deliver_rate` of its policy: of the messages that are published at one moment, viewers get so many. 0: all. */
+  deliverRate(rate: 0 | 5 | 10 | 20 | 50): void;
   /** Others react. A new kind is allowed from then on, also with a count of 0. */
   react(kind: string, count?: number): void;
   /** Gives a user a role. */
@@ -204,6 +206,9 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
     retract: (seq, reason = "") => retract(service, room, seq, { id: somebody }, reason),
     sanction: (action, user, { for: ms = 0, reason = "" } = {}) => void sanction(service, room, action, user, ms, reason),
     slow: (ms) => slow(service, room, ms),
+    deliverRate(rate) {
+      room.deliverRate = rate;
+    },
     react: (kind, count = 1) => addReactions(service, room, kind, count),
     role(user, role) {
       const was = service.role(user, room);

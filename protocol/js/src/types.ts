@@ -97,6 +97,11 @@ export interface RoomOptions<T> {
   recent?: number;
   /** How many entries `messages` keeps. Default 200. */
   keep?: number;
+  /**
+   * Messages a second above which the room sends a sample. Default: the `deliver_rate` of its policy. 0: every message. What is
+   * left out is a gap with the reason `merged`.
+   */
+  deliverRate?: 0 | 5 | 10 | 20 | 50;
   /** Makes `value` of a message, once. One that throws leaves `value` undefined. */
   decode?: (message: Message) => T;
 }
@@ -184,6 +189,8 @@ export interface Message<T = undefined> {
   readonly gone?: string;
   /** Only its author and moderators see it. */
   readonly shadow?: boolean;
+  /** Its author was a moderator or an owner: every sample has it. */
+  readonly moderator?: boolean;
 }
 
 /** A line of `messages`. */

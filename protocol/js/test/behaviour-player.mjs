@@ -208,9 +208,9 @@ export class Player {
     this.seen.push({ what, has, at: this.clock.now });
   }
 
-  app({ app, room: name, text, traceparent, as, on, recent }) {
+  app({ app, room: name, text, traceparent, as, on, recent, deliver_rate }) {
     const room = this.rooms.get(name);
-    if (app === "join") this.join(name, recent);
+    if (app === "join") this.join(name, { recent, deliverRate: deliver_rate });
     else if (app === "leave") room.leave();
     else if (app === "background") this.client.background(on);
     else if (app === "publish") {
@@ -221,8 +221,8 @@ export class Player {
     } else throw Error(`${this.at}: an application does not know how to ${app}`);
   }
 
-  join(name, recent) {
-    const room = this.client.room(name, { recent });
+  join(name, options) {
+    const room = this.client.room(name, options);
     this.rooms.set(name, room);
     room.on("message", (m) => this.see("message", m));
     room.on("gap", (gap) => this.see("gap", gap));

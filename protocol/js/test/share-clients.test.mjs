@@ -99,3 +99,20 @@ test("a server that drains is left by all tabs", async () => {
   await until(() => pages.every(({ got }) => got.at(-1) === "there"), "all go on");
   complete(server, pages);
 });
+
+test("a tab that comes later gets the sample that the others have", async () => {
+  const server = createServer();
+  const lobby = server.room("lobby");
+  lobby.deliverRate(5);
+  lobby.publish("first");
+  const one = browser(server);
+  const early = open(one.tab());
+  await until(() => early.got.length === 1, "the first message");
+  for (let i = 0; i < 20; i++) lobby.publish(`${i}`);
+  await until(() => early.got.length === 6, "a sample");
+  const phases = [];
+  const late = open(one.tab());
+  late.client.on("state", ({ phase }) => phases.push(phase));
+  await until(() => late.got.length === 6, "the same sample");
+  assert.deepEqual([late.got, late.gaps, phases.includes("waiting")], [early.got, early.gaps, false]);
+});

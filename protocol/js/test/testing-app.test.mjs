@@ -138,3 +138,24 @@ test("a purge takes back what is shown and what waits for the picture", async (t
   assert.deepEqual(shown(), ["gone ", "sent of bob", "gone ", "sent sorry", "sent fine"]);
   assert.deepEqual(retracted, [1, 3]);
 });
+
+test("a sample shows the newest, moderators and one's own, and reads no history", async (t) => {
+  const { server, room, lobby, pass, shown } = await begin(t);
+  const gaps = [];
+  room.on("gap", ({ first, last, reason }) => gaps.push(`${first}-${last} ${reason}`));
+  lobby.deliverRate(5);
+  lobby.role("mia", "moderator");
+  lobby.publish("rude");
+  const release = server.hold("publish");
+  room.publish("mine");
+  await pass(100);
+  lobby.retract(1);
+  await pass(100);
+  release();
+  for (let i = 1; i <= 500; i++) lobby.publish(`${i}`, i === 7 ? "mia" : "bob");
+  await pass(3000);
+  const texts = ["mine", 7, 496, 497, 498, 499, 500];
+  assert.deepEqual(shown(), ["gone ", ...texts.map((text) => `sent ${text}`)]);
+  assert.deepEqual(gaps, ["3-9 merged", "11-498 merged"]);
+  assert.ok(!server.sent.some(({ command }) => command === "history"));
+});

@@ -3,6 +3,7 @@ import type { Join, Leave, ServerFrame } from "../frames.js";
 import { maxRecent } from "../limits.js";
 import { badEpoch, badRoom, feedPrefix } from "./names.js";
 import { type Refusal, refusal } from "./refusal.js";
+import { deliverRates } from "./sample.js";
 import { page, type Session } from "./session.js";
 
 /** Why the user of a connection may not read in a room. */
@@ -20,12 +21,15 @@ export function barred({ service, user }: Session, name = ""): Refusal | undefin
   return room.closedTo.has(id) ? refusal(121, "the token does not allow this in this room") : room.sanctioned(id, "ban");
 }
 
-export function join(session: Session, { room: name = "", epoch, since, recent = 0 }: Join): ServerFrame {
+export function join(session: Session, request: Join): ServerFrame {
+  const { room: name = "", epoch, since, recent = 0, samples, deliver_rate: rate = 0 } = request;
   const { service, user = { id: "" } } = session;
   const refused = barred(session, name) ?? badEpoch(epoch);
   if (refused) return refused;
   const room = service.room(name);
   if (recent > maxRecent) return refusal(108, `recent must be at most ${maxRecent}; read more with history`);
+  if (rate && !deliverRates.includes(rate))
+    return refusal(108, `deliver_rate ${rate}: use one of ${deliverRates}, or leave it out`);
   if (session.rooms.has(room)) return refusal(111, "this connection is in the room already");
   const { rooms } = service.settings;
   if (session.rooms.size >= rooms) return refusal(107, `a connection may be in ${rooms} rooms; leave one first`);
@@ -35,6 +39,7 @@ export function join(session: Session, { room: name = "", epoch, since, recent =
     return refusal(132, "since is beyond the room's newest message; join without since", { first, head, epoch: room.epoch });
   }
   session.rooms.add(room);
+  if ((samples || rate) && !name.startsWith(feedPrefix)) session.samples.set(name, rate);
   room.begun = true;
   service.presence(room, "joined", user, session);
   const role = service.role(user.id, room);

@@ -14,7 +14,7 @@ const hello: Fields = { background: "flag", memory, lost, trials: "flag", trial_
 export const commands = {
   connect: { token: "text", client: "text", network: "text", resume: "text", version: "number", heartbeat: hello },
   refresh: { token: "text" },
-  join: { room: "text", epoch: "text", since: "number", recent: "number" },
+  join: { room: "text", epoch: "text", since: "number", recent: "number", samples: "flag", deliver_rate: "number" },
   leave: { room: "text" },
   publish: {
     room: "text",

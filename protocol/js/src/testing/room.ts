@@ -32,6 +32,7 @@ export class Room {
   first = 1;
   log: Message[] = [];
   slowMode = 0;
+  deliverRate = 0;
   messageBytes = 4096;
   /** The kinds of reactions that it allows, with their totals. */
   readonly reactions = new Map(["heart", "like", "laugh", "wow"].map((kind) => [kind, 0]));
@@ -74,6 +75,8 @@ export class Room {
     const seq = this.head + 1;
     this.begun = true;
     const full = { ...message, seq, time_ms: message.time_ms ?? Date.now() };
+    const role = this.roles.get(message.sender ?? "");
+    if ((role === "moderator" || role === "owner") && !message.retracts && !message.shadow) full.moderator = true;
     this.log.push(full);
     if (this.log.length > kept) this.trim(this.first + 1);
     return full;

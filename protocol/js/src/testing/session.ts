@@ -11,6 +11,7 @@ import { Breach, type Command, type Read, readFrames } from "./read.js";
 import { history, members } from "./reads.js";
 import { closing, refusal } from "./refusal.js";
 import type { Room, User } from "./room.js";
+import { sample } from "./sample.js";
 import type { Service } from "./service.js";
 import type { Peer, Wire } from "./socket.js";
 
@@ -23,6 +24,8 @@ export class Session implements Peer {
   readonly rooms = new Set<Room>();
   /** The rooms whose reactions it has asked for. */
   readonly watched = new Set<Room>();
+  /** The rooms of which it accepts samples, with the rate that it has chosen, or 0. */
+  readonly samples = new Map<string, number>();
   readonly orders = new Orders();
   /** Publishes that wait for their answer. */
   open = 0;
@@ -71,7 +74,7 @@ export class Session implements Peer {
       batch?.messages &&
       last.room === batch.room &&
       last.epoch === batch.epoch &&
-      last.messages.length < page
+      (last.messages.length < page || this.rate(batch.room))
     ) {
       last.messages.push(...batch.messages);
       return;
@@ -106,13 +109,20 @@ export class Session implements Peer {
 
   depart(room: Room): void {
     this.watched.delete(room);
+    this.samples.delete(room.name);
     if (this.rooms.delete(room) && this.user) this.service.presence(room, "left", this.user);
+  }
+
+  /** The rate of its sample of a room; 0: it gets every message. */
+  private rate(name = ""): number {
+    return this.samples.has(name) ? this.samples.get(name) || this.service.room(name).deliverRate : 0;
   }
 
   private flush(): void {
     if (!this.out.length) return;
     this.heart?.spoke();
-    this.wire.send(this.out.map((frame) => JSON.stringify(frame, lean)).join("\n"));
+    const frames = this.out.map((f) => (f.batch ? { ...f, batch: sample(f.batch, this.rate(f.batch.room)) } : f));
+    this.wire.send(frames.map((frame) => JSON.stringify(frame, lean)).join("\n"));
     this.out = [];
   }
 

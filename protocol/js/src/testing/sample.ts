@@ -1,0 +1,19 @@
+// Samples of the fake server: docs/protocol.md, section 4.5. What is published at one moment counts as one second.
+import type { Batch, Message } from "../frames.js";
+
+export const deliverRates = [5, 10, 20, 50];
+
+const content = (m: Message) => JSON.stringify([m.kind ?? "", m.text ?? "", m.data ?? ""]);
+const essential = (m: Message) => m.retracts || m.moderator;
+
+/** Keeps the newest `rate` ordinary messages, retractions, moderators' messages, and the last one. */
+export function sample(batch: Batch, rate: number): Batch {
+  const { messages: all = [] } = batch;
+  if (!rate || all.length <= rate) return batch;
+  const ordinary = all.filter((m) => !m.gone && !essential(m));
+  const newest = ordinary.splice(-rate);
+  const contents = new Set(newest.map(content));
+  const messages = all.filter((m) => essential(m) || newest.includes(m) || m === all.at(-1));
+  const merged = ordinary.filter((m) => contents.has(content(m))).length;
+  return { ...batch, messages, merged, dropped: all.length - messages.length - merged };
+}
