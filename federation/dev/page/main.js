@@ -505,6 +505,28 @@ function roomDialog(enter2) {
   addEventListener("popstate", () => enter2(roomInAddress()));
 }
 
+// sample.ts
+var deliverRate = 50;
+var LINGER = 5e3;
+var timer;
+function showSample(room2) {
+  const note = at("sample");
+  let leftOut = 0;
+  const hide = () => {
+    leftOut = 0;
+    note.hidden = true;
+  };
+  hide();
+  room2.on("gap", ({ reason, first: first2, last = first2 }) => {
+    if (reason !== "merged") return;
+    leftOut += last - first2 + 1;
+    note.textContent = `This room is too fast to read. You see ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
+    note.hidden = false;
+    clearTimeout(timer);
+    timer = setTimeout(hide, LINGER);
+  });
+}
+
 // lanes.ts
 var GAP = 28;
 var Lanes = class {
@@ -1059,7 +1081,7 @@ var client = createClient({ endpoints: "/", token, app: "barrage-trial/1" });
 var desk = new Desk(client);
 var room;
 var lines = new Lines({
-  retry: (entry) => void room.retry(entry).then(measure(performance.now()), ignore),
+  retry: (entry) => sending(room.retry(entry)),
   discard: (entry) => room.discard(entry),
   moderate: (entry) => desk.tools(entry),
   older: () => room.older()
@@ -1072,8 +1094,14 @@ var measure = (began) => () => {
   latency = latency ? latency * 0.7 + took * 0.3 : took;
   at("latency").textContent = latency < 10 ? `${latency.toFixed(1)} ms` : `${Math.round(latency)} ms`;
 };
+var ownFlown = /* @__PURE__ */ new Set();
 function throwIn(message) {
   if (!message.text || serverTime() - message.time > FRESH) return;
+  if (message.sender === visitor.user) {
+    if (ownFlown.has(message.seq)) return;
+    ownFlown.add(message.seq);
+    setTimeout(() => ownFlown.delete(message.seq), FRESH);
+  }
   const name = message.name || message.sender;
   flying.add({
     seq: message.seq,
@@ -1087,12 +1115,13 @@ function enter(name) {
   desk.show(void 0);
   room?.leave();
   flying.clear();
+  ownFlown.clear();
   lines.clear();
   notice("");
   at("room-label").textContent = name;
   at("members").textContent = "–";
   document.title = `#${name} · barrage`;
-  const here = client.room(name);
+  const here = client.room(name, { deliverRate });
   room = here;
   const mine = (call) => (value) => {
     if (room === here) call(value);
@@ -1119,6 +1148,7 @@ function enter(name) {
     })
   );
   showReactions(here);
+  showSample(here);
   lines.show(here.messages);
   follow(here.state);
 }
@@ -1182,7 +1212,12 @@ function connection(state) {
   );
 }
 function say(text) {
-  room.publish(text).then(measure(performance.now()), ignore);
+  sending(room.publish(text));
+}
+function sending(outcome) {
+  const here = room;
+  outcome.then(measure(performance.now()), ignore);
+  outcome.then((ack) => room === here && throwIn({ ...ack, sender: visitor.user, name: visitor.name }), ignore);
 }
 function you() {
   at("swatch").style.setProperty("--hue", String(hueOf(visitor.user)));

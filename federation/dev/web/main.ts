@@ -1,11 +1,12 @@
 // The trial page: a room's messages fly over a moving picture, and every visitor can
 // send one. It only uses the SDK, which any page can import.
-import { type ConnectionState, createClient, type Message, type Room, type RoomState } from "/sdk/barrage.js";
+import { type Ack, type ConnectionState, createClient, type Message, type Room, type RoomState } from "/sdk/barrage.js";
 import { Desk } from "./desk.js";
 import { Lines } from "./lines.js";
 import { at, button, hueOf, make, memory, notice } from "./page.js";
 import { showReactions } from "./reactions.js";
 import { remember, roomDialog, roomInAddress } from "./rooms.js";
+import { deliverRate, showSample } from "./sample.js";
 import { stage } from "./stage.js";
 import { ask, inventName, serverTime, token, visitor } from "./visitor.js";
 
@@ -17,7 +18,7 @@ const desk = new Desk(client);
 let room: Room;
 
 const lines = new Lines({
-  retry: (entry) => void room.retry(entry).then(measure(performance.now()), ignore),
+  retry: (entry) => sending(room.retry(entry)),
   discard: (entry) => room.discard(entry),
   moderate: (entry) => desk.tools(entry),
   older: () => room.older(),
@@ -34,8 +35,16 @@ const measure = (began: number) => () => {
   at("latency").textContent = latency < 10 ? `${latency.toFixed(1)} ms` : `${Math.round(latency)} ms`;
 };
 
-function throwIn(message: Message): void {
+// A sample may leave out the visitor's own message, so it flies when it is accepted or arrives, whichever is first.
+const ownFlown = new Set<number>();
+
+function throwIn(message: Pick<Message, "seq" | "time" | "sender" | "name" | "text">): void {
   if (!message.text || serverTime() - message.time > FRESH) return;
+  if (message.sender === visitor.user) {
+    if (ownFlown.has(message.seq)) return;
+    ownFlown.add(message.seq);
+    setTimeout(() => ownFlown.delete(message.seq), FRESH);
+  }
   const name = message.name || message.sender;
   flying.add({
     seq: message.seq,
@@ -50,12 +59,13 @@ function enter(name: string): void {
   desk.show(undefined);
   room?.leave();
   flying.clear();
+  ownFlown.clear();
   lines.clear();
   notice("");
   at("room-label").textContent = name;
   at("members").textContent = "–";
   document.title = `#${name} · barrage`;
-  const here = client.room(name);
+  const here = client.room(name, { deliverRate });
   room = here;
   const mine =
     <T>(call: (value: T) => void) =>
@@ -86,6 +96,7 @@ function enter(name: string): void {
     }),
   );
   showReactions(here);
+  showSample(here);
   lines.show(here.messages);
   follow(here.state);
 }
@@ -153,7 +164,13 @@ function connection(state: ConnectionState): void {
 }
 
 function say(text: string): void {
-  room.publish(text).then(measure(performance.now()), ignore);
+  sending(room.publish(text));
+}
+
+function sending(outcome: Promise<Ack>): void {
+  const here = room;
+  outcome.then(measure(performance.now()), ignore);
+  outcome.then((ack) => room === here && throwIn({ ...ack, sender: visitor.user, name: visitor.name }), ignore);
 }
 
 function you(): void {

@@ -191,6 +191,16 @@ try {
       await phone.context().close();
     }
   });
+  await step("a room that is too fast to read says what it leaves out", async () => {
+    const page = await open("Fan", {}, `bench-${room}`); // its policy allows a flood
+    await say(page, "kick-off");
+    await page.locator("#lines li.own.sent").waitFor();
+    await page.evaluate(() => {
+      for (let i = 0; i < 400; i++) document.querySelector("#quick button").click();
+    });
+    await page.locator("#sample", { hasText: /\d+ left out/ }).waitFor({ timeout: 20_000 });
+    await page.context().close();
+  });
   await step("a page of another origin needs one import", async () => {
     const context = await browser.newContext();
     const page = await context.newPage();
