@@ -175,6 +175,7 @@ func TestMembersShareTheSampleOfTheirRate(t *testing.T) {
 	inArena(t, 20, func(t *testing.T, a *arena) {
 		ann, bob := a.join("ann", 0, JoinRequest{}), a.join("bob", 20, JoinRequest{})
 		eve, old := a.join("eve", 5, JoinRequest{}), a.join("old", -1, JoinRequest{})
+		next := a.join("next", 5, JoinRequest{}) // shares the rate of the shadow message's sender
 		var essential []uint64
 		for _, mark := range []protocol.RecordMark{{Moderator: true}, {Retracts: 1}, {Retracts: 2, Purge: "troll"}} {
 			a.roar(2500, 5000)
@@ -190,8 +191,8 @@ func TestMembersShareTheSampleOfTheirRate(t *testing.T) {
 		if !slices.Equal(ann.images, bob.images) || len(ann.images) > 32 {
 			t.Errorf("%d and %d batches, which should be few and the same", len(ann.images), len(bob.images))
 		}
-		if ann.got[secret].GetGone() != protocol.GoneWithheld || old.got[secret].GetText() != "" || eve.got[secret].GetText() != "secret" {
-			t.Errorf("a shadow message: %v and %v, and for its sender %v", ann.got[secret], old.got[secret], eve.got[secret])
+		if next.got[secret].GetGone() != protocol.GoneWithheld || old.got[secret].GetText() != "" || eve.got[secret].GetText() != "secret" {
+			t.Errorf("a shadow message: %v and %v, and for its sender %v", next.got[secret], old.got[secret], eve.got[secret])
 		}
 	})
 }
