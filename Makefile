@@ -48,7 +48,7 @@ test: .test-system .web .sdk bin/barrage ## tests of all packages, real processe
 	npm --prefix $(SDK) run bundle -- --check
 	federation/dev/web/build.sh --check
 	go test -vet=off -p 4 -parallel 4 -skip '^TestLong' $$(go list ./... | grep -v /federation/e2e)
-	go test -vet=off -skip '^Test(Long|Full|Upgrade)' -count=1 -timeout 20m ./federation/e2e
+	go test -vet=off -skip '^Test(Long|Full|Upgrade)' -count=1 -parallel 3 -timeout 20m ./federation/e2e
 
 .PHONY: test-all
 test-all: test .proof test-upgrade ## the whole proof: also linters with go vet, generated code, races, long runs and upgrades
@@ -58,7 +58,7 @@ test-upgrade: bin/barrage ## a cluster of the last release is upgraded under loa
 	go test -vet=off -run '^TestUpgrade' -count=1 -v -timeout 20m ./federation/e2e # builds the last release from the history
 
 .PHONY: test-full
-test-full: .test-system .web .sdk bin/barrage ## proofs too long for every change: all wrong clocks, 10,000 messages through the JavaScript SDK under kills
+test-full: .test-system .web .sdk bin/barrage ## proofs too long for every change: all wrong clocks, SDK and back ends under kills, figures of webhooks and samples
 	go test -vet=off -run '^TestFull' -count=1 -v -timeout 60m ./federation/e2e
 
 .PHONY: .proof

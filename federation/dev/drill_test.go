@@ -33,7 +33,7 @@ func TestADrillTakesARegionAway(t *testing.T) {
 		t.Errorf("for an hour: %v", err)
 	}
 	operator := operatorShell{t, []string{"--server", server, "--tls", filepath.Join(dir, "operator")}}
-	eventually(t, "the leaders are at home", func() bool { return operator.leads("eu") >= 8 })
+	eventually(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
 	for _, region := range []string{"eu", "us", "ap"} {
 		eventually(t, "core knows the edge of "+region, func() bool { return len(operator.show(region).Edges) > 0 })
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -131,6 +132,12 @@ func (o operatorShell) leads(name string) int {
 	return len(o.show(name).Leads)
 }
 
+// leadsRooms reports whether the room shard is led in a region. Control has no home.
+func (o operatorShell) leadsRooms(name string) bool {
+	o.t.Helper()
+	return slices.Contains(o.show(name).Leads, 1)
+}
+
 var eventually = await.True
 
 // The home region of all leaders is drained while its clients publish. Clients and
@@ -139,12 +146,12 @@ func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three core nodes, and clients that take their time")
 	}
-	const talkers, shards = 12, 1 // and control, which has no home
+	const talkers = 12
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms", "--data", dir)
 	hosts := dev.hosts()
 	operator := operatorShell{t, []string{"--server", serverAddress.FindStringSubmatch(dev.said())[1], "--tls", filepath.Join(dir, "operator")}}
-	eventually(t, "the leaders are at home", func() bool { return operator.leads("eu") >= shards })
+	eventually(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
 
 	all := []*talker{join(t, hosts[1], "watcher")}
 	for i := range talkers {
@@ -187,7 +194,7 @@ func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
 		defer late.Close()
 		return late.Session().Region == "eu"
 	})
-	eventually(t, "the leaders are at home again", func() bool { return operator.leads("eu") >= shards })
+	eventually(t, "the leaders are at home again", func() bool { return operator.leadsRooms("eu") })
 	stop()
 	talking.Wait()
 	published := account(t, all)
