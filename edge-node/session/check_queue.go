@@ -180,14 +180,14 @@ func (j *queuedPublish) hookAnswered(a rules.Answer, ok bool) {
 		}
 	case j.verdict.Action == filter.Block:
 		j.err = blocked()
-		j.srv.feed.report(j.out.Room, j.srv.feed.item(j.out.Room, &j.message, &j.verdict))
+		j.srv.modFeed.report(j.out.Room, j.srv.modFeed.item(j.out.Room, &j.message, &j.verdict))
 	}
 	j.release()
 }
 
 // store writes the message to the room's moderation feed. Caller holds the publisher's mu.
 func (j *queuedPublish) store() *protocol.Error {
-	f := j.srv.feed
+	f := j.srv.modFeed
 	out := upstream.Publish{Room: protocol.FeedRoom(j.out.Room), Deadline: j.out.Deadline, Owner: j}
 	return j.srv.core.Publish(out, f.item(j.out.Room, &j.message, &j.verdict))
 }
@@ -204,7 +204,7 @@ func (j *queuedPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
 	case code.Temporary() || code >= 300 || code == protocol.Expired:
 		err = publishError(code, r)
 	default: // no moderator will see it, so it is not "held"
-		j.srv.feed.lost(code)
+		j.srv.modFeed.lost(code)
 		err = blocked()
 	}
 	q := j.from.queues()

@@ -21,12 +21,12 @@ import (
 type pace struct {
 	// The fields that every visit needs come first, in 64 bytes (one cache line): with a
 	// million sessions, most of the time is spent on loading them.
-	link     heartbeat.Tracker
+	tracker  heartbeat.Tracker
 	rules    *heartbeat.Rules
 	early    time.Duration  // silence before the first heartbeat; 0: that one was sent
 	repeat   time.Duration  // time after which an unanswered heartbeat is sent again
 	version  uint32         // version of the class's estimate that the last plan used
-	mode     heartbeat.Mode // the mode that link was given last
+	mode     heartbeat.Mode // the mode that tracker was given last
 	shown    bool           // the application is in the foreground
 	measures bool           // the silence before the last heartbeat was as long as planned, so its answer is a measurement
 	rests    bool           // the last heartbeat was answered, and nothing has changed since
@@ -64,12 +64,12 @@ func (s *Session) beat(now time.Time) (next time.Time) {
 	}
 	if p.rests {
 		p.rests = false
-		return steady.Time(s.seen.Load()).Add(p.link.Interval())
+		return steady.Time(s.seen.Load()).Add(p.tracker.Interval())
 	}
 	e := s.applyChanges(now)
 	seen, sent := s.seen.Load(), s.sent.Load()
 	unheard, silence := now.Sub(steady.Time(seen)), now.Sub(steady.Time(max(seen, sent)))
-	interval := p.link.Interval()
+	interval := p.tracker.Interval()
 	if p.early > 0 {
 		interval = min(interval, p.early)
 	}
@@ -100,13 +100,13 @@ func earlier(a, b time.Time) time.Time {
 func (s *Session) sendBeat(silence time.Duration, e heartbeat.Estimate, now time.Time) {
 	p := s.pace
 	p.seq = max(p.seq+1, 1)
-	p.slack, p.repeat, p.silence, p.first = p.link.Watchdog()-p.link.Interval(), p.link.Repeat(), silence, 0
+	p.slack, p.repeat, p.silence, p.first = p.tracker.Watchdog()-p.tracker.Interval(), p.tracker.Repeat(), silence, 0
 	// The client's interval may be a little shorter than the planned one.
-	p.measures = silence >= p.link.Interval()*9/10 && p.link.Counts(silence, now)
+	p.measures = silence >= p.tracker.Interval()*9/10 && p.tracker.Counts(silence, now)
 	if !p.measures {
 		silence = 0
 	}
-	if p.link.Sent(silence); p.measures {
+	if p.tracker.Sent(silence); p.measures {
 		s.plan(e, now)
 	}
 	p.early = 0
@@ -118,7 +118,7 @@ func (s *Session) pushBeat() {
 	p := s.pace
 	s.asks = true
 	s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: &wire.Heartbeat{
-		IntervalMs: ms(p.link.Interval()), Seq: p.seq, WatchdogMs: ms(p.link.Watchdog()), Memory: s.memory(), TrialMs: s.trialMS(),
+		IntervalMs: ms(p.tracker.Interval()), Seq: p.seq, WatchdogMs: ms(p.tracker.Watchdog()), Memory: s.memory(), TrialMs: s.trialMS(),
 	}}})
 	s.flush()
 	s.srv.met.heartbeats.Inc()
@@ -138,7 +138,7 @@ func (s *Session) await(now time.Time) time.Time {
 	if p.first == 0 {
 		p.first = s.asked
 	}
-	if p.link.Unanswered() {
+	if p.tracker.Unanswered() {
 		s.pushBeat()
 		return now.Add(p.repeat)
 	}
@@ -174,9 +174,9 @@ func (s *Session) answered(a *wire.HeartbeatAck) {
 		// The client sent a frame before it answered. That frame may have opened a path
 		// for the heartbeat, so the answer does not prove that the connection survived
 		// the silence.
-		p.link.Sent(0)
+		p.tracker.Sent(0)
 	}
-	s.srv.observe(p, p.link.Answered(*p.rules, fromMS(a.GetLateMs()), now), now)
+	s.srv.observe(p, p.tracker.Answered(*p.rules, fromMS(a.GetLateMs()), now), now)
 	// Over UDP the client's port may have changed. And a heartbeat that was sent before
 	// an alarm was planned from an estimate that is no longer valid.
 	p.rests = p.measures && !s.overUDP() && s.srv.alarmed.Load() < steady.Nano(first)
@@ -203,7 +203,7 @@ func (s *Session) pinged() {
 
 // failed records a lost heartbeat or connection. Caller holds mu.
 func (s *Session) failed(f heartbeat.Failure, now time.Time) {
-	verdict, o := s.pace.link.Failed(*s.pace.rules, f, now)
+	verdict, o := s.pace.tracker.Failed(*s.pace.rules, f, now)
 	s.srv.met.losses.WithLabelValues(verdict.String()).Inc()
 	s.srv.observe(s.pace, o, now)
 }
@@ -212,7 +212,7 @@ func (s *Session) failed(f heartbeat.Failure, now time.Time) {
 func (s *Session) plan(e heartbeat.Estimate, now time.Time) {
 	p := s.pace
 	p.version = e.Version
-	interval := p.link.Plan(*p.rules, e, now, rand.Float64())
+	interval := p.tracker.Plan(*p.rules, e, now, rand.Float64())
 	s.longer.Store(int64(max(interval-s.srv.cfg.Heartbeat, 0)))
 	p.granted.Observe(interval.Seconds())
 }
@@ -228,7 +228,7 @@ func (s *Session) heartbeatPolicy() *wire.HeartbeatPolicy {
 	if s.pace == nil {
 		return &wire.HeartbeatPolicy{IntervalMs: ms(cfg.Heartbeat), TimeoutMs: ms(cfg.HeartbeatTimeout)}
 	}
-	l := &s.pace.link
+	l := &s.pace.tracker
 	return &wire.HeartbeatPolicy{
 		IntervalMs: ms(l.Interval()), TimeoutMs: ms(cfg.HeartbeatTimeout), WatchdogMs: ms(l.Watchdog()),
 		Memory: s.memory(), Server: serverName(s.srv.core.Incarnation()), TrialMs: s.trialMS(),
@@ -237,7 +237,7 @@ func (s *Session) heartbeatPolicy() *wire.HeartbeatPolicy {
 
 // memory returns what the client should store for its next connection. Caller holds mu.
 func (s *Session) memory() *wire.HeartbeatMemory {
-	saved := s.pace.link.Saved(*s.pace.rules, steady.Time(s.srv.clock.Load()))
+	saved := s.pace.tracker.Saved(*s.pace.rules, steady.Time(s.srv.clock.Load()))
 	return &wire.HeartbeatMemory{ProvenMs: ms(saved.Proven), DeadMs: ms(saved.Dead), State: saved.State}
 }
 

@@ -48,9 +48,9 @@ func newNursery(b *testing.B, clients int, interval time.Duration) *nursery {
 		p.at, p.source = addressOf(nobody.Info().Remote), uint64(i)
 		c.enterNetwork(idle.WiFi, heartbeat.Saved{Proven: interval}, n.now)
 		c.plan(heartbeat.Estimate{}, n.now)
-		c.seen.Store(steady.Nano(n.now) - rand.Int64N(int64(p.link.Interval())))
+		c.seen.Store(steady.Nano(n.now) - rand.Int64N(int64(p.tracker.Interval())))
 		c.sent.Store(c.seen.Load())
-		s.wheel.add(c, steady.Time(c.seen.Load()).Add(p.link.Interval()))
+		s.wheel.add(c, steady.Time(c.seen.Load()).Add(p.tracker.Interval()))
 	}
 	return n
 }

@@ -206,7 +206,7 @@ func TestAFrameOfTheClientProvesNothing(t *testing.T) {
 		}
 		session := z.h.(*Session)
 		session.mu.Lock()
-		saved := session.pace.link.Saved(*session.pace.rules, time.Now())
+		saved := session.pace.tracker.Saved(*session.pace.rules, time.Now())
 		session.mu.Unlock()
 		if saved.Proven > s.cfg.Pace.Floor {
 			t.Errorf("%v is considered proven", saved.Proven)

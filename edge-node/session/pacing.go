@@ -49,7 +49,7 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user string) *wire.HeartbeatPo
 	}
 	s.setMode()
 	s.plan(e, now)
-	p.early = s.srv.phase(p.link.Interval(), now)
+	p.early = s.srv.phase(p.tracker.Interval(), now)
 	s.srv.wheel.add(s, now.Add(p.early))
 	return s.heartbeatPolicy()
 }
@@ -65,7 +65,7 @@ func (s *Session) enterNetwork(access idle.Access, saved heartbeat.Saved, now ti
 	p.class.Network = unique.Make(p.class.Network).Value() // all sessions share one string, which stays in the processor's cache
 	p.granted = s.srv.met.intervals.WithLabelValues(s.srv.networks.label(p.class)...)
 	e, prober := s.srv.classes.Join(p.class, now, rand.Float64())
-	p.link, p.mode = heartbeat.Begin(*p.rules, e, saved, prober, now), 0
+	p.tracker, p.mode = heartbeat.Begin(*p.rules, e, saved, prober, now), 0
 	return e
 }
 
@@ -96,7 +96,7 @@ func (s *Session) switchMode(id uint64, m *wire.HeartbeatMode) {
 	s.flush()
 }
 
-// setMode passes the needs of the client and its rooms to the link, and reports whether
+// setMode passes the needs of the client and its rooms to the tracker, and reports whether
 // they have changed. Caller holds mu.
 func (s *Session) setMode() bool {
 	var mode heartbeat.Mode
@@ -116,7 +116,7 @@ func (s *Session) setMode() bool {
 		return false
 	}
 	s.pace.mode = mode
-	s.pace.link.SetMode(mode)
+	s.pace.tracker.SetMode(mode)
 	return true
 }
 
@@ -139,7 +139,7 @@ func (s *Session) applyChanges(now time.Time) heartbeat.Estimate {
 		p.at = at
 		if same {
 			if p.wake > 0 {
-				o := p.link.Rebound(*p.rules, p.wake, now)
+				o := p.tracker.Rebound(*p.rules, p.wake, now)
 				s.srv.met.losses.WithLabelValues("rebound").Inc()
 				s.srv.observe(p, o, now)
 			}
@@ -158,8 +158,8 @@ func (s *Session) applyChanges(now time.Time) heartbeat.Estimate {
 	// The client learns the new interval from the next heartbeat, because a push would
 	// wake up its radio. Until then, no silence may be longer than the interval that the
 	// client knows.
-	told := p.link.Interval()
-	if s.plan(e, now); p.early == 0 && p.link.Interval() > told {
+	told := p.tracker.Interval()
+	if s.plan(e, now); p.early == 0 && p.tracker.Interval() > told {
 		p.early = told
 	}
 	return e

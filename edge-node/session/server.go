@@ -61,7 +61,7 @@ type Server struct {
 	rates     rates
 	slow      slowRooms
 	reading   chan struct{} // holds one element for each page being read
-	feed      *moderationFeed
+	modFeed   *moderationFeed
 	revoked   revocations
 
 	waitingPublishes atomic.Int64 // publishes in the check queues of all sessions
@@ -111,7 +111,7 @@ func New(cfg Config, core *upstream.Client, rooms *hub.Hub, verify Verifier, log
 	}
 	s.browserRules = heartbeat.RulesFor(idle.WebTransport, true, cfg.Pace.Floor, cfg.Pace.Cap)
 	s.rates.init()
-	s.feed = newFeed(s)
+	s.modFeed = newFeed(s)
 	met, err := newMetrics(reg, s)
 	if err != nil {
 		return nil, fmt.Errorf("register session metrics: %w", err)

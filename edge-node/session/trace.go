@@ -31,11 +31,11 @@ func begin(parent trace.Context, out *upstream.Publish, policy *rpc.Policy) *tra
 	return span
 }
 
-// screened records that the checks are done, and that the message is about to be sent to
+// traceChecked records that the checks are done, and that the message is about to be sent to
 // core.
-func screened(span *trace.Span, v *verdict, now time.Time) {
+func traceChecked(span *trace.Span, v *verdict, now time.Time) {
 	span.Set(trace.AttrVerdict, v.Action.String())
-	span.Event(trace.EventScreened, now)
+	span.Event(trace.EventChecked, now)
 }
 
 // followed ends the span of a publish when its outcome is known. It returns the trace's

@@ -40,7 +40,7 @@ func (s *Session) tried(id uint64, t *wire.HeartbeatTrial) {
 	}
 	if p := s.pace; p != nil {
 		now := steady.Time(s.srv.clock.Load())
-		s.srv.observe(p, p.link.Probed(*p.rules, fromMS(t.GetSilenceMs()), t.GetOutlived(), now), now)
+		s.srv.observe(p, p.tracker.Probed(*p.rules, fromMS(t.GetSilenceMs()), t.GetOutlived(), now), now)
 		s.plan(s.srv.classes.Estimate(p.class, now), now)
 		s.visitSoon()
 	}
@@ -51,7 +51,7 @@ func (s *Session) tried(id uint64, t *wire.HeartbeatTrial) {
 // trialMS returns the silence that the client should test next, in milliseconds; 0: none.
 // Caller holds mu.
 func (s *Session) trialMS() uint32 {
-	silence, ok := s.pace.link.Probe(*s.pace.rules, steady.Time(s.srv.clock.Load()))
+	silence, ok := s.pace.tracker.Probe(*s.pace.rules, steady.Time(s.srv.clock.Load()))
 	if !ok {
 		return 0
 	}

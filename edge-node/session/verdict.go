@@ -29,13 +29,13 @@ const (
 // the publisher's mu.
 func (s *Server) sendToCore(from publisher, out *upstream.Publish, m *upstream.Message, v *verdict) *protocol.Error {
 	if out.Trace != nil {
-		screened(out.Trace, v, time.Now())
+		traceChecked(out.Trace, v, time.Now())
 	}
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
 		m.Rules = v.Rules
 		return s.core.Publish(*out, m)
 	}
-	item := s.feed.item(out.Room, m, v) // made before the text is masked
+	item := s.modFeed.item(out.Room, m, v) // made before the text is masked
 	m.Rules = v.Rules
 	switch v.Action {
 	case filter.Flag:
@@ -50,7 +50,7 @@ func (s *Server) sendToCore(from publisher, out *upstream.Publish, m *upstream.M
 	case filter.Pass, filter.Hold, filter.Block: // a passed message is unchanged; held and blocked ones are not sent from here
 	}
 	if item != nil {
-		out.Owner = &reportedPublish{publisher: from, feed: s.feed, room: out.Room, item: item}
+		out.Owner = &reportedPublish{publisher: from, modFeed: s.modFeed, room: out.Room, item: item}
 	}
 	return s.core.Publish(*out, m)
 }
@@ -92,9 +92,9 @@ func (v *verdict) apply(a rules.Answer, room int) bool {
 // once it is committed.
 type reportedPublish struct {
 	publisher
-	feed *moderationFeed
-	room string
-	item *upstream.Message
+	modFeed *moderationFeed
+	room    string
+	item    *upstream.Message
 }
 
 // Answered implements upstream.Owner.
@@ -102,7 +102,7 @@ func (w *reportedPublish) Answered(p *upstream.Publish, r *rpc.Result) {
 	w.publisher.Answered(p, r)
 	if protocol.Code(r.GetCode()) == protocol.OK {
 		defer w.guard()
-		w.feed.report(w.room, w.item)
+		w.modFeed.report(w.room, w.item)
 	}
 }
 

@@ -124,9 +124,6 @@ type Owner interface {
 	Flush()
 }
 
-// ErrClosed means that the client has been closed.
-var ErrClosed = errors.New("upstream: closed")
-
 // A Client is the edge's connection to core.
 type Client struct {
 	cfg Config

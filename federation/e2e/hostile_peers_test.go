@@ -49,7 +49,7 @@ func TestHostilePeers(t *testing.T) {
 		name   string
 		config *tls.Config // nil: no TLS
 		send   string
-		reason string // of the refusal; empty: refused behind the door
+		reason string // of the refusal; empty: refused after the handshake
 	}{
 		{"B72 random bytes", nil, random(t), "handshake"},
 		{"B72 HTTP", nil, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n", "handshake"},

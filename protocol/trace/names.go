@@ -14,7 +14,7 @@ const (
 	SpanDeliver = "deliver"
 
 	// Events.
-	EventScreened  = "screened"
+	EventChecked   = "checked"
 	EventSent      = "sent"
 	EventSentAgain = "sent again"
 	EventProposed  = "proposed"

@@ -407,14 +407,14 @@ func TestBrokenFramingIsClosed(t *testing.T) {
 func TestAnAnnouncedLengthTakesNoMemory(t *testing.T) {
 	p := new(streamParser)
 	c := &conn{opts: Options{}.withDefaults()}
-	if err := p.feed(c, []byte{0x80, 0x80, 0x04, 'x'}); err != nil {
+	if err := p.parse(c, []byte{0x80, 0x80, 0x04, 'x'}); err != nil {
 		t.Fatal(err)
 	}
 	if cap(p.rest) > 64 {
 		t.Errorf("the buffer has %d bytes for 4 bytes received", cap(p.rest))
 	}
 	for range 100 {
-		if err := p.feed(c, []byte("y")); err != nil {
+		if err := p.parse(c, []byte("y")); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -24,10 +24,10 @@ type inbound struct {
 // A parser cuts frames out of the bytes of a connection. It stores at most the bytes
 // received of an incomplete frame.
 type parser interface {
-	// feed parses b, which is valid during the call only and may be modified by it. It
+	// parse reads the frames in b, which is valid during the call only and may be modified by it. It
 	// returns errPeerClosed, errStopped or a *fault. It is not called again after an
 	// error.
-	feed(c *conn, b []byte) error
+	parse(c *conn, b []byte) error
 	// partial reports whether the last frame is incomplete.
 	partial() bool
 }
@@ -145,7 +145,7 @@ func (c *conn) consume(b []byte) error {
 	if c.closing.Load() {
 		return nil
 	}
-	err := c.in.parser.feed(c, b)
+	err := c.in.parser.parse(c, b)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ type streamParser struct {
 
 func (p *streamParser) partial() bool { return len(p.rest) > 0 }
 
-func (p *streamParser) feed(c *conn, b []byte) error {
+func (p *streamParser) parse(c *conn, b []byte) error {
 	whole := len(p.rest) == 0
 	if !whole {
 		p.rest = append(p.rest, b...)

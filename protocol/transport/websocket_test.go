@@ -329,7 +329,7 @@ func FuzzParsers(f *testing.F) {
 			c := &conn{opts: Options{}.withDefaults(), info: Info{Format: fm}, handler: got, closed: true}
 			for rest := bytes.Clone(b); len(rest) > 0; {
 				n := min(step, len(rest))
-				if err := p.feed(c, rest[:n]); err != nil {
+				if err := p.parse(c, rest[:n]); err != nil {
 					return got.frames, err.Error(), false
 				}
 				rest = rest[n:]

@@ -49,7 +49,7 @@ type wsFrame struct {
 
 func (p *wsParser) partial() bool { return p.opcode != 0 || p.headN > 0 || p.inPayload }
 
-func (p *wsParser) feed(c *conn, b []byte) error {
+func (p *wsParser) parse(c *conn, b []byte) error {
 	for len(b) > 0 {
 		// A frame without payload ends with its header.
 		if !p.inPayload {
