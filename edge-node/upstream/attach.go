@@ -20,6 +20,8 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var proposals []*rpc.Proposal
+	hello := l.hello // nil during the pause after a hello
+	var pause <-chan time.Time
 	for {
 		var next time.Time
 		proposals, next = c.takeProposals(proposals[:0])
@@ -45,11 +47,13 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 			return ctx.Err()
 		case <-c.wake:
 		case <-timer.C:
-		case <-l.hello:
+		case <-pause:
+			hello = l.hello
+		case <-hello:
 			if err := stream.Send(c.edge()); err != nil {
 				return fmt.Errorf("send to core: %w", err)
 			}
-			sleep(ctx, renewPause)
+			hello, pause = nil, time.After(renewPause)
 		}
 	}
 }
