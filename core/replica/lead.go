@@ -157,7 +157,8 @@ func (s *Shard) tick() {
 	}
 	due := s.due.Load()
 	silent, idle := s.proposer.idle()
-	if s.codec.Tick != nil && idle && (due != 0 && due <= s.clock.now() || silent > s.node.cfg.SilentFor) {
+	stale := silent > s.node.cfg.SilentFor && !s.node.disk.refusing()
+	if s.codec.Tick != nil && idle && (stale || due != 0 && due <= s.clock.now()) {
 		s.Submit(s.codec.Tick(), func(int, any, error) {})
 	}
 }

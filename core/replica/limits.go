@@ -38,7 +38,7 @@ const (
 	// thousand messages a second writes 200 entries, and a message waits 2.5 ms on average.
 	paceEvery = 5 * time.Millisecond
 	paceBytes = 8 << 10
-	// paceSlack is how much longer a paced entry waits for a section to wake the proposer. A timer costs more.
+	// paceSlack delays a paced entry's timer, so that an arriving section usually wakes the proposer first, which is cheaper.
 	paceSlack = time.Millisecond
 	// paceSections is how many sections a paced entry must have for the wait to have paid: about 500 a second.
 	paceSections = 3

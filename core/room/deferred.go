@@ -93,7 +93,8 @@ func (s *Shard) WriteDeferred(b machine.Batch) {
 	d.rooms, d.blocks, d.values, s.dirty = d.rooms[:0], d.blocks[:0], d.values[:0], s.dirty[:0]
 }
 
-// storeBlocks writes a room's new blocks, and then deletes the old ones, which may include new ones.
+// storeBlocks writes a room's new blocks, and then deletes the swept ones. The order matters: a block may have been
+// added and swept since the last write.
 func (s *Shard) storeBlocks(b machine.Batch, changed deferredRoom) {
 	d := &s.deferred
 	s.key = binary.BigEndian.AppendUint64(append(append(s.key[:0], keyBlock), changed.room.path...), 0)

@@ -28,7 +28,7 @@ type happening struct {
 	vacated   bool
 	since     int64 // when the last member left, as people see it
 
-	region *regionChange // instead of all that
+	region *regionChange // set for a change of a region; the fields about a room are then empty
 }
 
 // person is a user who has joined or left.

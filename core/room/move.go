@@ -37,6 +37,9 @@ func Move(key, value []byte, by uint64) (k, v []byte, err error) {
 			return nil, nil, fmt.Errorf("stored numbers of events %q: %w", key, ErrCorrupt)
 		}
 		content = append(content, f.b...)
+	case keyReacted:
+		f := fields{b: content}
+		content = binary.AppendUvarint(uvarint(f.uvarint()), f.uvarint()+by)
 	case keyEvent:
 		epoch, n := binary.Uvarint(content)
 		if n <= 0 || len(k) != 10 {

@@ -132,8 +132,12 @@ func (s *Shard) trimEvents() {
 	}
 }
 
+// tooManyEvents reports whether a reference must be deleted. Delivered ones leave a quarter of the limit free: a replay
+// makes them undelivered, and new events must not push them out before they are sent.
 func (s *Shard) tooManyEvents() bool {
-	return s.outbox.bytes > min(s.outbox.keepBytes, s.limits.eventBytes)
+	o := s.outbox
+	limit := min(o.keepBytes, s.limits.eventBytes)
+	return o.bytes > limit || o.bytes > limit/4*3 && o.oldest(true) != nil
 }
 
 func (s *Shard) deleteReferences(queue int, from, to uint64) {
@@ -233,7 +237,7 @@ func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost, whole int64, 
 	for q := range first {
 		first[q] = f.uvarint()
 	}
-	whole = int64(f.uvarint())
+	whole = int64(f.optional())
 	return first, lost, whole, !f.bad
 }
 

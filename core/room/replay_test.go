@@ -109,6 +109,21 @@ func TestDeliveredEventsDoNotDisplaceOthers(t *testing.T) {
 	}
 }
 
+func TestAReplayAtTheLimitLeavesSpaceForNewEvents(t *testing.T) {
+	r := hookedWith(0, hourMS)
+	r.SetEventLimit(20_000)
+	for i := range int64(200) {
+		r.sayAt(2000+i, "a", "delivered")
+		r.must(2000+i, r.receipt(t, "a"))
+	}
+	r.must(3000, section(0, 0, 0, replayLast("w", hourMS)))
+	for range 10 {
+		if lost := r.sayAt(3000, "a", "new").EventsOverflowed; lost > 0 {
+			t.Fatalf("a new message has displaced %d replayed events", lost)
+		}
+	}
+}
+
 // TestAReceiverIsDownForAnHour publishes a message in every second of an hour of the shard's time. Publishers get the same
 // answers as with a receiver that takes everything. Afterwards, each message is an event or is named by events.lost.
 func TestAReceiverIsDownForAnHour(t *testing.T) {

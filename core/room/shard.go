@@ -28,8 +28,8 @@ type limits struct {
 	eventBytes                         int64
 }
 
-// Shard is the state of one shard, a machine.Machine. While Apply or Load runs, no other method may run. The other
-// methods may overlap.
+// Shard is the state of one shard, a machine.Machine. Apply, ApplyDeferred, DeferredBytes and Load run alone. Readers
+// may overlap each other and one WriteDeferred.
 type Shard struct {
 	id     uint32
 	limits limits

@@ -108,6 +108,14 @@ func (f *fields) uvarint() uint64 {
 	return v
 }
 
+// optional is uvarint for a number at the end that may be missing. It is 0 then.
+func (f *fields) optional() uint64 {
+	if len(f.b) == 0 {
+		return 0
+	}
+	return f.uvarint()
+}
+
 func (f *fields) fixed64() uint64 {
 	if len(f.b) < 8 {
 		f.bad, f.b = true, nil

@@ -232,7 +232,7 @@ func (s *Shard) loadCursors(k, v []byte) bool {
 	for q := range h.cursors {
 		h.cursors[q] = f.uvarint()
 	}
-	h.began, h.replays = int64(f.uvarint()), f.uvarint()
+	h.began, h.replays = int64(f.optional()), f.optional()
 	s.outbox.pass()
 	return !f.bad
 }
