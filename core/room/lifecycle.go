@@ -58,21 +58,20 @@ type room struct {
 
 // roomEntry holds the changes of a room by the entry that is being applied.
 type roomEntry struct {
+	moderation *rpc.Moderation      // nil unless it changed
+	reactions  []*rpc.ReactionCount // nil unless they changed
+	members    uint64               // before the entry
+	was        map[string]uint64    // sessions before the entry, of the users that the entry has set
+	block      *blockBuilder        // nil if nothing was appended
 	touched    bool
-	policy     bool              // whether the policy has changed
-	moderation *rpc.Moderation   // nil unless it changed
-	renamed    bool              // whether a user's display name has changed, or all names were dropped
-	members    uint64            // before the entry
-	was        map[string]uint64 // sessions before the entry, of the users that the entry has set
-	block      *blockBuilder     // nil if nothing was appended
+	policy     bool // whether the policy has changed
+	renamed    bool // whether a user's display name has changed, or all names were dropped
 
-	reactions []*rpc.ReactionCount // nil unless they changed
-
-	// For webhooks.
-	count    uint32            // of the messages in the stored block
-	bytes    int               // of these messages
-	retracts bool              // whether one of them is a retraction
+	// For webhooks. The small fields stand together, because every room has this struct.
 	unnamed  bool              // whether all names were dropped
+	retracts bool              // whether the stored block has a retraction
+	count    uint32            // of the messages in that block
+	bytes    uint32            // of these messages
 	names    map[string]string // display names of users who have left
 }
 

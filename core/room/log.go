@@ -108,7 +108,7 @@ func (s *Shard) closeBlock(r *room) {
 		Room: r.name, Epoch: r.epoch, First: m.first, Count: m.count,
 		Records: bytes.Clone(m.records), CRC: protocol.CRC(m.records), Traces: m.traces,
 	})
-	r.entry.count, r.entry.bytes = m.count, len(m.records)
+	r.entry.count, r.entry.bytes = m.count, uint32(len(m.records))
 	if s.spareBytes+m.size() <= maxSpareBytes {
 		s.spareBytes += m.size()
 		*m = blockBuilder{head: m.head[:0], records: m.records[:0]}
