@@ -322,6 +322,9 @@ func (c *Core) Ready() error {
 	if !c.server.Member() {
 		return errors.New("this node is not a member of all shards yet")
 	}
+	if c.server.Starting() {
+		return errors.New("the new cluster has not reached its first level yet")
+	}
 	return nil
 }
 

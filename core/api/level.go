@@ -153,6 +153,19 @@ func (s *Server) awaitDecision(ctx context.Context, d *rpc.LevelDecision) {
 	}
 }
 
+// Starting reports whether this is the only node of a new cluster whose shards are about to reach their first level.
+// Until then it would refuse new commands with the advice to upgrade.
+func (s *Server) Starting() bool {
+	nodes := s.state.now().GetNodes()
+	if len(nodes) != 1 || s.cfg.HoldsLevel != nil && s.cfg.HoldsLevel() != "" {
+		return false // the level may wait for long
+	}
+	var first uint32
+	s.viewControl(func(c *control.Control) { first = min(c.FirstLevel(), rpc.LevelAllowed(nodes)) })
+	state, _ := s.state.forEdges()
+	return rpc.AsLevel(state.GetLevel()) < first
+}
+
 // raiseLevel raises the level of the cluster when every node has understood the next one for long enough. Only
 // control's leader does it.
 func (s *Server) raiseLevel(shard *replica.Shard) {
