@@ -63,7 +63,7 @@ func (s *show) perform(t *testing.T, ctx context.Context, rate int) showCost {
 		time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(rate)))) // paces the load
 		if i == rate {
 			from = time.Now()
-			before = s.spent(t)
+			before = s.spent(t) //nolint:contextcheck // metrics are read with the context of the test
 		}
 		s.published++
 		if err := s.publishers[i%len(s.publishers)].PublishAsync(client.Message{Text: fmt.Sprintf("%060d", i)}, nil); err != nil {
@@ -78,7 +78,7 @@ func (s *show) perform(t *testing.T, ctx context.Context, rate int) showCost {
 		}
 		return nil
 	})
-	after := s.spent(t)
+	after := s.spent(t) //nolint:contextcheck // metrics are read with the context of the test
 	took := time.Since(from).Seconds()
 	c := showCost{
 		(after.messages - before.messages) / took, (after.bytes - before.bytes) / took,
