@@ -42,10 +42,12 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = status.Close() }()
+	status.SetReady("predictor", errors.New("starting"))
 	p, err := start(ctx, cfg, log, status)
 	if err != nil {
 		return err
 	}
+	status.SetReady("predictor", nil)
 	return p.run(ctx)
 }
 

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -229,6 +230,8 @@ func (p *process) withClocks(t *testing.T, wrong []wrongClock) {
 		age := 0.0
 		p.wrongFor(t, w, func() {
 			t.Helper()
+			registered := func() bool { return strings.Contains(page(t, p, "/metrics"), "barrage_predictor_sample_age_seconds") }
+			await.True(t, "its metrics are registered", registered) // a missing one would be read as 0
 			// Its listener is up a moment before it has read its history.
 			if age = metric(t, p, "barrage_predictor_sample_age_seconds"); math.IsInf(age, 1) {
 				return
