@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -79,7 +80,8 @@ func TestLab(t *testing.T) {
 	if err := errors.Join(netns.Add("barrage-first"), netns.Delete("barrage-first")); err != nil { // iproute2 mounts their folder at the first one, until the next boot
 		t.Fatal(err)
 	}
-	before := snapshot(t)
+	// Down also removes namespaces that an earlier test of NATs has left.
+	before := slices.DeleteFunc(snapshot(t), regexp.MustCompile(`barrage-\d+-\d+-(client|nat|server)$`).MatchString)
 	h.step("everything built", func() { h.lab("build") })
 	var given supply
 	h.step("what a fleet needs from outside of the lab", func() { given = supplies(t) })
