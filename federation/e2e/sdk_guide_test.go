@@ -32,11 +32,17 @@ func TestLongSDKInTheLifeOfAPage(t *testing.T) {
 	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/life.mjs", "http://"+d.pages[0]+"/")
 }
 
-// TestLongSDKInABusyRoom holds the main thread of a page to its bar.
-func TestLongSDKInABusyRoom(t *testing.T) {
+// TestLongSDKInABusyRoom checks that a page keeps up, and counts how much it draws.
+func TestLongSDKInABusyRoom(t *testing.T) { busyPage(t, "4") }
+
+// TestFullSDKInABusyRoom also holds the page's main thread to its bar, which needs a quiet machine.
+func TestFullSDKInABusyRoom(t *testing.T) { busyPage(t, "--timed") }
+
+func busyPage(t *testing.T, argument string) {
+	t.Helper()
 	node := browser(t)
 	buildSDK(t)
-	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/busy.mjs")
+	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/busy.mjs", argument)
 }
 
 // buildSDK compiles what the scripts import.

@@ -1,20 +1,26 @@
 // How much of the main thread a busy room takes: a page in Chromium shows the last 200 of 500 messages a second.
 //
-//   node busy.mjs [seconds]
+//   node busy.mjs [--timed] [seconds]
+//
+// It fails if the page falls behind, draws too often, or draws lines twice. Processor time depends on the machine and on what else
+// runs there, so only --timed holds it to its bar.
 //
 // The server is the fake one, in this process: the page has nothing but the client and what draws the list. CHROMIUM names the
 // browser. Prints TaskDuration of Performance.getMetrics, in milliseconds for each second; the last line is "N passed, N failed".
 import { once } from "node:events";
 import { createServer as createPages } from "node:http";
 import { createRequire } from "node:module";
+import { parseArgs } from "node:util";
 import { createServer } from "@barrage-im/client/testing";
 import { WebSocketServer } from "ws";
 import { bundle } from "../../scripts/bundle.mjs";
 
 const { chromium } = createRequire(new URL("../../../../federation/e2e/web/browser.mjs", import.meta.url))("playwright-core");
-const seconds = Number(process.argv[2] ?? 10);
+const { values, positionals } = parseArgs({ options: { timed: { type: "boolean" } }, allowPositionals: true });
+const seconds = Number(positionals[0] ?? 10);
 const rate = 500;
 const most = 200; // milliseconds a second
+const mostDraws = 20; // a second
 
 const pages = {
   // Without a framework: a line is made once, and goes when it is no longer in the list.
@@ -43,6 +49,20 @@ const pages = {
     const Chat = () => h("ul", null, useRoom(client, "live").messages.map((m) => h(Line, { key: m.id, m })));
     createRoot(document.body.appendChild(document.createElement("main"))).render(h(Chat));`,
 };
+
+// countDraws runs in the page. It counts the changes of the list, and the lines that are added more than once.
+function countDraws() {
+  const count = { draws: 0, twice: 0 };
+  const seen = new Set();
+  new MutationObserver((changes) => {
+    count.draws++;
+    for (const { textContent } of changes.flatMap((change) => [...change.addedNodes])) {
+      if (seen.has(textContent)) count.twice++;
+      seen.add(textContent);
+    }
+  }).observe(document.querySelector("ul"), { childList: true });
+  return count;
+}
 
 const server = createServer();
 const http = createPages(async ({ url }, answer) => {
@@ -93,15 +113,19 @@ try {
       return { tasks: get("TaskDuration"), script: get("ScriptDuration"), layout: get("LayoutDuration"), at: performance.now() };
     };
     const first = await read();
+    const drawn = await page.evaluateHandle(countDraws);
     await page.waitForTimeout(seconds * 1000);
+    const { draws, twice } = await drawn.jsonValue();
     const last = await read();
+    const drawRate = Math.floor((draws * 1000) / (last.at - first.at));
     const a = (key) => Math.round(((last[key] - first[key]) * 1000) / (last.at - first.at));
     const newest = await page.evaluate(() => document.querySelector("li:last-child").textContent);
     const behind = said - Number(/message (\d+)/.exec(newest)[1]);
-    const ok = a("tasks") <= most && behind < rate;
+    const ok = behind < rate && draws > 0 && drawRate <= mostDraws && twice === 0 && (!values.timed || a("tasks") <= most);
     if (!ok) failed++;
     console.log(
-      `${ok ? "ok" : "not ok"} - ${name}: ${a("tasks")} ms a second, of it script ${a("script")}, layout ${a("layout")}; ${behind} messages behind`,
+      `${ok ? "ok" : "not ok"} - ${name}: ${a("tasks")} ms a second, of it script ${a("script")}, layout ${a("layout")}; ${behind} messages behind;`,
+      `${drawRate} draws a second, ${twice} lines drawn twice`,
     );
     await page.close();
   }
