@@ -11,10 +11,9 @@ import (
 	"log/slog"
 	"math/big"
 	"net"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 // ownLasts is how long a generated certificate is valid. It is longer than any
@@ -34,26 +33,11 @@ func certificate(cfg Config, log *slog.Logger) (*tls.Config, error) {
 		secure.Certificates = []tls.Certificate{own}
 		return secure, nil
 	}
-	first, err := tls.LoadX509KeyPair(cfg.Cert, cfg.Key)
+	cert, err := pki.OpenServing(cfg.Cert, cfg.Key, log)
 	if err != nil {
 		return nil, fmt.Errorf("cert and key: %w", err)
 	}
-	var last atomic.Pointer[tls.Certificate]
-	last.Store(&first)
-	complaint := rate.Sometimes{Interval: complainEvery}
-	// The files are read for every connection, so that renewed certificates are used.
-	// The API server opens few connections.
-	secure.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(cfg.Cert, cfg.Key)
-		if err != nil {
-			complaint.Do(func() {
-				log.Error("could not read the certificate for external metrics; still using the old one", "err", err)
-			})
-			return last.Load(), nil
-		}
-		last.Store(&pair)
-		return &pair, nil
-	}
+	secure.GetCertificate = cert.Newest // the API server opens few connections
 	return secure, nil
 }
 

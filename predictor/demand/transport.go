@@ -3,17 +3,16 @@ package demand
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 const (
@@ -42,13 +41,9 @@ func newTransport(cfg Config) (*transport, error) {
 		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12, ServerName: cfg.ServerName},
 	}
 	if cfg.CAFile != "" {
-		pem, err := os.ReadFile(cfg.CAFile)
+		pool, err := pki.LoadRoots(cfg.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("ca_file: %w", err)
-		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("ca_file: %s has no certificate; want PEM", cfg.CAFile)
 		}
 		t.TLSClientConfig.RootCAs = pool
 	}

@@ -4,13 +4,11 @@ package keda
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math"
 	"net"
-	"os"
 	"regexp"
 	"strconv"
 	"sync"
@@ -25,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol/peer/alive"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 // MetricName is the default name of the metric. A ScaledObject can set another one.
@@ -72,7 +71,7 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 	}
 	creds := insecure.NewCredentials()
 	if cfg.Cert != "" {
-		secure, err := secured(cfg)
+		secure, err := secured(cfg, log)
 		if err != nil {
 			return nil, err
 		}
@@ -94,24 +93,21 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 	return s, nil
 }
 
-// secured reads the files again for every connection, so that renewed certificates
-// are used.
-func secured(cfg Config) (*tls.Config, error) {
+// secured returns the TLS configuration. It reads the files again for every connection,
+// so that renewed certificates and authorities are used.
+func secured(cfg Config, log *slog.Logger) (*tls.Config, error) {
+	cert, err := pki.OpenServing(cfg.Cert, cfg.Key, log)
+	if err != nil {
+		return nil, fmt.Errorf("cert and key: %w", err)
+	}
 	read := func() (*tls.Config, error) {
-		cert, err := tls.LoadX509KeyPair(cfg.Cert, cfg.Key)
-		if err != nil {
-			return nil, fmt.Errorf("cert and key: %w", err)
-		}
-		c := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2"}}
+		c := &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: cert.Newest, NextProtos: []string{"h2"}}
 		if cfg.ClientCA != "" {
-			pem, err := os.ReadFile(cfg.ClientCA)
+			roots, err := pki.LoadRoots(cfg.ClientCA)
 			if err != nil {
 				return nil, fmt.Errorf("client_ca: %w", err)
 			}
-			c.ClientCAs, c.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
-			if !c.ClientCAs.AppendCertsFromPEM(pem) {
-				return nil, fmt.Errorf("client_ca: %s has no certificate; want PEM", cfg.ClientCA)
-			}
+			c.ClientCAs, c.ClientAuth = roots, tls.RequireAndVerifyClientCert
 		}
 		return c, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// LoadRoots reads certificates of authorities (PEM) that a client trusts instead of the
+// LoadRoots reads certificates of authorities (PEM) that are trusted instead of the
 // system's.
 func LoadRoots(path string) (*x509.CertPool, error) {
 	text, err := os.ReadFile(path)
@@ -15,7 +15,7 @@ func LoadRoots(path string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s: contains no certificate", path)
+		return nil, fmt.Errorf("%s: contains no certificate; want PEM", path)
 	}
 	return pool, nil
 }

@@ -27,12 +27,10 @@ type ServingCertificate struct {
 
 // OpenServing reads a certificate and its key.
 func OpenServing(cert, key string, log *slog.Logger) (*ServingCertificate, error) {
-	c := &ServingCertificate{cert: cert, key: key, log: log, checked: time.Now(), tried: stamp(cert, key)}
-	pair, err := tls.LoadX509KeyPair(cert, key)
-	if err != nil {
+	c := &ServingCertificate{cert: cert, key: key, log: log}
+	if err := c.read(time.Now(), stamp(cert, key)); err != nil {
 		return nil, err
 	}
-	c.current = &pair
 	return c, nil
 }
 
@@ -56,7 +54,20 @@ func (c *ServingCertificate) Reload() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.read(time.Now(), stamp(c.cert, c.key))
+	c.report(c.read(time.Now(), stamp(c.cert, c.key)))
+}
+
+// Newest is a GetCertificate function that reads the files for every handshake, so a
+// renewal takes effect at once. It is for listeners with few connections. Invalid files
+// are logged only once.
+func (c *ServingCertificate) Newest(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.tried
+	if err := c.read(time.Now(), stamp(c.cert, c.key)); c.tried != before {
+		c.report(err)
+	}
+	return c.current, nil
 }
 
 // at returns the newest valid certificate.
@@ -66,19 +77,25 @@ func (c *ServingCertificate) at(now time.Time) *tls.Certificate {
 	if now.Sub(c.checked) >= servingEvery {
 		c.checked = now
 		if s := stamp(c.cert, c.key); s != c.tried {
-			c.read(now, s)
+			c.report(c.read(now, s))
 		}
 	}
 	return c.current
 }
 
 // read replaces the certificate if the files are valid. It is called with mu held.
-func (c *ServingCertificate) read(now time.Time, s string) {
+func (c *ServingCertificate) read(now time.Time, s string) error {
 	c.checked, c.tried = now, s
 	pair, err := tls.LoadX509KeyPair(c.cert, c.key)
+	if err == nil {
+		c.current = &pair
+	}
+	return err
+}
+
+// report logs the error of a reload, if there is one.
+func (c *ServingCertificate) report(err error) {
 	if err != nil {
 		c.log.Error("could not read the certificate for clients; still using the old one", "cert", c.cert, "key", c.key, "error", err)
-		return
 	}
-	c.current = &pair
 }

@@ -61,6 +61,25 @@ func TestAServingCertificateIsRenewedWithoutARestart(t *testing.T) {
 	if same(second, c.at(time.Now())) {
 		t.Error("Reload did not read the files at once")
 	}
+	reloaded := c.at(time.Now())
+	renew()
+	newest, err := c.Newest(nil)
+	if err != nil || same(reloaded, newest) {
+		t.Fatalf("Newest did not read the files at once: %v", err)
+	}
+	log.Reset()
+	if err := os.Remove(key); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		if kept, err := c.Newest(nil); err != nil || !same(newest, kept) {
+			t.Errorf("Newest did not keep the certificate while the key is missing: %v", err)
+		}
+	}
+	if n := strings.Count(log.String(), "still using the old one"); n != 1 {
+		t.Errorf("Newest logged a missing key %d times, want once", n)
+	}
+	renew()
 	if none := (*ServingCertificate)(nil); none.Config() != nil {
 		t.Error("Config without a certificate should be nil")
 	}
