@@ -14,10 +14,10 @@ import (
 	_ "github.com/barrage-im/barrage/protocol/peer/mesh/xds" // core nodes may be named by a control plane
 )
 
-// whole has every command.
+// whole is the program with all of its commands.
 var whole = program.New(program.Heavy{
 	Fleet:           fleetcmd.Run,
-	Predictor:       predictorcmd.Run(predictor.Command),
+	Predictor:       predictorcmd.Run,
 	PredictorConfig: func() any { c := predictor.Default(); return &c },
 	HeartbeatPlot: simulate.Plotter{
 		Check: plot.CheckName,

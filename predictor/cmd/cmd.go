@@ -1,13 +1,15 @@
-// Package cmd implements the tools of "barrage predictor". They test forecasts and
-// autoscaling on past load.
+// Package cmd implements "barrage predictor". It runs the service, or one of the tools
+// that test forecasts and autoscaling on past load.
 package cmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"strings"
 
+	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
@@ -33,19 +35,17 @@ var tools = ops.Commands[tool]{
 }
 
 // Run runs the tool named by the first argument. All other arguments are for the service.
-func Run(service ops.Run) ops.Run {
-	return func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-		if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-			run, rest, err := tools.Find(args)
-			if err != nil {
-				return err
-			}
-			return run(ctx, streams{os.Stdin, stdout, stderr}, rest)
+func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		run, rest, err := tools.Find(args)
+		if err != nil {
+			return err
 		}
-		err := service(ctx, args, stdout, stderr)
-		if help, ok := asHelp(err); ok {
-			help.Text += tools.Help()
-		}
-		return err
+		return run(ctx, streams{os.Stdin, stdout, stderr}, rest)
 	}
+	err := predictor.Command(ctx, args, stdout, stderr)
+	if help, ok := errors.AsType[*ops.HelpRequested](err); ok {
+		help.Text += tools.Help()
+	}
+	return err
 }

@@ -2,8 +2,8 @@ package cmd
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -16,11 +16,6 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/ops"
 )
-
-// service takes the place of the service.
-func service(context.Context, []string, io.Writer, io.Writer) error {
-	return &ops.HelpRequested{Text: "the service\n"}
-}
 
 // call runs a tool.
 func call(t *testing.T, in string, args ...string) (out, remarks string, err error) {
@@ -178,13 +173,12 @@ func TestToolsRefuseWhatCannotBeRun(t *testing.T) {
 }
 
 func TestAnythingElseIsTheServices(t *testing.T) {
-	run := Run(service)
-	err := run(t.Context(), []string{"--help"}, io.Discard, io.Discard)
-	help, ok := asHelp(err)
-	if !ok || !strings.Contains(help.Text, "the service") || !strings.Contains(help.Text, "backtest") {
+	err := Run(t.Context(), []string{"--help"}, io.Discard, io.Discard)
+	help, ok := errors.AsType[*ops.HelpRequested](err)
+	if !ok || !strings.Contains(help.Text, "region whose demand is forecast") || !strings.Contains(help.Text, "backtest") {
 		t.Errorf("help is %v", err)
 	}
-	if err := run(t.Context(), []string{"baktest"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "use one of backtest") {
+	if err := Run(t.Context(), []string{"baktest"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "use one of backtest") {
 		t.Errorf("an unknown tool: %v", err)
 	}
 }

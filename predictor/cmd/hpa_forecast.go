@@ -2,9 +2,9 @@ package cmd
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/predictor/emdarima"
 	"github.com/barrage-im/barrage/predictor/forecast"
 	"github.com/barrage-im/barrage/predictor/study/sim"
@@ -13,10 +13,6 @@ import (
 // forecastQuantile is the quantile of the forecast maximum that the HPA gets as a metric.
 // The service uses the same one without plan.per_pod.
 const forecastQuantile = 0.95
-
-// forecastMethods are the methods whose forecast an HPA can get, with their names in the
-// service's configuration.
-var forecastMethods = []string{"ensemble", "emd-arima"}
 
 // hpaWithForecast replays HPAs with two metrics: the current load, and the maximum that a
 // method forecasts for the time until a new pod is ready.
@@ -31,7 +27,7 @@ func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod fl
 	}
 	f, err := forecast.New(forecast.Config{
 		Horizon: lead, Quantiles: []float64{forecastQuantile}, Seasons: t.Seasons,
-		Guest: modes, Alone: method == forecastMethods[1],
+		Guest: modes, Alone: method == predictor.EMDARIMA,
 	})
 	if err != nil {
 		return r, err
@@ -57,8 +53,8 @@ func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod fl
 
 func checkForecastMethods(methods []string) error {
 	for _, m := range methods {
-		if !slices.Contains(forecastMethods, m) {
-			return fmt.Errorf("told %.40q: use %s or %s", m, forecastMethods[0], forecastMethods[1])
+		if m != predictor.Ensemble && m != predictor.EMDARIMA {
+			return fmt.Errorf("told %.40q: use %s or %s", m, predictor.Ensemble, predictor.EMDARIMA)
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -11,11 +10,6 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/ops"
 )
-
-func asHelp(err error) (*ops.HelpRequested, bool) {
-	var help *ops.HelpRequested
-	return help, errors.As(err, &help)
-}
 
 func (r backtestReport) print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
