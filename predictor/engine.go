@@ -80,12 +80,3 @@ func (e *engine) step(y float64, at time.Time, s schedule) {
 		e.accuracy.step(y, nil)
 	}
 }
-
-// fleet sets the load per pod, and the number of pods that serve; 0 if that is not
-// known.
-func (e *engine) fleet(perPod float64, ready int) {
-	e.plan.Tell(perPod, ready)
-}
-
-// want returns the load for which capacity is needed.
-func (e *engine) want(now float64) float64 { return e.plan.Want(now) }

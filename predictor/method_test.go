@@ -43,7 +43,7 @@ func TestThreeDaysForeseeACrowd(t *testing.T) {
 	}
 	at := map[int]float64{} // minutes before the crowd
 	for ; now < 3*1440+crowd; now++ {
-		at[3*1440+crowd-now] = e.want(y[now-1])
+		at[3*1440+crowd-now] = e.plan.Want(y[now-1])
 		e.step(y[now], start.Add(time.Duration(now)*cfg.Step), schedule{})
 	}
 	t.Logf("wanted 40, 9, 5 and 1 min before the crowd: %.0f, %.0f, %.0f, %.0f", at[40], at[9], at[5], at[1])

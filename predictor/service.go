@@ -263,7 +263,7 @@ func (s *service) see(ctx context.Context, at time.Time, load float64) {
 func (s *service) carries(ready int) {
 	perPod := s.fleet.perPod.Load()
 	s.m.perPod.Set(perPod)
-	s.engine.fleet(perPod, ready)
+	s.engine.plan.Tell(perPod, ready)
 }
 
 // recall learns the load per pod from the time before this process started.
@@ -344,7 +344,7 @@ func (s *service) failed(at time.Time, err error) {
 // tell updates the load for autoscalers after a sample. If the sample is missing, the
 // load is not lowered; it only ages.
 func (s *service) tell(at time.Time, y float64) {
-	want := s.engine.want(y)
+	want := s.engine.plan.Want(y)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}

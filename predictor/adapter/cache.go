@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"crypto/sha256"
+	"maps"
 	"sync"
 	"time"
 )
@@ -50,11 +51,7 @@ func (c *cache[A]) put(question []byte, answer A, now time.Time) {
 
 // makeRoom removes expired answers or, if there are none, any one answer.
 func (c *cache[A]) makeRoom(now time.Time) {
-	for question, r := range c.answers {
-		if !now.Before(r.until) {
-			delete(c.answers, question)
-		}
-	}
+	maps.DeleteFunc(c.answers, func(_ [sha256.Size]byte, r remembered[A]) bool { return !now.Before(r.until) })
 	for question := range c.answers {
 		if len(c.answers) < rememberMost {
 			return

@@ -1,6 +1,10 @@
 package adapter
 
-import "k8s.io/metrics/pkg/apis/external_metrics/v1beta1"
+import (
+	"maps"
+
+	"k8s.io/metrics/pkg/apis/external_metrics/v1beta1"
+)
 
 // object is a JSON object.
 type object = map[string]any
@@ -45,9 +49,7 @@ func kind() object {
 func paths(definitions string, answer func(schema object) object, text object) object {
 	parameter := func(name, in, is string) object {
 		p := object{"name": name, "in": in, "description": is, "required": in == "path"}
-		for k, v := range text {
-			p[k] = v
-		}
+		maps.Copy(p, text)
 		return p
 	}
 	all := object{}

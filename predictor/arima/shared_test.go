@@ -4,34 +4,21 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"os"
-	"path/filepath"
 	"strconv"
 	"testing"
+
+	"github.com/barrage-im/barrage/predictor/study/shared"
 )
 
 // sharedDir returns the folder of the forecasting data beside the project. It skips the
 // test if there is none.
 func sharedDir(t testing.TB) string {
 	t.Helper()
-	if dir := os.Getenv("BARRAGE_SHARED"); dir != "" {
-		return filepath.Join(dir, "data", "forecast")
+	dir, _ := shared.Dir() // a wrong BARRAGE_SHARED fails the test later
+	if dir == "" {
+		t.Skip("SKIPPED: shared/data/forecast is not beside the project and BARRAGE_SHARED is not set; only the small reference files are compared")
 	}
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		at := filepath.Join(dir, "shared", "data", "forecast")
-		if _, err := os.Stat(at); err == nil {
-			return at
-		}
-		if filepath.Dir(dir) == dir {
-			break
-		}
-		dir = filepath.Dir(dir)
-	}
-	t.Skip("SKIPPED: shared/data/forecast is not beside the project and BARRAGE_SHARED is not set; only the small reference files are compared")
-	return ""
+	return dir
 }
 
 func readJSON(t testing.TB, path string, to any) {

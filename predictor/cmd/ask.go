@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/demand"
@@ -24,12 +25,8 @@ func ask(ctx context.Context, o *sourceOptions) (series.Series, series.Repairs, 
 	if err != nil {
 		return series.Series{}, series.Repairs{}, err
 	}
-	first := points[0].At // Prometheus has no samples before it
-	for _, p := range points {
-		if p.At.Before(first) {
-			first = p.At
-		}
-	}
+	// The series begins with the oldest sample that Prometheus has.
+	first := slices.MinFunc(points, func(a, b series.Point) int { return a.At.Compare(b.At) }).At
 	values, repairs := series.Grid(points, first, o.Step, int(end.Sub(first)/o.Step)+1)
 	return series.Series{Start: first, Step: o.Step, Values: values}, repairs, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -110,12 +111,7 @@ func (p *prometheus) History(ctx context.Context, start, end time.Time, step tim
 	for _, c := range complete {
 		all[c.At.UnixMilli()] = c.Value >= 1
 	}
-	kept := points[:0]
-	for _, q := range points {
-		if all[q.At.UnixMilli()] {
-			kept = append(kept, q)
-		}
-	}
+	kept := slices.DeleteFunc(points, func(q series.Point) bool { return !all[q.At.UnixMilli()] })
 	if len(kept) == 0 {
 		return nil, errorf(Partial, "demand.complete is below 1 in the whole history; check that it gives 1 while every edge is scraped")
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/emd"
+	"github.com/barrage-im/barrage/predictor/study/shared"
 )
 
 // peer has PyEMD's errors for one true part.
@@ -73,23 +74,12 @@ func TestAnalyticSignals(t *testing.T) {
 // repository.
 func sharedDir(t *testing.T) string {
 	t.Helper()
-	if dir := os.Getenv("BARRAGE_SHARED"); dir != "" {
-		return filepath.Join(dir, "data/forecast")
+	dir, _ := shared.Dir() // a wrong BARRAGE_SHARED fails the test later
+	if dir == "" {
+		t.Skip("SKIPPED: no shared/data/forecast above this folder, and BARRAGE_SHARED is not set")
 	}
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if found := filepath.Join(dir, "shared/data/forecast"); exists(found) {
-			return found
-		}
-	}
-	t.Skip("SKIPPED: no shared/data/forecast above this folder, and BARRAGE_SHARED is not set")
-	return ""
+	return dir
 }
-
-func exists(path string) bool { _, err := os.Stat(path); return err == nil }
 
 func columns(t *testing.T, path string) [][]float64 {
 	t.Helper()

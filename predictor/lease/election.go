@@ -83,7 +83,7 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 		return nil
 	}
 	renewed := &metav1.MicroTime{Time: now}
-	if holder(of) != e.cfg.Identity {
+	if value(of.HolderIdentity) != e.cfg.Identity {
 		of.AcquireTime, of.LeaseTransitions = renewed, new(value(of.LeaseTransitions)+1)
 	}
 	of.HolderIdentity, of.RenewTime, of.LeaseDurationSeconds = &e.cfg.Identity, renewed, new(int32(math.Ceil(e.cfg.Duration.Seconds())))
@@ -99,7 +99,7 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 
 // free reports whether this predictor may take over a Lease that it has just read.
 func (e *Elector) free(of *coordination.LeaseSpec, now time.Time) bool {
-	if h := holder(of); h == "" || h == e.cfg.Identity {
+	if h := value(of.HolderIdentity); h == "" || h == e.cfg.Identity {
 		return true
 	}
 	if !of.RenewTime.Equal(e.seen.renewed) {
@@ -118,7 +118,7 @@ func (e *Elector) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Duration/3)
 	defer cancel()
 	lease, err := e.read(ctx) // the last write may have been interrupted
-	if err == nil && holder(&lease.Spec) == e.cfg.Identity {
+	if err == nil && value(lease.Spec.HolderIdentity) == e.cfg.Identity {
 		lease.Spec.HolderIdentity = new("")
 		err = e.write(ctx, lease)
 	}
@@ -146,16 +146,10 @@ func (e *Elector) write(ctx context.Context, lease *coordination.Lease) error {
 	return request.Namespace(e.cfg.Namespace).Resource("leases").Body(lease).Do(ctx).Error()
 }
 
-func holder(of *coordination.LeaseSpec) string {
-	if of.HolderIdentity == nil {
-		return ""
+// value returns an optional field, or its zero value if it is not set.
+func value[T any](field *T) (v T) {
+	if field != nil {
+		v = *field
 	}
-	return *of.HolderIdentity
-}
-
-func value(n *int32) int32 {
-	if n == nil {
-		return 0
-	}
-	return *n
+	return v
 }

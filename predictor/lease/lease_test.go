@@ -93,7 +93,7 @@ func (s *store) change(how func(*coordination.Lease)) {
 func (s *store) holder() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return holder(&s.lease.Spec)
+	return value(s.lease.Spec.HolderIdentity)
 }
 
 // kubeconfig returns a file for connecting to an API server.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -26,12 +27,7 @@ var made = map[string]func(r *rand.Rand, y []float64){
 
 // MadeKinds returns the kinds of load that Made generates.
 func MadeKinds() []string {
-	var kinds []string
-	for kind := range made {
-		kinds = append(kinds, kind)
-	}
-	slices.Sort(kinds)
-	return kinds
+	return slices.Sorted(maps.Keys(made))
 }
 
 // Made generates four weeks of load in steps of a minute, starting on a Monday. The same
