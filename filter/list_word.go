@@ -2,6 +2,7 @@ package filter
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -84,22 +85,13 @@ func unescape(text string) (plain, problem string) {
 			return "", fmt.Sprintf(`%c inside %.40q: it has a meaning only at the start or end of a word; for the character itself write \%c`, c, text, c)
 		case '=':
 			before := text[:i]
-			if name := before[strings.LastIndexByte(before, ' ')+1:]; len(name) < i && isOption(name) {
+			if name := before[strings.LastIndexByte(before, ' ')+1:]; len(name) < i && slices.Contains(optionNames, name) {
 				return "", fmt.Sprintf(`%s= inside %.40q: options need a tab before them; if it is part of the word, write \=`, name, text)
 			}
 		}
 		b = append(b, text[i])
 	}
 	return string(b), ""
-}
-
-func isOption(name string) bool {
-	for _, n := range optionNames {
-		if n == name {
-			return true
-		}
-	}
-	return false
 }
 
 // boundaries returns the defaults for the two ends of a word: whether a match must begin

@@ -20,8 +20,9 @@ const (
 	// engine: 0.5 MB.
 	smallWords = 16
 	smallBytes = 128
-	// nodeBytes is the memory that the engine allocates for one byte.
-	nodeBytes = 4168
+	// SmallNodeBytes is the memory that the engine allocates for one byte of its
+	// dictionary, if words share no prefix.
+	SmallNodeBytes = 4168
 )
 
 // smallEngine finds class sequences with github.com/cloudflare/ahocorasick. Each class is
@@ -77,7 +78,7 @@ func newSmallEngine(sequences [][]uint16) (*smallEngine, error) {
 			known[string(word)] = at
 			e.words = append(e.words, word)
 			owners = append(owners, nil)
-			e.size += nodeBytes * len(word)
+			e.size += SmallNodeBytes * len(word)
 		}
 		owners[at] = append(owners[at], uint32(i))
 	}

@@ -148,12 +148,7 @@ func benchLists(s streams, o benchOptions, paths []string) ([]benchList, error) 
 	if err != nil {
 		return nil, err
 	}
-	if all.fatal == 0 {
-		if _, err := filter.Compile(all.entries, filter.Options{}); err != nil {
-			all.uncompilable(err)
-		}
-	}
-	if err := all.writeProblems(s.err); err != nil {
+	if _, err := all.compileOnly(s.err); err != nil {
 		return nil, err
 	}
 	if len(benchWordsOf(all.entries)) == 0 {
@@ -188,10 +183,7 @@ func measureList(ctx context.Context, s streams, o benchOptions, l benchList, r 
 	words := benchWordsOf(l.entries)
 	texts := corpus.Messages(benchMessages, benchSeed, words, benchDirty)
 	clean := corpus.Clean(benchMessages, benchSeed)
-	r.Bytes = 0
-	for _, t := range texts {
-		r.Bytes += len(t)
-	}
+	r.Bytes = totalBytes(texts)
 	out := listResult{List: l.name, Words: len(words)}
 	chosen, err := filter.Compile(l.entries, filter.Options{})
 	if err != nil {

@@ -19,10 +19,6 @@ const (
 	benchCloudflare = "cloudflare"
 )
 
-// cloudflareByte is the memory that github.com/cloudflare/ahocorasick allocates for one
-// byte of its dictionary, if words share no prefix.
-const cloudflareByte = 4168
-
 // contestant is an engine and its results.
 type contestant struct {
 	Engine  string  `json:"engine"`
@@ -64,7 +60,7 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 	}
 	lower, size := lowered(entries)
 	if engine == benchCloudflare && len(lower) > filter.MaxSmallWords {
-		c.Bytes = cloudflareByte * size
+		c.Bytes = filter.SmallNodeBytes * size
 		c.Refused = fmt.Sprintf("more than %d words", filter.MaxSmallWords)
 		return c
 	}
@@ -152,10 +148,6 @@ func collection(seconds float64) time.Duration {
 // race lets all contestants scan the texts in turns for some time. The best pass of each
 // counts, because other load on the machine can only make a pass slower.
 func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float64) error {
-	size := 0
-	for _, t := range texts {
-		size += len(t)
-	}
 	all = slices.DeleteFunc(slices.Clone(all), func(c *contestant) bool { return c.Refused != "" })
 	for _, c := range all {
 		if c.Engine == benchDecode {
@@ -178,7 +170,7 @@ func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float6
 		}
 	}
 	for _, c := range all {
-		c.MBs = float64(size) / c.best.Seconds() / 1e6
+		c.MBs = float64(totalBytes(texts)) / c.best.Seconds() / 1e6
 		c.Nanoseconds = float64(c.best.Nanoseconds()) / float64(len(texts))
 		c.JudgeNS = float64(c.judge.Nanoseconds()) / float64(len(texts))
 	}
@@ -226,6 +218,13 @@ func (c *contestant) countAllocations(texts [][]byte) {
 	}
 	runtime.ReadMemStats(&after)
 	c.Allocations = float64(after.Mallocs-before.Mallocs) / passes / float64(len(texts))
+}
+
+func totalBytes(texts [][]byte) (n int) {
+	for _, t := range texts {
+		n += len(t)
+	}
+	return n
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e6 }

@@ -56,7 +56,7 @@ func TestBenchMeasuresEverything(t *testing.T) {
 	}
 	if small, large := r.Lists[0].engine(benchCloudflare), r.Lists[1].engine(benchCloudflare); small.Refused != "" || small.Hits != r.Lists[0].engine(benchFolded).Hits {
 		t.Errorf("the engines find different things: %+v", small)
-	} else if large.Refused == "" || large.Bytes < 3000*4*cloudflareByte {
+	} else if large.Refused == "" || large.Bytes < 3000*4*filter.SmallNodeBytes {
 		t.Errorf("3000 words of cloudflare: %+v", large)
 	}
 	if len(r.Evasions) < 12 || r.False.Messages != 500 || r.False.Hits > 5 {

@@ -100,11 +100,7 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 		}
 	}
 	perByte := func(i int) float64 {
-		size := 0
-		for _, t := range texts[i] {
-			size += len(t)
-		}
-		return float64(all[i].best.Nanoseconds()) / float64(size)
+		return float64(all[i].best.Nanoseconds()) / float64(totalBytes(texts[i]))
 	}
 	for i := range out {
 		out[i].MBs, out[i].Ratio = 1e3/perByte(i+1), perByte(i+1)/perByte(0)

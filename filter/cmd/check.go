@@ -33,10 +33,7 @@ func check(_ context.Context, s streams, args []string) error {
 	case o.Pub == "":
 		all.problems = append(all.problems, paths[0]+": warning: the signature was not checked; use --pub")
 	}
-	r := all.compileSet()
-	if r != nil {
-		all.tooMany(r, o.MaxHits)
-	}
+	r := all.compileSet(o.MaxHits)
 	problems := all.writeProblems(s.out)
 	if r != nil {
 		if err := r.write(s.out, all); err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // streams are the inputs and outputs of a sub-command. Results go to out; remarks and
@@ -54,11 +55,10 @@ func run(ctx context.Context, s streams, args []string) error {
 	return do(ctx, s, rest)
 }
 
-// printable escapes control characters in texts of lists and users, which could change
-// the terminal.
-func printable(s string) string {
-	quoted := fmt.Sprintf("%q", s)
-	return strings.NewReplacer(`\"`, `"`, `\\`, `\`).Replace(quoted[1 : len(quoted)-1])
+// asWritten is operator.Printable, but does not double backslashes. They are part of the
+// syntax of lists, so words and advice must show them as they are typed.
+func asWritten(s string) string {
+	return strings.ReplaceAll(operator.Printable(s), `\\`, `\`)
 }
 
 // clip shortens a text for display.

@@ -32,7 +32,7 @@ func (o compileOptions) Validate() error {
 }
 
 func compile(_ context.Context, s streams, args []string) error {
-	o := compileOptions{Key: filePrivate, Name: "default", Out: "rules.bundle", Mode: bundle.Enforce, MaxHits: defaultMaxHits}
+	o := compileOptions{Key: filePrivate, Name: defaultSet, Out: "rules.bundle", Mode: bundle.Enforce, MaxHits: defaultMaxHits}
 	paths, err := ops.Arguments("filter compile [flags] LIST...", &o, args, 1, ops.Unlimited)
 	if err != nil {
 		return err
@@ -55,10 +55,7 @@ func compile(_ context.Context, s streams, args []string) error {
 	if all.bundle != nil {
 		return ops.Usagef("%s is already a bundle; name the lists instead", paths[0])
 	}
-	r := all.compileSet()
-	if r != nil {
-		all.tooMany(r, o.MaxHits)
-	}
+	r := all.compileSet(o.MaxHits)
 	if err := all.writeProblems(s.err); err != nil {
 		if r != nil {
 			err = errors.Join(r.write(s.err, all), err)

@@ -38,7 +38,7 @@ func (r *report) percent() float64 { return 100 * float64(r.hit) / float64(max(1
 
 // compileSet compiles and tests a set, and adds the problems that it finds to the set. It
 // returns nil if the set cannot be compiled.
-func (s *set) compileSet() *report {
+func (s *set) compileSet(maxHits float64) *report {
 	if s.fatal > 0 {
 		return nil
 	}
@@ -56,7 +56,19 @@ func (s *set) compileSet() *report {
 	}
 	s.findThemselves(f)
 	r.canary()
+	s.tooMany(r, maxHits)
 	return r
+}
+
+// compileOnly compiles a set without testing it, and prints its problems. It returns an
+// error if one of them is fatal.
+func (s *set) compileOnly(problems io.Writer) (f *filter.Filter, err error) {
+	if s.fatal == 0 {
+		if f, err = filter.Compile(s.entries, filter.Options{}); err != nil {
+			s.uncompilable(err)
+		}
+	}
+	return f, s.writeProblems(problems)
 }
 
 // uncompilable reports each entry that cannot be compiled. It compiles halves of the
@@ -188,7 +200,7 @@ func (r *report) write(w io.Writer, s *set) error {
 			return err
 		}
 		e := &s.entries[entry.entry]
-		_, err = fmt.Fprintf(w, "%6d  %s (%s), for example: %s\n", entry.hits, printable(clip(e.Word, 40)), s.where(entry.entry), printable(clip(string(entry.example), 60)))
+		_, err = fmt.Fprintf(w, "%6d  %s (%s), for example: %s\n", entry.hits, asWritten(clip(e.Word, 40)), s.where(entry.entry), asWritten(clip(string(entry.example), 60)))
 	}
 	return err
 }
@@ -196,7 +208,7 @@ func (r *report) write(w io.Writer, s *set) error {
 // writeProblems prints the problems, and returns an error if one of them is fatal.
 func (s *set) writeProblems(w io.Writer) error {
 	for _, p := range s.problems {
-		if _, err := fmt.Fprintln(w, printable(p)); err != nil {
+		if _, err := fmt.Fprintln(w, asWritten(p)); err != nil {
 			return err
 		}
 	}

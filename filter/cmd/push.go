@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -125,7 +126,7 @@ func (o pushOptions) finished(inputs []input) (*parcel, error) {
 	case o.Set != "" && o.Set != b.Name:
 		return nil, fmt.Errorf("%s was made for the set %s, not %s", path, b.Name, o.Set)
 	}
-	return &parcel{set: b.Name, mode: first(o.Mode, b.Mode, bundle.Enforce), version: b.Version, data: inputs[0].data}, nil
+	return &parcel{set: b.Name, mode: cmp.Or(o.Mode, b.Mode, bundle.Enforce), version: b.Version, data: inputs[0].data}, nil
 }
 
 // lists reads word lists and the key to sign them with. It writes warnings to remarks.
@@ -146,7 +147,7 @@ func (o pushOptions) lists(inputs []input, remarks io.Writer) (*parcel, error) {
 		}
 		lists = append(lists, list)
 	}
-	path := first(o.Key, filepath.Join(o.TLS, "filter.key"))
+	path := cmp.Or(o.Key, filepath.Join(o.TLS, filePrivate))
 	text, err := textfile.ReadFile(path, maxKeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("read the signing key: %w; choose a key with --key, or make one with barrage filter key", err)
@@ -155,16 +156,10 @@ func (o pushOptions) lists(inputs []input, remarks io.Writer) (*parcel, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	set, mode := first(o.Set, defaultSet), first(o.Mode, bundle.Enforce)
+	set, mode := cmp.Or(o.Set, defaultSet), cmp.Or(o.Mode, bundle.Enforce)
 	return &parcel{set: set, mode: mode, make: func(version uint64) ([]byte, error) {
 		return bundle.Make(bundle.Manifest{Name: set, Version: version, CreatedMS: time.Now().UnixMilli(), Mode: mode}, lists, key)
 	}}, nil
-}
-
-// first returns the first text that is not empty.
-func first(texts ...string) string {
-	i := slices.IndexFunc(texts, func(s string) bool { return s != "" })
-	return texts[i]
 }
 
 // deliver pushes a parcel and waits for the edges.

@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -94,11 +95,8 @@ func printList(s streams, b *bundle.Bundle, name string) error {
 
 func view(b *bundle.Bundle, state string) bundleView {
 	v := bundleView{
-		Name: b.Name, Version: b.Version, Created: time.UnixMilli(b.CreatedMS).UTC(), Mode: b.Mode,
+		Name: b.Name, Version: b.Version, Created: time.UnixMilli(b.CreatedMS).UTC(), Mode: cmp.Or(b.Mode, bundle.Enforce),
 		Size: b.Size, Digest: hex.EncodeToString(b.Digest[:]), KeyID: b.KeyID, Signature: state,
-	}
-	if v.Mode == "" {
-		v.Mode = bundle.Enforce
 	}
 	for _, l := range b.Manifest.Lists {
 		v.Lists = append(v.Lists, listView(l))
@@ -120,7 +118,7 @@ func describe(s streams, b *bundle.Bundle, state string) error {
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "LIST\tLANGUAGE\tLICENSE\tENTRIES\tALLOWED")
 	for _, l := range v.Lists {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d\n", l.Name, l.Language, printable(l.License), l.Entries, l.Allowed)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d\n", l.Name, l.Language, asWritten(l.License), l.Entries, l.Allowed)
 	}
 	if err := table.Flush(); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -85,10 +86,7 @@ func writeSets(w io.Writer, sets []setView) error {
 	t := newTable(w, "SET", "ROOMS", "VERSION", "MODE", "REGIONS", "BYTES", "SHA-256")
 	for _, f := range sets {
 		for _, s := range f.Stages {
-			regions := strings.Join(s.Regions, ",")
-			if regions == "" {
-				regions = "all"
-			}
+			regions := cmp.Or(strings.Join(s.Regions, ","), "all")
 			t.row(f.Name, f.Rooms, number(s.Version), s.Mode, regions, number(uint64(s.Bytes)), s.SHA256[:min(12, len(s.SHA256))])
 		}
 	}

@@ -65,13 +65,8 @@ func test(ctx context.Context, s streams, args []string) error {
 	if err != nil {
 		return err
 	}
-	var f *filter.Filter
-	if all.fatal == 0 {
-		if f, err = filter.Compile(all.entries, filter.Options{}); err != nil {
-			all.uncompilable(err)
-		}
-	}
-	if err := all.writeProblems(s.err); err != nil {
+	f, err := all.compileOnly(s.err)
+	if err != nil {
 		return err
 	}
 	try := func(text string) error {
@@ -131,13 +126,13 @@ func (s *set) viewEntry(i uint32) entryView {
 
 func (e entryView) String() string {
 	about := append([]string{e.Where, e.Action, fmt.Sprintf("severity %d", e.Severity)}, e.Categories...)
-	return fmt.Sprintf("%s (%s)", printable(e.Word), strings.Join(about, ", "))
+	return fmt.Sprintf("%s (%s)", asWritten(e.Word), strings.Join(about, ", "))
 }
 
 // write prints the verdict and the text in one line, and the matches below.
 func (v textView) write(s streams) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-6s  %s\n", v.Action, printable(v.Text))
+	fmt.Fprintf(&b, "%-6s  %s\n", v.Action, asWritten(v.Text))
 	for _, m := range v.Matches {
 		fmt.Fprintf(&b, "        %d-%d %q: %s\n", m.Start, m.End, m.Text, m.entryView)
 	}
@@ -145,7 +140,7 @@ func (v textView) write(s streams) error {
 		fmt.Fprintf(&b, "        by sound: %s\n", v.Sound)
 	}
 	if v.Masked != "" {
-		fmt.Fprintf(&b, "        masked: %s\n", printable(v.Masked))
+		fmt.Fprintf(&b, "        masked: %s\n", asWritten(v.Masked))
 	}
 	_, err := s.out.Write([]byte(b.String()))
 	return err

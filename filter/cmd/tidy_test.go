@@ -69,7 +69,7 @@ func TestOrdinaryListsStayAsTheyAre(t *testing.T) {
 func TestAWordWithWhatStandsAroundItIsTold(t *testing.T) {
 	list, _ := filter.ParseList("t", []byte("%list 1\n%name t\n(zounds\ngadzooks\negad\n"))
 	s := &set{lists: []*filter.List{list}, files: []string{"t.txt"}, entries: list.Entries}
-	s.compileSet()
+	s.compileSet(defaultMaxHits)
 	if all := strings.Join(s.problems, "\n"); strings.Contains(all, "allowed word") || s.fatal > 0 {
 		t.Errorf("%s", all)
 	}
