@@ -3,6 +3,7 @@ package cmd
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/barrage-im/barrage/fleet/canary"
 	"github.com/barrage-im/barrage/fleet/spec"
@@ -17,13 +18,10 @@ type canaryFlags struct {
 
 // start starts canary messages if a wave wants them; nil: none does.
 func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, error) {
-	wanted, regions := false, map[string][]string{}
-	for _, w := range f.Waves {
-		wanted = wanted || w.Gate.Canary
-	}
-	if !wanted {
+	if !slices.ContainsFunc(f.Waves, func(w spec.Wave) bool { return w.Gate.Canary }) {
 		return nil, nil //nolint:nilnil // no wave needs it
 	}
+	regions := map[string][]string{}
 	for _, r := range f.Regions {
 		if len(r.Endpoints) > 0 {
 			regions[r.Name] = r.Endpoints

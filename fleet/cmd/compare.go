@@ -14,6 +14,7 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 
 	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
 // A comparison compares rendered files with the files in a directory. Its paths are
@@ -79,11 +80,7 @@ func (c *comparison) write() error {
 		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
 			return err
 		}
-		part := at + ".part"
-		if err := os.WriteFile(part, c.made[name], 0o644); err != nil {
-			return err
-		}
-		if err := os.Rename(part, at); err != nil {
+		if err := durable.Write(at, 0o644, c.made[name]); err != nil {
 			return err
 		}
 	}

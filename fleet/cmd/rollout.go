@@ -36,9 +36,6 @@ func (o remote) open(ctx context.Context, f *spec.Fleet) (repo *rollout.Repo, re
 		return nil, nil, err
 	}
 	remove = func() { _ = os.RemoveAll(dir) } // it is only a clone
-	if o.Repo == "" {
-		o.Repo = f.Git.URL
-	}
 	if o.Sign != "" {
 		if o.Sign, err = filepath.Abs(o.Sign); err == nil {
 			_, err = os.Stat(o.Sign)
@@ -48,7 +45,7 @@ func (o remote) open(ctx context.Context, f *spec.Fleet) (repo *rollout.Repo, re
 			return nil, nil, ops.Usagef("--sign: %w", err)
 		}
 	}
-	repo, err = rollout.Clone(ctx, o.Repo, f.Git.Branch, filepath.Join(dir, "fleet"), o.Sign)
+	repo, err = rollout.Clone(ctx, cmp.Or(o.Repo, f.Git.URL), f.Git.Branch, filepath.Join(dir, "fleet"), o.Sign)
 	if err != nil {
 		remove()
 		return nil, nil, err

@@ -1,10 +1,10 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/observe"
+	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -155,7 +156,7 @@ func readClusters(ctx context.Context, f *spec.Fleet, kubeconfig string) []row {
 // to another cluster.
 func open(f *spec.Fleet, kubeconfig, name string) (*observe.Cluster, error) {
 	region, c := f.Cluster(name)
-	return observe.Open(kubeconfig, c.Context, f.Namespace, path.Join("clusters", region.Name, c.Name))
+	return observe.Open(kubeconfig, c.Context, f.Namespace, render.Dir(region.Name, c.Name))
 }
 
 // markDuplicates marks clusters as unknown if their contexts lead to the same
@@ -212,26 +213,19 @@ func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 		if !r.asDescribed() {
 			version = "another"
 		}
-		if _, err := fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d/%d\t%d/%d\t%d/%d\t%s\n", r.Wave, r.Region, r.Cluster, version, dash(short(r.applied())), r.ready(), len(r.Parts),
-			core.Ready, core.Wanted, edge.Ready, edge.Wanted, dash(problem)); err != nil {
+		if _, err := fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d/%d\t%d/%d\t%d/%d\t%s\n", r.Wave, r.Region, r.Cluster, version, cmp.Or(short(r.applied()), "-"), r.ready(), len(r.Parts),
+			core.Ready, core.Wanted, edge.Ready, edge.Wanted, cmp.Or(problem, "-")); err != nil {
 			return err
 		}
 		if r.Event != "" {
-			notes = append(notes, r.Cluster+": "+r.Event)
+			notes = append(notes, "last event of "+r.Cluster+": "+r.Event+"\n")
 		}
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(stdout, "\ndescribed: %s %s %s\n%s", f.Version.Image, f.Version.Tag, f.Version.Digest, lines(notes))
+	_, err := fmt.Fprintf(stdout, "\ndescribed: %s %s %s\n%s", f.Version.Image, f.Version.Tag, f.Version.Digest, strings.Join(notes, ""))
 	return err
-}
-
-func lines(notes []string) string {
-	if len(notes) == 0 {
-		return ""
-	}
-	return "last event of " + strings.Join(notes, "\nlast event of ") + "\n"
 }
 
 // short shortens the commit of a revision.
@@ -241,11 +235,4 @@ func short(revision string) string {
 		return revision
 	}
 	return branch + "@" + commit[:8]
-}
-
-func dash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"sync"
 
-	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"golang.org/x/sync/errgroup"
@@ -144,17 +143,10 @@ func readSample(page []byte) (s rollout.Sample, err error) {
 		Published: sum("barrage_edge_published_total"), Connected: sum("barrage_edge_connections"),
 		Refused: by("barrage_edge_refused_total"), Closed: by("barrage_edge_closed_total"),
 	}
-	if h := histogram(families["barrage_edge_publish_seconds"]); h != nil {
-		for _, b := range h.GetBucket() {
+	if m := families["barrage_edge_publish_seconds"].GetMetric(); len(m) > 0 {
+		for _, b := range m[0].GetHistogram().GetBucket() {
 			s.Latency = append(s.Latency, rollout.Bucket{UpTo: b.GetUpperBound(), Count: float64(b.GetCumulativeCount())})
 		}
 	}
 	return s, nil
-}
-
-func histogram(f *dto.MetricFamily) *dto.Histogram {
-	if len(f.GetMetric()) == 0 {
-		return nil
-	}
-	return f.GetMetric()[0].GetHistogram()
 }

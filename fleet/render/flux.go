@@ -3,6 +3,7 @@ package render
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"maps"
 	"path"
 	"time"
 
@@ -121,9 +122,7 @@ func (c *cluster) kustomization(name, folder string, after []string, more object
 	if len(depends) > 0 {
 		s["dependsOn"] = depends
 	}
-	for k, v := range more {
-		s[k] = v
-	}
+	maps.Copy(s, more)
 	return object{"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization", "metadata": named("barrage-" + name), "spec": s}
 }
 

@@ -9,6 +9,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -170,7 +171,7 @@ func failures(cluster string, m Moved, o Observation, timeout time.Duration, now
 		case here && p.Failed && p.Observed == p.Generation:
 			out = append(out, fmt.Sprintf("%s: %s failed at %s: %s", cluster, p.Name, p.Attempted, p.Message))
 		case late && !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready
-			out = append(out, fmt.Sprintf("%s: %s is not ready %s after its move: has applied %s, tried %s: %s", cluster, p.Name, now.Sub(m.At).Round(time.Second), none(p.Applied), none(p.Attempted), p.Message))
+			out = append(out, fmt.Sprintf("%s: %s is not ready %s after its move: has applied %s, tried %s: %s", cluster, p.Name, now.Sub(m.At).Round(time.Second), cmp.Or(p.Applied, "nothing"), cmp.Or(p.Attempted, "nothing"), p.Message))
 		}
 	}
 	if o.Gate.Known && applied(m, o) {
@@ -226,15 +227,8 @@ func (m Moved) Unsettled(cluster string, parts []Part) string {
 		case p.Observed != p.Generation:
 			return fmt.Sprintf("%s: the status of %s is of an older generation", cluster, p.Name)
 		case !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready
-			return fmt.Sprintf("%s: %s has applied %s, not %s", cluster, p.Name, none(p.Applied), m.Commit)
+			return fmt.Sprintf("%s: %s has applied %s, not %s", cluster, p.Name, cmp.Or(p.Applied, "nothing"), m.Commit)
 		}
 	}
 	return ""
-}
-
-func none(s string) string {
-	if s == "" {
-		return "nothing"
-	}
-	return s
 }
