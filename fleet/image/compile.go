@@ -52,11 +52,11 @@ type program struct {
 }
 
 func compile(ctx context.Context, pkg, version string, platform v1.Platform, path string, stderr io.Writer) (program, error) {
-	link := "-s -w"
+	ldflags := "-s -w"
 	if version != "" {
-		link += " -X " + release + "=" + version
+		ldflags += " -X " + release + "=" + version
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", tags, "-ldflags", link, "-o", path, pkg)
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", tags, "-ldflags", ldflags, "-o", path, pkg)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+platform.OS, "GOARCH="+platform.Architecture,
 		known[platform.String()], "GOFLAGS=", "GOEXPERIMENT=", "GOWORK=off")
 	cmd.Stdout, cmd.Stderr = stderr, stderr

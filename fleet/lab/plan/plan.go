@@ -131,11 +131,8 @@ func (r Region) Pods() string { return fmt.Sprintf("10.%d.0.0/16", 100+r.Index) 
 // Services holds the cluster addresses.
 func (r Region) Services() string { return fmt.Sprintf("10.%d.0.0/16", 150+r.Index) }
 
-// KubernetesIP is the cluster address of the API server, DNSIP that of DNS.
+// KubernetesIP is the cluster address of the API server.
 func (r Region) KubernetesIP() string { return fmt.Sprintf("10.%d.0.1", 150+r.Index) }
-
-// DNSIP is the cluster address of the region's DNS server.
-func (r Region) DNSIP() string { return fmt.Sprintf("10.%d.0.10", 150+r.Index) }
 
 // Server is the API server's URL.
 func (r Region) Server() string { return fmt.Sprintf("https://%s:%d", r.IP(), APIPort) }

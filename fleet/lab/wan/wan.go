@@ -68,8 +68,8 @@ type packet struct {
 	data []byte
 }
 
-// A lane is one direction between two regions.
-type lane struct {
+// A direction is one direction between two regions.
+type direction struct {
 	out   *os.File // the far region's device
 	queue chan packet
 
@@ -81,12 +81,12 @@ type lane struct {
 	packets, bytes, lost, dropped atomic.Uint64
 }
 
-// A router has a lane for each ordered pair of regions.
+// A router has a direction for each ordered pair of regions.
 type router struct {
-	lab     plan.Lab
-	file    string // where the table is kept
-	devices []*os.File
-	lanes   map[string]*lane
+	lab        plan.Lab
+	file       string // where the table is kept
+	devices    []*os.File
+	directions map[string]*direction
 
 	mu    sync.Mutex // guards table and file
 	table Table
@@ -95,7 +95,7 @@ type router struct {
 // Run routes until ctx is done. The table is kept in dir/links.json, changed
 // and read through the socket dir/wan.sock.
 func Run(ctx context.Context, dir string, lab plan.Lab) error {
-	r := &router{lab: lab, file: filepath.Join(dir, "links.json"), lanes: map[string]*lane{}}
+	r := &router{lab: lab, file: filepath.Join(dir, "links.json"), directions: map[string]*direction{}}
 	if err := r.load(); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 	for i, from := range lab.Regions {
 		for j, to := range lab.Regions {
 			if i != j {
-				r.lanes[Link(from.Name, to.Name)] = &lane{out: r.devices[j], queue: make(chan packet, queued)}
+				r.directions[Link(from.Name, to.Name)] = &direction{out: r.devices[j], queue: make(chan packet, queued)}
 			}
 		}
 	}
@@ -135,8 +135,8 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 	for i, region := range lab.Regions {
 		workers.Go(func() { r.read(region, r.devices[i]) })
 	}
-	for _, l := range r.lanes {
-		workers.Go(func() { l.deliver(ctx) })
+	for _, d := range r.directions {
+		workers.Go(func() { d.deliver(ctx) })
 	}
 	workers.Go(func() {
 		<-ctx.Done()
@@ -168,41 +168,41 @@ func (r *router) read(from plan.Region, device *os.File) {
 		if !ok || to == from {
 			continue
 		}
-		r.lanes[Link(from.Name, to.Name)].accept(buffer[:n], time.Now())
+		r.directions[Link(from.Name, to.Name)].accept(buffer[:n], time.Now())
 	}
 }
 
-func (l *lane) accept(data []byte, now time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.cut {
-		l.lost.Add(1)
+func (d *direction) accept(data []byte, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.cut {
+		d.lost.Add(1)
 		return
 	}
-	at, ok := l.shaper.next(l.rule, len(data), now)
+	at, ok := d.shaper.next(d.rule, len(data), now)
 	if !ok {
-		l.lost.Add(1)
+		d.lost.Add(1)
 		return
 	}
 	select {
-	case l.queue <- packet{at: at, data: append([]byte(nil), data...)}:
-		l.packets.Add(1)
-		l.bytes.Add(uint64(len(data)))
+	case d.queue <- packet{at: at, data: append([]byte(nil), data...)}:
+		d.packets.Add(1)
+		d.bytes.Add(uint64(len(data)))
 	default:
-		l.dropped.Add(1)
+		d.dropped.Add(1)
 	}
 }
 
 // deliver writes packets into the far region, each at its time. What was on
 // its way when the link was cut does not arrive.
-func (l *lane) deliver(ctx context.Context) {
+func (d *direction) deliver(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case p := <-l.queue:
+		case p := <-d.queue:
 			if wait := time.Until(p.at); wait > 0 {
 				timer.Reset(wait)
 				select {
@@ -211,15 +211,15 @@ func (l *lane) deliver(ctx context.Context) {
 				case <-timer.C:
 				}
 			}
-			l.mu.Lock()
-			cut := l.cut
-			l.mu.Unlock()
+			d.mu.Lock()
+			cut := d.cut
+			d.mu.Unlock()
 			if cut {
-				l.lost.Add(1)
+				d.lost.Add(1)
 				continue
 			}
-			if _, err := l.out.Write(p.data); err != nil {
-				l.dropped.Add(1)
+			if _, err := d.out.Write(p.data); err != nil {
+				d.dropped.Add(1)
 			}
 		}
 	}
@@ -243,8 +243,8 @@ func (r *router) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.mu.Lock()
 	status := Status{Table: r.table, Counts: map[string]Count{}}
 	r.mu.Unlock()
-	for name, l := range r.lanes {
-		status.Counts[name] = Count{Packets: l.packets.Load(), Bytes: l.bytes.Load(), Lost: l.lost.Load(), Dropped: l.dropped.Load()}
+	for name, d := range r.directions {
+		status.Counts[name] = Count{Packets: d.packets.Load(), Bytes: d.bytes.Load(), Lost: d.lost.Load(), Dropped: d.dropped.Load()}
 	}
 	w.Header().Set("Content-Type", "application/json")
 	json.NewEncoder(w).Encode(status) //nolint:errcheck,errchkjson // the asker went away
@@ -252,7 +252,7 @@ func (r *router) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 func (r *router) set(t Table) error {
 	for name, rule := range t.Links {
-		if r.lanes[name] == nil {
+		if r.directions[name] == nil {
 			return fmt.Errorf("link %s: %w", name, plan.ErrUnknown)
 		}
 		if err := rule.Check(); err != nil {
@@ -292,19 +292,19 @@ func (r *router) load() error {
 	return nil
 }
 
-// apply gives each lane its rule. Losses follow the seed from here on.
+// apply gives each direction its rule. Losses follow the seed from here on.
 func (r *router) apply() {
 	for i, from := range r.lab.Regions {
 		for j, to := range r.lab.Regions {
-			l := r.lanes[Link(from.Name, to.Name)]
-			if l == nil {
+			d := r.directions[Link(from.Name, to.Name)]
+			if d == nil {
 				continue
 			}
-			l.mu.Lock()
-			l.rule = r.table.Links[Link(from.Name, to.Name)]
-			l.cut = r.table.Cut[from.Name] || r.table.Cut[to.Name]
-			l.shaper = shaper{rng: rand.New(rand.NewPCG(r.table.Seed, uint64(i)<<32|uint64(j))), last: l.shaper.last}
-			l.mu.Unlock()
+			d.mu.Lock()
+			d.rule = r.table.Links[Link(from.Name, to.Name)]
+			d.cut = r.table.Cut[from.Name] || r.table.Cut[to.Name]
+			d.shaper = shaper{rng: rand.New(rand.NewPCG(r.table.Seed, uint64(i)<<32|uint64(j))), last: d.shaper.last}
+			d.mu.Unlock()
 		}
 	}
 }
