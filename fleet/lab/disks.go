@@ -8,10 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Volumes are in memory. Every region has disks of its own; here all would wait
-// for the one of this machine whenever any of them syncs, and a vote that takes
-// longer than an election is none. They survive a node's power cut, for only
-// processes are killed.
+// Volumes are in memory. Real regions have their own disks. Here they would share one and
+// wait for each other's syncs, so storing a vote could take longer than the election. The
+// volumes survive a node's power cut, because that only kills processes.
 const diskSpace = "size=8g"
 
 func mountDisks(dir string) error {

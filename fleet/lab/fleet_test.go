@@ -14,9 +14,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// From an empty repository to three regions that serve one chat, by the commands
-// of docs/fleet.md as they stand there; then what may happen to a fleet, with
-// clients talking all the while. The lab in state is up.
+// Runs the commands of docs/fleet.md unchanged, from an empty repository to three regions
+// that serve one chat. Then it tests changes and failures of the fleet while clients keep
+// sending. The lab in state must be running.
 func testFleet(t *testing.T, state string, given supply) {
 	f := newFleet(t, state)
 	f.supply = given
@@ -42,7 +42,7 @@ func testFleet(t *testing.T, state string, given supply) {
 	f.crowds()
 	f.step("edges come before a crowd that three days of history announce", f.foresees)
 	f.step("a version that is never ready stops in the canary region", func() { unready.fails("health check failed") })
-	// Each begins while the canary region is still on its way back from the one before.
+	// Each rollout begins while the canary region is still rolling back the previous one.
 	for _, bad := range []struct{ plant, evidence string }{
 		{"refuse-publishes", "publishes are refused"},
 		{"drop-connections", "connections end a minute"},
@@ -79,7 +79,7 @@ func testFleet(t *testing.T, state string, given supply) {
 	f.settled()
 }
 
-// directs asks the federation process of a region what a client would.
+// directs asks a region's federation process for endpoints, as a client does.
 func (f *fleet) directs() {
 	f.t.Helper()
 	told := f.sh(`kubectl --context eu-1 -n barrage port-forward deploy/federation 8070 > /dev/null &
@@ -91,8 +91,8 @@ kill $!`)
 	}
 }
 
-// strangers has a pod of another namespace ask for what it may not see, until its
-// namespace has the label for that.
+// strangers checks that a pod of another namespace has no access until its namespace has
+// the required label.
 func (f *fleet) strangers() {
 	f.t.Helper()
 	f.kubectl("us", probes, "apply", "-f", "-")
@@ -107,7 +107,7 @@ func (f *fleet) strangers() {
 	f.kubectl("us", probes, "delete", "--wait=false", "-f", "-")
 }
 
-// drains takes a region out of service, as before work on it, and brings it back.
+// drains takes a region out of service, as for maintenance, and brings it back.
 func (f *fleet) drains() {
 	f.t.Helper()
 	f.sh("barrage cert issue --dir ../keys/pki --role operator --name ann --out ../keys/operator")
@@ -127,7 +127,7 @@ func (f *fleet) settled() {
 	f.sh("barrage fleet status fleet/fleet.yaml --wait 6m")
 }
 
-// rolls begins to roll out the version that the description is to have.
+// rolls starts the rollout of the version that is meant for the description.
 func (f *fleet) rolls() task {
 	f.t.Helper()
 	f.sh(f.command("git checkout"))
@@ -135,8 +135,8 @@ func (f *fleet) rolls() task {
 	return f.background(f.command("barrage fleet rollout"))
 }
 
-// fails waits for the end of a rollout that must stop in the canary region, for a
-// reason, and be brought back; the other regions never see it.
+// fails waits for a rollout that must fail in the canary region for the given reason and
+// be rolled back. The other regions must never get the version.
 func (k task) fails(evidence string) {
 	k.f.t.Helper()
 	err := k.cmd.Wait()
@@ -147,18 +147,18 @@ func (k task) fails(evidence string) {
 	}
 }
 
-// A fleet in the lab, and the one who runs it.
+// A fleet in the lab, and its operator.
 type fleet struct {
 	*harness
 	tutorial
 	supply
 	t       *testing.T
 	root    string // of the project
-	digest  string // of the image that the description is to have
+	digest  string // of the image to put into the description
 	tag     string
-	changes []string        // of the description, beside: what is there, what is to be
-	clients int             // that talk under load
-	ended   map[string]bool // pods and how often they were started again, of which it was told
+	changes []string        // other changes of the description: pairs of an old and a new text
+	clients int             // number of clients in underLoad
+	ended   map[string]bool // restarts that have been reported, by pod and restart count
 }
 
 var lastDigest = regexp.MustCompile(`sha256:[0-9a-f]{64}\s*$`)
@@ -200,8 +200,8 @@ func newFleet(t *testing.T, lab string) *fleet {
 	return f
 }
 
-// edit is what the reader changes in the description: the version, the keys, and
-// that this fleet is a small one.
+// edit makes the reader's changes to the description: the version, the keys, and a
+// smaller size.
 func (f *fleet) edit(file string) {
 	f.t.Helper()
 	b, err := os.ReadFile(file)
@@ -229,11 +229,11 @@ func (f *fleet) edit(file string) {
 	}
 }
 
-// patient is what a gate grants acknowledgements where three regions, with their
-// control planes, share two processors.
+// patient is the gate's limit for acknowledgements. It is high because three regions and
+// their control planes share two processors.
 const patient = "3s"
 
-// push gives another program a version's name.
+// push pushes another program under the name of a version.
 func (f *fleet) push(archive, tag string) string {
 	f.t.Helper()
 	f.tag = tag
@@ -278,9 +278,9 @@ func (f *fleet) report(file string) (a account) {
 	return a
 }
 
-// underLoad does something to the fleet while clients of every region talk, those
-// of eu over QUIC, and lets them account for it: nothing lost, doubled or out of
-// order, and no error that an application would see.
+// underLoad does something to the fleet while clients of every region send messages,
+// those of eu over QUIC. No message may be lost, duplicated or out of order, and no
+// application may see an error.
 func (f *fleet) underLoad(what string, do func()) {
 	f.t.Helper()
 	f.step(what, func() {
@@ -304,7 +304,7 @@ func (f *fleet) underLoad(what string, do func()) {
 	})
 }
 
-// restarts tells of containers that ended and were started again, and what they said last.
+// restarts reports the containers that were restarted, with their last output.
 func (f *fleet) restarts() {
 	f.t.Helper()
 	for _, r := range f.regions() {
@@ -321,7 +321,7 @@ func (f *fleet) restarts() {
 	}
 }
 
-// pause lets the fleet go on as it is.
+// pause lets the fleet run undisturbed for a while.
 func (f *fleet) pause(d time.Duration) {
 	select {
 	case <-f.t.Context().Done():
@@ -329,8 +329,8 @@ func (f *fleet) pause(d time.Duration) {
 	}
 }
 
-// replaces takes a pod's container away and waits until another one is ready. Core is
-// in three places, and what follows may take the next.
+// replaces removes a pod's container and waits until a new one is ready. There are only
+// three core nodes, and the next step may stop another one.
 func (f *fleet) replaces(region, pod string, do func()) {
 	f.t.Helper()
 	ready := func() string {

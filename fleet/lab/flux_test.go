@@ -26,7 +26,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// definitions are of objects for which the lab has no controllers: files of modules.
+// definitions are files in Go modules. They define the kinds of objects for which the lab
+// has no controllers.
 var definitions = map[string][]string{
 	"github.com/cert-manager/cert-manager@v1.21.3":               {"deploy/crds/cert-manager.io_certificates.yaml"},
 	"github.com/kedacore/keda/v2@v2.20.2":                        {"config/crd/bases/keda.sh_scaledobjects.yaml"},
@@ -34,7 +35,7 @@ var definitions = map[string][]string{
 	"istio.io/api@v1.32.1":                                       {"kubernetes/customresourcedefinitions.gen.yaml"},
 }
 
-// everything is what a description may ask for beside what this fleet has.
+// everything has the options of a description that this fleet does not use.
 var everything = strings.NewReplacer(
 	"\npredictor:\n", "\noptions: {service_monitor: true, istio: true}\n"+
 		"secrets: {certificates: cert-manager, issuer: barrage, public_issuer: letsencrypt, decryption: sops-age}\n"+
@@ -43,10 +44,10 @@ var everything = strings.NewReplacer(
 	"timeout: 1m}", "timeout: 1m, images: true, policy: 1.x, pull: registry, webhook: hook, alerts: 'https://alerts.example.com/flux', alert_key: alerts}",
 )
 
-// A supply is what the tests of a fleet take from outside of the lab. It is made before
-// the clusters are up, which would take half of the processors meanwhile.
+// A supply has what the fleet tests need from outside the lab. It is built before the
+// clusters start, because they would use half of the processor time.
 type supply struct {
-	planted     string   // a binary of Barrage that can be told to do wrong
+	planted     string   // a Barrage binary with planted bugs that can be switched on
 	definitions []string // of objects
 }
 
@@ -61,7 +62,7 @@ func supplies(t *testing.T) (s supply) {
 	}
 	for module, files := range definitions {
 		download := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", module)
-		download.Dir = dir // of no module
+		download.Dir = dir // outside any module
 		out, err := download.Output()
 		var at struct{ Dir string }
 		if err != nil || json.Unmarshal(out, &at) != nil {
@@ -78,8 +79,8 @@ func supplies(t *testing.T) (s supply) {
 	return s
 }
 
-// strictly gives every object that can be rendered to an API server which has all
-// definitions: no field may be unknown or twice.
+// strictly sends every object that can be rendered to an API server that has all
+// definitions. No field may be unknown or duplicated.
 func (f *fleet) strictly() {
 	f.t.Helper()
 	dir := f.t.TempDir()
@@ -102,8 +103,8 @@ func (f *fleet) strictly() {
 		}
 	}
 	needed = append(needed, f.definitions...)
-	// They stay where no later step needs them: an API server may take minutes to
-	// forget definitions that it has just learnt.
+	// The definitions are left in a cluster where they disturb no later step, because an
+	// API server may take minutes to remove new ones.
 	all := strings.Join(needed, "\n---\n")
 	f.kubectl("ap", all, "apply", "--server-side", "-f", "-")
 	f.kubectl("ap", all, "wait", "--for=condition=Established", "--timeout=60s", "-f", "-")
@@ -112,7 +113,7 @@ func (f *fleet) strictly() {
   kubectl --context ` + at + ` apply --server-side --force-conflicts --dry-run=server --validate=strict -k $part > /dev/null
 done`)
 	}
-	// The predictor writes to pods what their removal costs, and can do no more.
+	// The predictor may set the deletion cost of pods, and nothing else.
 	pods := f.client("eu", "system:serviceaccount:barrage:predictor").Resource(schema.GroupVersionResource{Version: "v1", Resource: "pods"}).Namespace("barrage")
 	patch := func(text string) error {
 		_, err := pods.Patch(f.t.Context(), "core-eu-1-0", types.MergePatchType, []byte(text), metav1.PatchOptions{})
@@ -126,14 +127,14 @@ done`)
 	}
 }
 
-// reconciled asks Flux to look at a part now and not in ten minutes.
+// reconciled asks Flux to reconcile a part now instead of in ten minutes.
 func (f *fleet) reconciled(region, part string) {
 	f.t.Helper()
 	f.kubectl(region, "", "-n", "flux-system", "annotate", "--overwrite", "kustomizations.kustomize.toolkit.fluxcd.io", part,
 		"reconcile.fluxcd.io/requestedAt="+time.Now().Format(time.RFC3339Nano))
 }
 
-// drifts changes a cluster by hand, which Flux puts right.
+// drifts changes a cluster by hand, and Flux must undo the change.
 func (f *fleet) drifts() {
 	f.t.Helper()
 	f.kubectl("us", "", "-n", "barrage", "delete", "poddisruptionbudget", "edge")
@@ -147,7 +148,7 @@ func (f *fleet) drifts() {
 	f.t.Logf("drift is put right %.1f s after Flux was asked to look", time.Since(began).Seconds())
 }
 
-// smuggles pushes a commit that nobody has signed. No cluster may take it.
+// smuggles pushes an unsigned commit. No cluster may apply it.
 func (f *fleet) smuggles() {
 	f.t.Helper()
 	f.sh(`git checkout --quiet . && git pull --quiet origin main
@@ -198,8 +199,8 @@ func (f *fleet) describes() {
 	}
 }
 
-// took says how long the waves took since a time, from each commit to the last part
-// that had applied it.
+// took reports the duration of each wave since the given time, from its commit until the
+// last part has applied it.
 func (f *fleet) took(began time.Time, seen *applications) {
 	f.t.Helper()
 	commits := strings.Fields(f.sh(`git fetch --quiet origin main && git log FETCH_HEAD --since=@` + strconv.FormatInt(began.Unix()-1, 10) + ` --grep='^Fleet-Wave: ' --reverse --format=%H:%ct`))
@@ -229,8 +230,8 @@ func (f *fleet) took(began time.Time, seen *applications) {
 	f.t.Log(strings.Join(text, ", "))
 }
 
-// hooks makes the Git server tell every cluster of a push, as section 7 of the page
-// asks of a real one. It returns what the server runs.
+// hooks makes the Git server notify every cluster of a push, as section 7 of the page
+// describes. It returns the command that the server runs.
 func (f *fleet) hooks() string {
 	f.t.Helper()
 	script := "#!/bin/sh\n"
@@ -246,8 +247,8 @@ func (f *fleet) hooks() string {
 	return hook
 }
 
-// pushes gives the registry a new version and waits until it runs everywhere,
-// without anybody's hand.
+// pushes pushes a new version to the registry, and waits until it has been rolled out
+// automatically.
 func (f *fleet) pushes(binary string) {
 	f.t.Helper()
 	hook := f.hooks()
@@ -255,7 +256,7 @@ func (f *fleet) pushes(binary string) {
 	defer watch.stop()
 	began, seen := time.Now(), f.applications()
 	f.pack(binary, "1.9.0")
-	f.sh(hook) // as a registry does, told to
+	f.sh(hook) // as a registry with a webhook does
 	f.sh(`for second in $(seq 1200); do
   git fetch --quiet origin main && git log -1 --format=%s FETCH_HEAD | grep '1.9.0 runs everywhere and is healthy' && exit
   sleep 1
@@ -265,7 +266,8 @@ exit 1`)
 	f.took(began, seen)
 }
 
-// crowds lets people come to one region and go again, and edges with them.
+// crowds connects many clients to one region and disconnects them again. The number of
+// edges must follow.
 func (f *fleet) crowds() {
 	f.t.Helper()
 	edges := func() int { return f.edges("us") }
@@ -281,7 +283,8 @@ func (f *fleet) crowds() {
 	began := time.Now()
 	f.within(2*time.Minute, "there are more edges", func() bool { return edges() >= before+2 })
 	f.t.Logf("%d edges are %d after %.0f s of a crowd", before, edges(), time.Since(began).Seconds())
-	// Those who talk come now, to old and new edges, and stay when the crowd goes.
+	// The clients that send messages connect now, to old and new edges, and stay when the
+	// crowd leaves.
 	f.clients = 30
 	f.underLoad("edges go with the crowd that they came with", func() {
 		crowd.stop()
@@ -293,7 +296,7 @@ func (f *fleet) crowds() {
 	f.suspend("us", "barrage-edge", false)
 }
 
-// A task is a command of the reader's that goes on while others run.
+// A task is a command that the reader runs in the background.
 type task struct {
 	f   *fleet
 	cmd *exec.Cmd
@@ -317,7 +320,7 @@ func (k task) end() error {
 	return k.cmd.Wait()
 }
 
-// stop ends it, shows what it printed, and takes no error.
+// stop ends the task and shows its output. An error fails the test.
 func (k task) stop() {
 	k.f.t.Helper()
 	err := k.end()
@@ -327,7 +330,7 @@ func (k task) stop() {
 	}
 }
 
-// applications are when clusters had applied a commit, in all parts.
+// applications records when all parts of a cluster had applied a commit.
 type applications struct {
 	mu sync.Mutex // guards at
 	at map[string]time.Time
@@ -341,7 +344,8 @@ func (a *applications) when(region, commit string) time.Time {
 
 var kustomizations = schema.GroupVersionResource{Group: "kustomize.toolkit.fluxcd.io", Version: "v1", Resource: "kustomizations"}
 
-// client asks a region's API server, in somebody's name or in the administrator's.
+// client returns a client of a region's API server, which acts as the given user or as
+// the administrator.
 func (f *fleet) client(region, as string) dynamic.Interface {
 	f.t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", strings.TrimSpace(f.lab("kubeconfig", region)))

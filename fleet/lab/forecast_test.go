@@ -11,9 +11,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// prepared is the load of three days in the form that promtool reads: ten people, and
-// 300 for an hour from a certain time of each day on. It goes on for half an hour after
-// now, without the 300.
+// prepared returns three days of load in promtool's format: ten clients, and 300 for one
+// hour at the same time each day. It continues for half an hour after now, without the
+// 300.
 func prepared(now, crowd time.Time) string {
 	const day = 24 * time.Hour
 	var b strings.Builder
@@ -29,9 +29,9 @@ func prepared(now, crowd time.Time) string {
 	return b.String()
 }
 
-// foresees gives the predictor of a region three days in which a crowd comes at the same
-// time. There are to be more edges before that time, though nobody comes: the autoscaler
-// sees nothing but what the predictor tells.
+// foresees gives a region's predictor three days of history with a crowd at the same time
+// each day. More edges must start before that time although no clients arrive, because
+// the forecast is the autoscaler's only metric.
 func (f *fleet) foresees() {
 	f.t.Helper()
 	dir := f.t.TempDir()
@@ -49,7 +49,7 @@ func (f *fleet) foresees() {
 
 	for _, part := range []string{"barrage-edge", "barrage-predictor"} {
 		f.suspend("us", part, true)
-		defer f.suspend("us", part, false) // Flux puts right what is done here
+		defer f.suspend("us", part, false) // otherwise Flux would undo these changes
 	}
 	config := f.kubectl("us", "", "-n", "barrage", "get", "configmap", "predictor", "-o", `jsonpath={.data.predictor\.yaml}`)
 	config = strings.NewReplacer("  dns: edge-ops.barrage.svc:8090\n", "  prometheus: http://"+address+"\n", "  lead: 1m30s\n", "  lead: 12m\n", "  per_pod: 20000\n", "").Replace(config)
@@ -66,24 +66,24 @@ func (f *fleet) foresees() {
 		f.read("us", "/apis/autoscaling/v2/namespaces/barrage/horizontalpodautoscalers/edge", "{.status.currentMetrics}"))
 }
 
-// scaling is a change of the edges' autoscaler: ten connections of that metric each. The
-// lab has no metrics of processors, without which an autoscaler removes nothing, and no
-// five minutes to wait.
+// scaling patches the edges' autoscaler to use only the given metric, with ten
+// connections per edge. The lab has no processor metrics, and an autoscaler with a
+// missing metric never scales down. The test also cannot wait the usual five minutes.
 func scaling(metric string) string {
 	return `{"spec":{"maxReplicas":5,
 "metrics":[{"type":"External","external":{"metric":{"name":"` + metric + `","selector":{"matchLabels":{"region":"us"}}},"target":{"type":"AverageValue","averageValue":"10"}}}],
 "behavior":{"scaleDown":{"stabilizationWindowSeconds":0,"policies":[{"type":"Percent","value":100,"periodSeconds":5}]}}}}`
 }
 
-// edges is how many are ready.
+// edges returns the number of ready edges.
 func (f *fleet) edges(region string) int {
 	f.t.Helper()
 	n, _ := strconv.Atoi(f.read(region, "/apis/apps/v1/namespaces/barrage/deployments/edge", "{.status.readyReplicas}"))
 	return n
 }
 
-// suspend stops Flux from putting right a part, as it does with whatever kubectl did under
-// its own name, and lets it go on.
+// suspend stops Flux from reconciling a part, which would undo changes made with kubectl.
+// With false, it lets Flux continue.
 func (f *fleet) suspend(region, part string, is bool) {
 	f.t.Helper()
 	f.kubectl(region, "", "-n", "flux-system", "patch", "kustomizations.kustomize.toolkit.fluxcd.io", part, "--field-manager=flux", "--type=merge", "-p", fmt.Sprintf(`{"spec":{"suspend":%t}}`, is))

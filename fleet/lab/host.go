@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/network"
 )
 
-// programs are what the lab runs, and the Debian packages that bring them.
+// programs are the programs that the lab needs, with their Debian packages.
 var programs = []struct{ path, pkg string }{
 	{"/usr/bin/containerd", "containerd"},
 	{"/usr/bin/ctr", "containerd"},
@@ -40,7 +40,7 @@ func isRoot() error {
 	return nil
 }
 
-// preflight says all at once what the machine lacks.
+// preflight reports everything that the machine lacks in one error.
 func preflight() error {
 	if err := isRoot(); err != nil {
 		return err
@@ -66,14 +66,15 @@ func preflight() error {
 	return err
 }
 
-// A machine has one lab: names of namespaces and cgroups are the same for all.
+// A machine can have only one lab, because all labs use the same names for namespaces and
+// cgroups.
 const (
 	lockFile  = "/run/barrage-lab.lock"
 	ownerFile = "/run/barrage-lab.owner"
 )
 
-// own takes the machine for this lab until release; other commands that change
-// the lab fail meanwhile.
+// own locks the machine for this lab until release is called. Meanwhile, other commands
+// that change the lab fail.
 func (l *Lab) own() (release func(), err error) {
 	f, err := os.OpenFile(lockFile, os.O_CREATE|os.O_RDWR|syscall.O_CLOEXEC, 0o600)
 	if err != nil {
@@ -90,7 +91,7 @@ func (l *Lab) own() (release func(), err error) {
 		return nil, err
 	}
 	owner := strings.TrimSpace(string(b))
-	if left, _ := network.Left(); owner != "" && owner != l.state && len(left) > 0 { //nolint:errcheck // none can be seen
+	if left, _ := network.Left(); owner != "" && owner != l.state && len(left) > 0 { //nolint:errcheck // an error counts as no namespaces
 		release()
 		return nil, fmt.Errorf("another lab is up on this machine: take it down with: lab --state %s down", owner)
 	}
@@ -105,8 +106,8 @@ func (l *Lab) disown() error {
 	return errors.Join(os.Remove(ownerFile), os.Remove(lockFile))
 }
 
-// parameters of the whole machine that many kubelets need, or that a kubelet
-// sets without being asked (empty).
+// parameters are kernel settings that are needed to run many kubelets. An empty value
+// means that a kubelet changes the setting by itself.
 var parameters = map[string]string{
 	"fs.inotify.max_user_instances": "4096",
 	"fs.inotify.max_user_watches":   "524288",
@@ -118,18 +119,18 @@ var parameters = map[string]string{
 	"kernel.keys.root_maxbytes":     "",
 }
 
-// folders that programs of the lab make on the machine, though what is in them
-// is each node's own.
+// folders are created on the machine by the lab's programs, although each node has its
+// own content in them.
 var folders = []string{"/run/cni-ipam", "/run/containerd", "/run/runc", "/var/lib/cni", "/var/lib/kubelet"}
 
-// A host is the machine as it was before.
+// A host is the state of the machine before the lab changed it.
 type host struct {
 	Parameters map[string]string `json:"parameters"`
 	Absent     []string          `json:"absent"` // folders
 }
 
-// prepareHost notes the machine's parameters in file, the first time, and sets
-// those that need it.
+// prepareHost saves the machine's parameters in file, unless they are already saved, and
+// changes them where necessary.
 func prepareHost(file string) error {
 	var before host
 	err := readJSON(file, &before)
@@ -163,7 +164,7 @@ func prepareHost(file string) error {
 	return nil
 }
 
-// restoreHost puts back what file holds; without one there is nothing to do.
+// restoreHost restores the state that file has saved. Without the file it does nothing.
 func restoreHost(file string) error {
 	var before host
 	err := readJSON(file, &before)
@@ -179,7 +180,7 @@ func restoreHost(file string) error {
 		}
 	}
 	for _, d := range before.Absent {
-		os.Remove(d) //nolint:errcheck // not empty: then it has become someone else's
+		os.Remove(d) //nolint:errcheck // if it is not empty, another program uses it now
 	}
 	return err
 }
@@ -194,7 +195,8 @@ func atLeast(have, want string) bool {
 	return err1 == nil && err2 == nil && h >= w
 }
 
-// sweep kills what still runs in the lab's namespaces: pid files may be lost.
+// sweep kills all processes that are left in the lab's namespaces, because pid files may
+// have been lost.
 func sweep(ctx context.Context) error {
 	names, err := network.Left()
 	if err != nil {

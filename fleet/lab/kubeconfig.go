@@ -7,8 +7,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Kubeconfig gives the path of a region's kubeconfig, or, for no region, of one
-// with a context for each, named like it. They are the administrators'.
+// Kubeconfig returns the path of the administrator's kubeconfig for a region. Without a
+// region, the kubeconfig has a context for each region, with the region's name.
 func (l *Lab) Kubeconfig(region string) (string, error) {
 	if region != "" {
 		plane, err := l.plane(region)

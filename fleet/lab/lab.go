@@ -30,12 +30,12 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/wan"
 )
 
-// A Lab is what lies in a state directory, up or not:
+// A Lab is the content of a state directory, whether it is running or not:
 //
 //	lab.json      the plan: regions and nodes
 //	host.json     the machine's parameters as they were before
 //	built.json    which binaries the lab runs
-//	links.json    what the links do
+//	links.json    the rules for packets between regions
 //	wan.*         the router between regions
 //	registry, git
 //	disks         volumes of all nodes
@@ -51,18 +51,18 @@ type Lab struct {
 // ErrDown says that there is no lab in the state directory.
 var ErrDown = errors.New("the lab is down; bring it up with: lab up")
 
-// grace is what processes get to end by themselves on the way down.
+// grace is how long processes may take to exit when the lab is stopped.
 const grace = 5 * time.Second
 
-// upLimit is for a start with everything built, on a slow and busy machine. The first
-// build takes as long as it takes.
+// upLimit is the timeout of a start on a slow and busy machine. It does not include the
+// build, which has no limit.
 const upLimit = 10 * time.Minute
 
-// interrupted is what a command of Exec gets to end in when it is interrupted.
+// interrupted is how long a command of Exec may take to exit after an interrupt.
 const interrupted = 2 * time.Minute
 
-// Build makes the binaries and images, or only the binaries named: those it
-// lists on out.
+// Build builds all binaries and images. With names, it builds only these binaries and
+// lists them on out.
 func (l *Lab) Build(ctx context.Context, names []string, out io.Writer) error {
 	if len(names) == 0 {
 		_, err := l.build(ctx)
@@ -88,8 +88,8 @@ func (l *Lab) build(ctx context.Context) (build.Output, error) {
 	return build.All(ctx, l.source, cache, l.log)
 }
 
-// Up starts what does not run. With no names it is the lab that is there, or
-// three regions. A lab is not changed while it is up.
+// Up starts everything that is not running. Without names, it starts the existing lab, or
+// a new one with three regions. The regions and nodes of a running lab cannot be changed.
 func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 	if err := preflight(); err != nil {
 		return err
@@ -148,14 +148,14 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 	return nil
 }
 
-// services starts what is not a cluster's.
+// services starts the processes that do not belong to a cluster.
 func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 	if _, err := daemon.Ensure(daemon.Spec{
 		Dir: l.state, Name: "wan", Netns: plan.World, Args: []string{l.self, wanCommand, l.state},
 	}); err != nil {
 		return err
 	}
-	for { // the links are what it was told before
+	for { // the router keeps its earlier rules
 		status, err := wan.Get(ctx, l.state)
 		if err == nil {
 			for _, r := range lab.Regions {
@@ -179,8 +179,8 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 	return registry.Wait(ctx, l.registry())
 }
 
-// startRegion starts control plane and nodes at once, and returns when both
-// and DNS are ready.
+// startRegion starts the control plane and the nodes at the same time. It returns when
+// they and DNS are ready.
 func (l *Lab) startRegion(ctx context.Context, lab plan.Lab, r plan.Region, out build.Output) error {
 	plane := l.planeOf(r, out)
 	if err := plane.Up(ctx); err != nil {
@@ -198,7 +198,7 @@ func (l *Lab) startRegion(ctx context.Context, lab plan.Lab, r plan.Region, out 
 		return err
 	}
 	objects = append(append(objects, "\n---\n"...), volumes...)
-	// The first seconds of an API server have no kube-system to put it in.
+	// The namespace kube-system does not exist in the first seconds of an API server.
 	if err := retry(ctx, func() error {
 		_, err := plane.Kubectl(ctx, objects, "apply", "--server-side", "--force-conflicts", "-f", "-")
 		return err
@@ -211,7 +211,7 @@ func (l *Lab) startRegion(ctx context.Context, lab plan.Lab, r plan.Region, out 
 	return l.ready(ctx, plane, out)
 }
 
-// ready waits until every node of a region is, and its DNS.
+// ready waits until all nodes of a region and its DNS are ready.
 func (l *Lab) ready(ctx context.Context, plane control.Plane, out build.Output) error {
 	nodes := plane.Region.All()
 	err := retry(ctx, func() error {
@@ -241,7 +241,7 @@ func (l *Lab) ready(ctx context.Context, plane control.Plane, out build.Output) 
 	return err
 }
 
-// readyNodes gives the names of the nodes whose condition Ready is true.
+// readyNodes returns the names of the nodes whose condition Ready is true.
 func readyNodes(ctx context.Context, plane control.Plane) (map[string]bool, error) {
 	out, err := plane.Read(ctx, "/api/v1/nodes",
 		`{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status}{"\n"}{end}`)
@@ -256,7 +256,7 @@ func readyNodes(ctx context.Context, plane control.Plane) (map[string]bool, erro
 	return ready, nil
 }
 
-// Down stops everything and removes it: also what an earlier crash left.
+// Down stops and removes everything, including the remains of an earlier crash.
 func (l *Lab) Down(ctx context.Context) error {
 	if err := isRoot(); err != nil {
 		return err
@@ -290,8 +290,8 @@ func (l *Lab) Down(ctx context.Context) error {
 	return os.RemoveAll(l.state)
 }
 
-// Cut parts a region from all others and the world, or joins it again. What
-// runs in it runs on.
+// Cut disconnects a region from all others and from the outside, or connects it again.
+// Its processes keep running.
 func (l *Lab) Cut(ctx context.Context, region string, cut bool) error {
 	lab, err := l.load()
 	if err != nil {
@@ -310,8 +310,9 @@ func (l *Lab) Cut(ctx context.Context, region string, cut bool) error {
 	return errors.Join(err, network.Uplink(r, !cut))
 }
 
-// Power cuts the power of a node, or of a region's nodes and control plane if
-// node is empty; or gives it back and waits until all is ready. Disks survive.
+// Power switches a node off or on. If node is empty, it switches all nodes of the region
+// and its control plane. After switching on, it waits until everything is ready. Disks
+// keep their data.
 func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 	lab, err := l.load()
 	if err != nil {
@@ -334,7 +335,7 @@ func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 		nodes = []plan.Node{n}
 	}
 	if !on {
-		// A region's processes are silenced together before any dies.
+		// Disconnect all processes of the region before any of them is killed.
 		if name == "" {
 			err = each(nodes, network.Silence)
 			err = errors.Join(err, plane.Down(0))
@@ -357,8 +358,8 @@ func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 	return nil
 }
 
-// fresh waits until a node is ready by a report made from now on: what the
-// API server says at first may be of before the power cut.
+// fresh waits for a new report that the node is ready. The API server's first answer may
+// be from before the power cut.
 func (l *Lab) fresh(ctx context.Context, plane control.Plane, n plan.Node) error {
 	since := time.Now().Truncate(time.Second)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
@@ -381,23 +382,23 @@ func (l *Lab) fresh(ctx context.Context, plane control.Plane, n plan.Node) error
 	})
 }
 
-// Link says what a link does from now on, in both directions or in one.
-func (l *Lab) Link(ctx context.Context, a, b string, rule wan.Rule, oneWay bool) error {
+// SetRule sets the rule for packets between two regions, in both directions or in one.
+func (l *Lab) SetRule(ctx context.Context, a, b string, rule wan.Rule, oneWay bool) error {
 	return l.change(ctx, func(t *wan.Table) {
-		t.Links[wan.Link(a, b)] = rule
+		t.Rules[wan.Direction(a, b)] = rule
 		if !oneWay {
-			t.Links[wan.Link(b, a)] = rule
+			t.Rules[wan.Direction(b, a)] = rule
 		}
 	})
 }
 
-// Heal makes every link as good as new and joins every region.
+// Heal removes all rules and reconnects every region.
 func (l *Lab) Heal(ctx context.Context) error {
 	lab, err := l.load()
 	if err != nil {
 		return err
 	}
-	err = l.change(ctx, func(t *wan.Table) { clear(t.Links); clear(t.Cut) })
+	err = l.change(ctx, func(t *wan.Table) { clear(t.Rules); clear(t.Cut) })
 	return errors.Join(err, each(lab.Regions, func(r plan.Region) error { return network.Uplink(r, true) }))
 }
 
@@ -410,8 +411,8 @@ func (l *Lab) change(ctx context.Context, edit func(*wan.Table)) error {
 		return err
 	}
 	t := status.Table
-	if t.Links == nil {
-		t.Links = map[string]wan.Rule{}
+	if t.Rules == nil {
+		t.Rules = map[string]wan.Rule{}
 	}
 	if t.Cut == nil {
 		t.Cut = map[string]bool{}
@@ -421,7 +422,7 @@ func (l *Lab) change(ctx context.Context, edit func(*wan.Table)) error {
 	return err
 }
 
-// Push copies an image to the registry and gives its digest.
+// Push copies an image to the registry and returns its digest.
 func (l *Lab) Push(ctx context.Context, layout, name string) (string, error) {
 	if _, err := l.load(); err != nil {
 		return "", err
@@ -451,7 +452,7 @@ func (l *Lab) Exec(ctx context.Context, place string, s streams, args ...string)
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.in, s.out, s.err
-	// Whoever interrupts the lab means the command, which may have an end to make.
+	// An interrupt is meant for the command, which may need to clean up.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = interrupted
 	if err := netns.Do(namespace, cmd.Start); err != nil {
@@ -460,7 +461,7 @@ func (l *Lab) Exec(ctx context.Context, place string, s streams, args ...string)
 	return cmd.Wait()
 }
 
-// plan gives the lab that is there, or writes down a new one.
+// plan returns the plan of the existing lab, or stores a new one.
 func (l *Lab) plan(names []string, nodes int) (plan.Lab, error) {
 	have, err := l.load()
 	if err != nil && !errors.Is(err, ErrDown) {
@@ -536,7 +537,7 @@ func (l *Lab) registry() string        { return l.path("registry") }
 func (l *Lab) git() string             { return l.path("git") }
 func (l *Lab) path(name string) string { return filepath.Join(l.state, name) }
 
-// each runs f for all at once and joins what went wrong.
+// each runs f for all elements at the same time, and joins the errors.
 func each[T any](all []T, f func(T) error) error {
 	errs := make([]error, len(all))
 	var wg sync.WaitGroup
@@ -547,7 +548,7 @@ func each[T any](all []T, f func(T) error) error {
 	return errors.Join(errs...)
 }
 
-// stop is an error that trying again does not mend.
+// stop is an error that a retry cannot fix.
 type stop struct{ error }
 
 // retry calls f until it succeeds, stops, or ctx is done.

@@ -70,14 +70,14 @@ func TestCommandLinesThatCannotBeUsed(t *testing.T) {
 	}
 }
 
-// The whole lab, as the commands run it, and a fleet in it. It needs root, and the
-// machine to itself: BARRAGE_LAB=1.
+// Tests the whole lab through its commands, and a fleet in it. It needs root and
+// exclusive use of the machine, so it runs only with BARRAGE_LAB=1.
 func TestLab(t *testing.T) {
 	if os.Getenv("BARRAGE_LAB") == "" || os.Geteuid() != 0 {
 		t.Skip("needs root and BARRAGE_LAB=1")
 	}
 	h := newHarness(t)
-	if err := errors.Join(netns.Add("barrage-first"), netns.Delete("barrage-first")); err != nil { // iproute2 mounts their folder at the first one, until the next boot
+	if err := errors.Join(netns.Add("barrage-first"), netns.Delete("barrage-first")); err != nil { // iproute2 mounts the folder of namespaces on first use, and it stays until the next boot
 		t.Fatal(err)
 	}
 	// Down also removes namespaces that an earlier test of NATs has left.
@@ -86,7 +86,7 @@ func TestLab(t *testing.T) {
 	var given supply
 	h.step("what a fleet needs from outside of the lab", func() { given = supplies(t) })
 	h.step("up", func() { h.lab("up", "--regions", "eu,us,ap", "--nodes", "2") })
-	t.Cleanup(func() { // what a failed test leaves; a good one has nothing left
+	t.Cleanup(func() { // only a failed test leaves something behind
 		if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
 			t.Errorf("down: %v", err)
 		}
@@ -102,7 +102,7 @@ func TestLab(t *testing.T) {
 	}
 }
 
-// survives has three regions serve, loses parts of them, and leaves them as they were.
+// survives runs a service in three regions, makes parts of them fail, and restores them.
 func (h *harness) survives() {
 	t := h.t
 	h.step("up again", func() { h.lab("up") })
@@ -110,7 +110,7 @@ func (h *harness) survives() {
 		t.Errorf("up with other regions: %v", err)
 	}
 
-	pods := map[string]string{} // of each region: address of one
+	pods := map[string]string{} // the address of one pod, by region
 	h.step("three pods of a Deployment in each region", func() {
 		for _, r := range h.regions() {
 			h.kubectl(r, probes, "apply", "-f", "-")
@@ -125,7 +125,8 @@ func (h *harness) survives() {
 			for _, to := range h.regions() {
 				h.ask(from, pods[from], "/fetch?url=http://"+pods[to]+":8080/", "probe-")
 				if from != to {
-					// A Service without a cluster address: its names are pods', which every region reaches.
+					// The name of a headless Service resolves to pod addresses, which
+					// every region can reach.
 					h.ask(from, pods[from], "/resolve?name=headless.default.svc."+to+".lab.", network10(pods[to]))
 				}
 			}
@@ -183,7 +184,7 @@ func (h *harness) survives() {
 		}
 		h.lab("heal")
 		if took := h.handshake("eu", pods["us"]+":8080"); took > 60*time.Millisecond {
-			t.Errorf("handshake took %s on a healed link", took)
+			t.Errorf("handshake took %s after heal", took)
 		}
 	})
 
@@ -194,9 +195,9 @@ func (h *harness) survives() {
 				t.Errorf("%s reaches a region that is cut", from)
 			}
 		}
-		h.ask("us", pods["us"], "/", "probe-")         // inside, life goes on
-		h.handshake("eu", pods["ap"]+":8080")          // and between the others
-		h.kubectl("us", "", "get", "--raw", "/readyz") // from its own console
+		h.ask("us", pods["us"], "/", "probe-")         // traffic inside the region still works
+		h.handshake("eu", pods["ap"]+":8080")          // so does traffic between the other regions
+		h.kubectl("us", "", "get", "--raw", "/readyz") // from the region's own router
 		h.lab("restore", "us")
 		for _, from := range []string{"eu", "wan"} {
 			h.handshake(from, pods["us"]+":8080")
@@ -227,7 +228,8 @@ func (h *harness) survives() {
 	})
 	h.step("power for eu, until its pods serve", func() {
 		h.lab("power-on", "eu")
-		// At first the API server knows the pods as they were, ready and at other addresses.
+		// At first the API server still reports the pods as ready, with their old
+		// addresses.
 		h.wait("a pod that serves", func() bool {
 			return h.answers("us", pods["us"], "/fetch?url=http://"+h.newest("eu")+":8080/", "probe-")
 		})
@@ -246,13 +248,13 @@ func (h *harness) survives() {
 	})
 }
 
-// spreadsDNS says whether each node of a region has a DNS server. One that lost its
-// power has lost its server to the other node, which would keep both: it moves one.
+// spreadsDNS says whether each node of a region has a DNS server. After a power cut both
+// servers are on the other node and would stay there, so it moves one.
 func (h *harness) spreadsDNS(region string) bool {
 	h.t.Helper()
 	out := h.read(region, "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns",
 		`{range .items[*]}{.metadata.deletionTimestamp}:{.status.conditions[?(@.type=="Ready")].status}:{.spec.nodeName}:{.metadata.name}{"\n"}{end}`)
-	on := map[string]string{} // of each node: its ready server
+	on := map[string]string{} // the ready server of each node
 	for line := range strings.Lines(out) {
 		ready, is := strings.CutPrefix(strings.TrimSpace(line), ":True:")
 		if !is {
@@ -268,7 +270,7 @@ func (h *harness) spreadsDNS(region string) bool {
 	return len(on) == 2
 }
 
-// probes are a Deployment and the Services before it.
+// probes are a Deployment and its Services.
 var probes = `
 apiVersion: apps/v1
 kind: Deployment
@@ -298,7 +300,7 @@ metadata: {name: headless}
 spec: {clusterIP: None, selector: {app: probe}, ports: [{port: 8080}]}
 `
 
-// probePods are the Deployment's.
+// probePods are the pods of that Deployment.
 const probePods = "/api/v1/namespaces/default/pods?labelSelector=app%3Dprobe"
 
 type harness struct {
@@ -326,7 +328,7 @@ func (h *harness) run(ctx context.Context, out *bytes.Buffer, args ...string) er
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, log)
 	}
-	if log.Len() > 0 { // what was built, and when each region was there
+	if log.Len() > 0 { // what was built, and when each region was ready
 		h.t.Logf("lab %s:\n%s", args[0], indent(log.String()))
 	}
 	return nil
@@ -372,8 +374,8 @@ func (h *harness) kubectl(region, stdin string, args ...string) string {
 	return out
 }
 
-// read prints of an object, or a list, what kubectl would with this template; nothing of
-// one that is not there. Use it where a loop asks: kubectl takes long to start.
+// read formats an object or a list like kubectl with this template. The result is empty
+// if the object does not exist. Use it for polling, because kubectl is slow to start.
 func (h *harness) read(region, path, template string) string {
 	h.t.Helper()
 	plane, err := h.located().plane(region)
@@ -387,7 +389,7 @@ func (h *harness) read(region, path, template string) string {
 	return out
 }
 
-// newest is the address of a ready pod, not one on its way out.
+// newest returns the address of a ready pod that is not being deleted.
 func (h *harness) newest(region string) (ip string) {
 	h.t.Helper()
 	h.wait("a ready pod", func() bool {
@@ -467,7 +469,7 @@ func (h *harness) dial(place, address string, patience time.Duration) error {
 	})
 }
 
-// handshake is the shortest of ten round trips: the machine is a busy one.
+// handshake returns the shortest of ten round trips, because the machine is busy.
 func (h *harness) handshake(place, address string) time.Duration {
 	h.t.Helper()
 	best := time.Hour

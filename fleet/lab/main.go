@@ -3,7 +3,7 @@
 // Git server, and a network between the regions that can be slow, lossy or
 // cut. It needs root. See README.md.
 //
-// Exit codes: 0 done, 1 went wrong, 2 the command line cannot be used.
+// Exit codes: 0 for success, 1 for a failure, 2 for an invalid command line.
 package main
 
 import (
@@ -29,21 +29,21 @@ const usage = `usage: lab [--state DIR] [--source DIR] COMMAND
                                      binaries named, and print their paths;
                                      "all" names the lab's own
   up [--regions eu,us,ap] [--nodes 2]
-                                     start what does not run of a lab
+                                     start the parts that are not running
   down                               stop it and leave nothing behind
-  status [--json]                    what runs, what is ready, how the links are
+  status [--json]                    show processes, readiness and network rules
   kubectl REGION ARGS...             kubectl, as the region's administrator
   kubeconfig [REGION]                print the path of its kubeconfig, or of one
                                      that has a context for every region
   exec PLACE COMMAND ARGS...         run a command in a region's network, a
                                      node's, or outside of all (wan)
-  cut REGION | restore REGION        part a region from everything, join it again
+  cut REGION | restore REGION        disconnect a region, or connect it again
   power-off REGION [NODE]            cut the power of a node, or of a whole region
   power-on REGION [NODE]
   link A B [--delay 80ms] [--jitter 5ms] [--loss 1%] [--rate 10mbit] [--one-way]
-                                     what a link does in each direction
-  heal                               every link as good as new, no region cut
-  push LAYOUT NAME:TAG               an image, from an OCI layout to the registry
+                                     set the rule for packets between two regions
+  heal                               remove all rules and reconnect all regions
+  push LAYOUT NAME:TAG               push an OCI layout to the registry
   repository NAME                    make a Git repository, print its URL
 `
 
@@ -123,8 +123,8 @@ type streams struct {
 
 type command struct {
 	name  string
-	least int    // arguments
-	args  string // and what they are
+	least int    // minimum number of arguments
+	args  string // their description
 	run   func(ctx context.Context, lab *Lab, args []string, s streams) error
 }
 
@@ -164,7 +164,7 @@ var commands = []command{
 	{"power-on", 1, "REGION [NODE]", func(ctx context.Context, lab *Lab, args []string, _ streams) error {
 		return lab.Power(ctx, args[0], strings.Join(args[1:], " "), true)
 	}},
-	{"link", 2, "A B and what it does", link},
+	{"link", 2, "A B and the flags of a rule", setRule},
 	{"heal", 0, "", func(ctx context.Context, lab *Lab, _ []string, _ streams) error { return lab.Heal(ctx) }},
 	{"push", 2, "LAYOUT NAME:TAG", func(ctx context.Context, lab *Lab, args []string, s streams) error {
 		digest, err := lab.Push(ctx, args[0], args[1])
@@ -184,7 +184,7 @@ var commands = []command{
 
 func up(ctx context.Context, lab *Lab, args []string, s streams) error {
 	flags := newFlags("up", s.err)
-	regions := flags.String("regions", "", "names, with commas between them; default eu,us,ap, or those of the lab that is there")
+	regions := flags.String("regions", "", "names, with commas between them; default eu,us,ap, or those of the existing lab")
 	nodes := flags.Int("nodes", 2, "nodes of each region")
 	if err := flags.Parse(args); err != nil {
 		return usageError(err)
@@ -196,10 +196,10 @@ func up(ctx context.Context, lab *Lab, args []string, s streams) error {
 	return lab.Up(ctx, names, *nodes)
 }
 
-func link(ctx context.Context, lab *Lab, args []string, s streams) error {
+func setRule(ctx context.Context, lab *Lab, args []string, s streams) error {
 	flags := newFlags("link", s.err)
-	delay := flags.Duration("delay", 0, "of each packet, one way")
-	jitter := flags.Duration("jitter", 0, "added to the delay, from nothing to this")
+	delay := flags.Duration("delay", 0, "delay of each packet, one way")
+	jitter := flags.Duration("jitter", 0, "largest random addition to the delay")
 	loss := flags.String("loss", "0", "share of packets: 1% or 0.01")
 	rate := flags.String("rate", "", "bandwidth: 10mbit, 500kbit; default unlimited")
 	oneWay := flags.Bool("one-way", false, "only from A to B")
@@ -210,7 +210,7 @@ func link(ctx context.Context, lab *Lab, args []string, s streams) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
-	return lab.Link(ctx, args[0], args[1], rule, *oneWay)
+	return lab.SetRule(ctx, args[0], args[1], rule, *oneWay)
 }
 
 func newFlags(name string, stderr io.Writer) *flag.FlagSet {
@@ -219,7 +219,8 @@ func newFlags(name string, stderr io.Writer) *flag.FlagSet {
 	return flags
 }
 
-// usageError tells a wrong flag, which the flag set has reported, from others.
+// usageError distinguishes an invalid flag, which the flag set has already reported, from
+// other errors.
 func usageError(err error) error {
 	if errors.Is(err, flag.ErrHelp) {
 		return err
@@ -227,8 +228,8 @@ func usageError(err error) error {
 	return fmt.Errorf("%w: %w", errUsage, err)
 }
 
-// locate finds the lab's folders: given, or those of the project around the
-// working directory.
+// locate returns the lab in the given folders. By default they are in the project that
+// contains the working directory.
 func locate(state, source string) (*Lab, error) {
 	if state == "" || source == "" {
 		root, err := os.Getwd()

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/wan"
 )
 
-// wanCommand is the subcommand that routes between regions; its one argument
-// is the state directory.
+// wanCommand is the subcommand that routes between regions; its only argument is the
+// state directory.
 const wanCommand = "wan-route"
 
 func serveWAN(ctx context.Context, dir string) error {
@@ -24,8 +24,8 @@ func serveWAN(ctx context.Context, dir string) error {
 	return wan.Run(ctx, dir, lab)
 }
 
-// parseRule reads a link's rule as people write it: loss as 1% or 0.01, rate
-// as bits a second with kbit, mbit or gbit.
+// parseRule parses a rule from the command line: the loss as 1% or 0.01, and the rate in
+// bits per second, with kbit, mbit or gbit.
 func parseRule(delay, jitter time.Duration, loss, rate string) (wan.Rule, error) {
 	r := wan.Rule{Delay: delay, Jitter: jitter}
 	number, percent := strings.CutSuffix(loss, "%")

@@ -15,15 +15,15 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/wan"
 )
 
-// A Status is what a lab looks like at a moment.
+// A Status is the state of a lab at one time.
 type Status struct {
 	Regions  []RegionStatus `json:"regions"`
-	Links    wan.Status     `json:"links"`
+	WAN      wan.Status     `json:"links"`
 	Registry bool           `json:"registry"`
 	Git      bool           `json:"git"`
 }
 
-// A RegionStatus is one region's.
+// A RegionStatus is the state of one region.
 type RegionStatus struct {
 	Name    string       `json:"name"`
 	Server  string       `json:"server"`
@@ -33,8 +33,8 @@ type RegionStatus struct {
 	Nodes   []NodeStatus `json:"nodes"`
 }
 
-// A NodeStatus is one node's: whether it has power, and whether the API
-// server counts on it.
+// A NodeStatus says whether a node has power, and whether the API server considers it
+// ready.
 type NodeStatus struct {
 	Name  string `json:"name"`
 	IP    string `json:"ip"`
@@ -42,7 +42,7 @@ type NodeStatus struct {
 	Ready bool   `json:"ready"`
 }
 
-// Status looks at everything. What does not answer is not ready.
+// Status checks all parts of the lab. A part that does not answer counts as not ready.
 func (l *Lab) Status(ctx context.Context) (Status, error) {
 	lab, err := l.load()
 	if err != nil {
@@ -53,9 +53,9 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 		return Status{}, err
 	}
 	s := Status{Registry: registry.Running(l.registry()), Git: gitserver.Running(l.git())}
-	links, err := wan.Get(ctx, l.state)
+	router, err := wan.Get(ctx, l.state)
 	if err == nil {
-		s.Links = links
+		s.WAN = router
 	}
 	for _, r := range lab.Regions {
 		plane := l.planeOf(r, out)
@@ -102,8 +102,8 @@ func status(ctx context.Context, lab *Lab, args []string, s streams) error {
 		}
 	}
 	fmt.Fprintf(w, "registry\t\t\t%s\t\ngit\t\t\t%s\t\n", word(got.Registry, "on", "off"), word(got.Git, "on", "off"))
-	for _, name := range slices.Sorted(maps.Keys(got.Links.Table.Links)) {
-		r := got.Links.Table.Links[name]
+	for _, name := range slices.Sorted(maps.Keys(got.WAN.Table.Rules)) {
+		r := got.WAN.Table.Rules[name]
 		fmt.Fprintf(w, "link %s\tdelay %s\tjitter %s\tloss %g %%\trate %g kbit\n", strings.ReplaceAll(name, ">", " to "), r.Delay, r.Jitter, r.Loss*100, r.Rate*8/1000)
 	}
 	return w.Flush()

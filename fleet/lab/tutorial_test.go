@@ -15,23 +15,23 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// A tutorial is a page of the documentation whose commands are run as they stand
-// there, section by section, as a reader would: in one shell, whose folder and
-// variables last.
+// A tutorial is a page of the documentation whose commands are run unchanged, section by
+// section. As in a reader's shell, the working directory and the variables are kept
+// between commands.
 type tutorial struct {
 	t        *testing.T
 	commands []typed           // in their order
-	names    *strings.Replacer // the page's example.com, as the lab has it
+	names    *strings.Replacer // replaces the page's example.com with the lab's names
 	edit     func(file string) // what the reader does in $EDITOR
-	dir      string            // where the reader sits
-	state    string            // what lasts between two commands
+	dir      string            // the reader's directory
+	state    string            // the shell's state between two commands
 	env      []string
 }
 
 type typed struct{ section, text string }
 
-// readTutorial takes the lines that begin with "$ " in a page's code blocks, and
-// those that go on after them, which begin with "> ".
+// readTutorial reads the commands in a page's code blocks: lines that begin with "$ ",
+// and continuation lines that begin with "> ".
 func readTutorial(t *testing.T, page string) (commands []typed) {
 	t.Helper()
 	b, err := os.ReadFile(page)
@@ -55,8 +55,8 @@ func readTutorial(t *testing.T, page string) (commands []typed) {
 	return commands
 }
 
-// follow runs the commands of a section and gives what they printed. A command
-// that fails ends the test.
+// follow runs the commands of a section and returns their output. A command that fails
+// ends the test.
 func (u *tutorial) follow(section string) string {
 	u.t.Helper()
 	var out strings.Builder
@@ -97,7 +97,7 @@ func (u *tutorial) sh(command string) string {
 	return out
 }
 
-// command finds the first command of the page that begins so.
+// command finds the first command of the page that begins with the given text.
 func (u *tutorial) command(beginning string) string {
 	u.t.Helper()
 	i := slices.IndexFunc(u.commands, func(c typed) bool { return strings.HasPrefix(c.text, beginning) })
@@ -120,7 +120,7 @@ func (u *tutorial) try(command string) (string, error) {
 	return out.String(), err
 }
 
-// shell is the reader's, as the last command has left it, with what it prints.
+// shell returns the reader's shell in the state after the last command, and its output.
 func (u *tutorial) shell(command string) (*exec.Cmd, *bytes.Buffer) {
 	script := fmt.Sprintf(`[ ! -f %[1]q/env ] || . %[1]q/env; cd %[2]q
 trap 'code=$?; export -p > %[1]q/env; pwd > %[1]q/dir; exit $code' EXIT

@@ -1,5 +1,5 @@
-// Package addons renders what every region's cluster gets from the lab: its
-// DNS server and its volumes. Pure.
+// Package addons renders the objects that the lab adds to every region's cluster: a DNS
+// server and volumes. It is pure.
 package addons
 
 import (
@@ -16,9 +16,9 @@ var dns string
 
 var dnsTemplate = template.Must(template.New("dns.yaml").Option("missingkey=error").Parse(dns))
 
-// DNS gives the objects of a region's DNS server. It answers for the cluster's
-// own names under cluster.local and under the region's domain, and asks the
-// other regions' servers for names under theirs.
+// DNS returns the objects of a region's DNS server. The server resolves the cluster's own
+// names under cluster.local and under the region's domain. It forwards names of other
+// regions to their servers.
 func DNS(lab plan.Lab, region plan.Region, image string) ([]byte, error) {
 	type peer struct{ Domain, Servers string }
 	view := struct {
@@ -49,9 +49,9 @@ var storage string
 
 var storageTemplate = template.Must(template.New("storage.yaml").Option("missingkey=error").Parse(storage))
 
-// Storage gives the objects of a region's volumes: folders of its nodes, as a
-// cluster with local disks has them. What is on a node stays on it, whatever
-// becomes of the pod. disk is where a node keeps one of them.
+// Storage returns the objects of a region's volumes. They are folders on the nodes, as in
+// a cluster with local disks: data stays on its node, whatever happens to the pod. disk
+// returns the folder of a volume.
 func Storage(region plan.Region, disk func(n plan.Node, i int) string) ([]byte, error) {
 	type volume struct{ Name, Node, Path string }
 	var volumes []volume

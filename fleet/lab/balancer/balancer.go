@@ -1,9 +1,8 @@
-// Package balancer is what a cloud has before a cluster: it gives Services of
-// type LoadBalancer the address of their region's router, and sends each new
-// connection to one of the nodes that take it, by the kernel's address
-// translation, so that pods see their clients' own addresses. Connections that
-// stand stay where they are, also when their node loses its power, as they do
-// behind a balancer of layer 4.
+// Package balancer takes the place of a cloud's load balancer. It gives Services of type
+// LoadBalancer the address of their region's router, and sends each new connection to a
+// healthy node. It uses the kernel's address translation, so pods see the real addresses
+// of their clients. As with a layer 4 balancer, established connections do not move, even
+// if their node loses power.
 package balancer
 
 import (
@@ -30,17 +29,17 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// Command is the lab's subcommand that balances; its one argument is the folder
+// Command is the lab's subcommand that runs the balancer. Its only argument is the folder
 // with balancer.json.
 const Command = "balance"
 
 const name = "balancer"
 
-// every is the time between two looks: a node that has no pod of a Service any
-// more is given new connections for that long.
+// every is the time between two checks. A node that has lost its last pod of a Service
+// may get new connections for this long.
 const every = 500 * time.Millisecond
 
-// patience is what a node gets to answer in.
+// patience is the timeout of a node's health check.
 const patience = 300 * time.Millisecond
 
 // A settings file says which region is balanced.
@@ -49,7 +48,7 @@ type settings struct {
 	Kubeconfig string
 }
 
-// Up starts the balancer of a region unless it runs, in dir.
+// Up starts the balancer of a region in dir, unless it is already running.
 func Up(self, dir string, region plan.Region, kubeconfig string) error {
 	b, err := json.Marshal(settings{region, kubeconfig})
 	if err != nil {
@@ -65,10 +64,10 @@ func Up(self, dir string, region plan.Region, kubeconfig string) error {
 	return err
 }
 
-// Down stops it.
+// Down stops the balancer.
 func Down(dir string) error { return daemon.Stop(dir, name, time.Second) }
 
-// Serve balances until ctx is done. What it has set stays.
+// Serve balances until ctx ends. Its rules stay in force afterwards.
 func Serve(ctx context.Context, dir string, log io.Writer) error {
 	var s settings
 	b, err := os.ReadFile(filepath.Join(dir, "balancer.json"))
@@ -89,7 +88,8 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 	}
 	l := balancer{region: s.Region, client: client}
 	for said := ""; ; {
-		// Without an API server what was set before holds, as far as nodes take it.
+		// If the API server does not answer, the last known ports are still sent to the
+		// healthy nodes.
 		if err := l.look(ctx); err != nil && err.Error() != said && ctx.Err() == nil {
 			said = err.Error()
 			fmt.Fprintln(log, said)
@@ -109,7 +109,7 @@ type balancer struct {
 	region plan.Region
 	client kubernetes.Interface
 	ports  []port // of all Services
-	rules  string // that are set
+	rules  string // the rules in force
 }
 
 // A port of a Service.
@@ -118,7 +118,7 @@ type port struct {
 	protocol string // tcp or udp
 	port     int32  // at the router
 	node     int32  // on every node
-	health   int32  // where a node says whether it has a pod; 0: all nodes have
+	health   int32  // port at which a node reports whether it has a pod; 0: every node accepts connections
 }
 
 // look reads the Services and gives them their address.
@@ -154,7 +154,7 @@ func (l *balancer) look(ctx context.Context) error {
 	return err
 }
 
-// set asks the nodes and sets the rules, if they are others than before.
+// set checks the nodes, and updates the rules if they have changed.
 func (l *balancer) set(ctx context.Context) error {
 	takes := map[int32][]string{} // node addresses by the port of the health check
 	for _, p := range l.ports {
@@ -181,8 +181,8 @@ func (l *balancer) set(ctx context.Context) error {
 	return nil
 }
 
-// healthy asks a node whether it has a pod that takes connections; without a
-// port to ask at, whether its kubelet is there.
+// healthy asks a node whether it has a pod that accepts connections. Without a health
+// check port, it checks that the kubelet is running.
 func healthy(ctx context.Context, ip string, at int32) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -205,8 +205,8 @@ func healthy(ctx context.Context, ip string, at int32) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// Rules are nftables' for ports at a router's address. A port that no node
-// takes has no rule: the router refuses it.
+// Rules returns the nftables rules for the ports at a router's address. A port without a
+// healthy node has no rule, so the router refuses connections to it.
 func Rules(router string, ports []port, nodes func(port) []string) string {
 	var b strings.Builder
 	b.WriteString("table ip balancer\ndelete table ip balancer\ntable ip balancer {\n")
@@ -223,7 +223,8 @@ func Rules(router string, ports []port, nodes func(port) []string) string {
 		fmt.Fprintf(&b, "\t\tip daddr %s %s dport %d dnat to numgen random mod %d map { %s } : %d comment \"%s\"\n",
 			router, p.protocol, p.port, len(to), strings.Join(choice, ", "), p.node, p.service)
 	}
-	// What comes from a node and goes to a node would be answered past the router.
+	// Otherwise, replies to a connection from one node to another would bypass the
+	// router.
 	b.WriteString("\t}\n\tchain leave {\n\t\ttype nat hook postrouting priority srcnat;\n\t\tiifname br0 oifname br0 ct status dnat masquerade\n\t}\n}\n")
 	return b.String()
 }

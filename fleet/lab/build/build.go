@@ -1,7 +1,7 @@
-// Package build makes the lab's binaries and images once and keeps them under
-// a name made from all they depend on, so that a second build costs nothing.
-// The first build takes about ten minutes of two cores. It is one module, so that
-// Kubernetes, Flux and the lab itself are compiled with the same libraries, once.
+// Package build builds the lab's binaries and images, and caches them under a hash of
+// their inputs, so that a second build costs nothing. The first build takes about ten
+// minutes on two cores. Kubernetes, Flux and the lab are in one module, so the libraries
+// that they share are compiled only once.
 package build
 
 import (
@@ -24,8 +24,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/image"
 )
 
-// KubernetesVersion is that of k8s.io/kubernetes in go.mod, which the API
-// server must be linked with to know its own.
+// KubernetesVersion is the version of k8s.io/kubernetes in go.mod. The linker must set
+// it, or the API server does not know its own version.
 const KubernetesVersion = "v1.36.4"
 
 // Images that every node has from the start.
@@ -39,7 +39,7 @@ const (
 type target struct {
 	name   string
 	source string // a folder of the lab, or a package that a module requires
-	image  string // also packed as this, for every node
+	image  string // name of an image of it that every node gets
 }
 
 var targets = []target{
@@ -54,11 +54,11 @@ var targets = []target{
 	{"image-automation-controller", "github.com/fluxcd/image-automation-controller", ""},
 }
 
-// istiod is Istio's control plane, of a module of its own. No cluster of the lab runs
-// it: a test does.
+// istiod is Istio's control plane, which has a module of its own. Only a test runs it;
+// the lab's clusters do not.
 var istiod = target{"istiod", "istio.io/istio/pilot/cmd/pilot-discovery", ""}
 
-// An Output is where the results are.
+// An Output has the paths of the results.
 type Output struct {
 	Kube   string            // the combined Kubernetes binary
 	Images string            // folder of image archives, which every node has from the start
@@ -71,8 +71,8 @@ func Cache() (string, error) {
 	return filepath.Join(dir, "barrage-lab"), err
 }
 
-// All builds what the cache does not have, from the lab's sources in dir, and
-// says what it does on log.
+// All builds everything that is not in the cache, from the lab's sources in dir. It
+// writes its progress to log.
 func All(ctx context.Context, dir, cache string, log io.Writer) (Output, error) {
 	binaries, err := compile(ctx, dir, cache, log, targets...)
 	if err != nil {
@@ -92,7 +92,8 @@ func All(ctx context.Context, dir, cache string, log io.Writer) (Output, error) 
 		}
 		layout := filepath.Join(filepath.Dir(binaries[t.name]), "image")
 		if _, err := os.Stat(layout); err != nil {
-			// Their manifests bound their memory; the processors are what three regions share.
+			// Their manifests limit their memory. Processor time is scarce, because three
+			// regions share it.
 			if err := image.Layout(layout, binaries[t.name], "GOGC=400"); err != nil {
 				return Output{}, fmt.Errorf("image of %s: %w", t.name, err)
 			}
@@ -105,9 +106,9 @@ func All(ctx context.Context, dir, cache string, log io.Writer) (Output, error) 
 // everything stands for all of the lab's own programs, in a list of names for Some.
 const everything = "all"
 
-// Some builds the binaries named that the cache does not have, and returns their
-// paths. Those of one module are built by one command: linking a binary keeps one
-// processor busy, and compiling the next has work for the others.
+// Some builds the named binaries, unless they are in the cache, and returns their paths.
+// One command builds all binaries of a module: linking uses only one processor, so the
+// others can already compile the next binary.
 func Some(ctx context.Context, dir, cache string, names []string, log io.Writer) ([]string, error) {
 	var own, mesh []target
 	for _, name := range names {
@@ -158,8 +159,8 @@ func required(mod, module string) string {
 	return ""
 }
 
-// pack makes the archives that nodes load: all of one folder, which is made new
-// when one changes.
+// pack makes the archives that nodes load. They are all in one folder, which is created
+// again if one of them changes.
 func pack(cache string, binaries map[string]string) (string, error) {
 	sums := sha256.New()
 	for _, t := range targets {
@@ -187,8 +188,8 @@ func pack(cache string, binaries map[string]string) (string, error) {
 	return images, os.Rename(part, images)
 }
 
-// compile builds those binaries of the module in dir that the cache does not have,
-// by one command, and returns where all are, by their names.
+// compile builds the missing binaries of the module in dir with one command. It returns
+// the paths of all binaries, by name.
 func compile(ctx context.Context, dir, cache string, log io.Writer, wanted ...target) (map[string]string, error) {
 	binaries := map[string]string{}
 	var missing []target
@@ -215,7 +216,7 @@ func compile(ctx context.Context, dir, cache string, log io.Writer, wanted ...ta
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(part) //nolint:errcheck // what could be had has been moved
+	defer os.RemoveAll(part) //nolint:errcheck // the finished binaries have been moved
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", flags(), "-o", part + "/"}
 	var names []string
 	for _, t := range missing {
@@ -247,7 +248,7 @@ func (t target) key(dir string) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, runtime.Version(), runtime.GOARCH, flags())
 	files := []string{filepath.Join(dir, "go.mod"), filepath.Join(dir, "go.sum")}
-	if strings.HasPrefix(t.source, ".") { // of another module: go.sum says what is in it
+	if strings.HasPrefix(t.source, ".") { // from another module: go.sum identifies its content
 		own, err := filepath.Glob(filepath.Join(dir, t.source, "*.go"))
 		if err != nil {
 			return "", err
@@ -268,7 +269,7 @@ func (t target) key(dir string) (string, error) {
 	return t.name + "-" + hex.EncodeToString(sum.Sum(nil))[:16], nil
 }
 
-// flags are the same for all, so that packages compiled for one serve another.
+// flags are the same for all binaries, so that they can share compiled packages.
 func flags() string {
 	version := strings.SplitN(strings.TrimPrefix(KubernetesVersion, "v"), ".", 3)
 	set := func(name, value string) string { return " -X k8s.io/component-base/version." + name + "=" + value }

@@ -28,10 +28,10 @@ const (
 	etcdPeer   = "http://127.0.0.1:2380"
 )
 
-// names are the processes, in the order in which they need each other.
+// names are the processes, in the order of their dependencies.
 var names = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 
-// Up starts what does not run and waits until the API server is ready.
+// Up starts the processes that are not running, and waits until the API server is ready.
 func (p Plane) Up(ctx context.Context) error {
 	if err := pki.Ensure(p.PKI(), p.Region); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (p Plane) Up(ctx context.Context) error {
 	if err := p.ready(ctx); err != nil {
 		return err
 	}
-	// These end when the API server is not there within ten seconds.
+	// These processes exit if the API server does not answer within ten seconds.
 	return start(names[2:])
 }
 
@@ -87,7 +87,7 @@ func (p Plane) ready(ctx context.Context) error {
 	}
 }
 
-// Down stops it. A grace of zero is a power cut.
+// Down stops the control plane. A grace of zero simulates a power cut.
 func (p Plane) Down(grace time.Duration) error {
 	var err error
 	for i := len(names) - 1; i >= 0; i-- {
@@ -110,7 +110,7 @@ func (p Plane) Running() []string {
 // PKI is the folder of certificates and kubeconfigs.
 func (p Plane) PKI() string { return filepath.Join(p.Dir, "pki") }
 
-// Kubeconfig is the administrator's.
+// Kubeconfig returns the path of the administrator's kubeconfig.
 func (p Plane) Kubeconfig() string { return p.pki("admin.kubeconfig") }
 
 func (p Plane) pki(name string) string { return filepath.Join(p.PKI(), name) }
@@ -142,8 +142,8 @@ func (p Plane) apiserver() []string {
 		"--kubelet-client-key=" + p.pki("apiserver-kubelet.key"),
 		"--kubelet-certificate-authority=" + p.pki("ca.crt"),
 		"--kubelet-preferred-address-types=InternalIP",
-		// Aggregated APIs and webhooks are reached by pod address: no cluster
-		// address leads anywhere from the router.
+		// Aggregated APIs and webhooks are reached by pod address, because the router
+		// cannot reach cluster addresses.
 		"--enable-aggregator-routing=true",
 		"--requestheader-client-ca-file=" + p.pki("front-proxy-ca.crt"),
 		"--requestheader-allowed-names=front-proxy-client",
@@ -165,9 +165,9 @@ func (p Plane) controllers() []string {
 		"--service-account-private-key-file=" + p.pki("service-account.key"),
 		"--root-ca-file=" + p.pki("ca.crt"),
 		"--cluster-signing-cert-file=" + p.pki("ca.crt"), "--cluster-signing-key-file=" + p.pki("ca.key"),
-		"--allocate-node-cidrs=false", // each node has its own from the plan
-		// Shorter than the defaults, so that tests need not wait minutes; each
-		// still a multiple of the kubelet's 4 s.
+		"--allocate-node-cidrs=false", // the plan gives each node its range
+		// Shorter than the defaults, so that tests need not wait minutes. Each is still a
+		// multiple of the kubelet's 4 s.
 		"--node-monitor-period=2s", "--node-monitor-grace-period=16s", "--node-startup-grace-period=20s",
 		"--horizontal-pod-autoscaler-sync-period=5s", "--horizontal-pod-autoscaler-downscale-stabilization=10s",
 	}

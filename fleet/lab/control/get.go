@@ -17,12 +17,12 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/netns"
 )
 
-// patience is what the API server gets to answer one question in.
+// patience is the timeout of one request to the API server.
 const patience = 30 * time.Second
 
-// Get asks the API server for a path, as the region's administrator and from its
-// router, like Kubectl. It is for questions that are asked until the answer is the
-// right one: starting kubectl takes far more processor time than an answer.
+// Get requests a path from the API server. Like Kubectl, it acts as the region's
+// administrator and connects from the router. Use it for polling, because starting
+// kubectl takes far more processor time than a request.
 func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", p.Kubeconfig())
 	if err != nil {
@@ -33,8 +33,8 @@ func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A client of its own, for client-go keeps those that it makes, with their
-	// connections, as long as the process runs.
+	// Use our own client, because client-go keeps its clients and their connections until
+	// the process ends.
 	client, err := rest.UnversionedRESTClientForConfigAndClient(config, &http.Client{Timeout: patience, Transport: &http.Transport{
 		TLSClientConfig:   settings,
 		DisableKeepAlives: true,
@@ -56,8 +56,8 @@ func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 	return body, nil
 }
 
-// Read asks like Get, for an object or a list of them, and prints of it what kubectl
-// would with --output=jsonpath=TEMPLATE.
+// Read requests an object or a list like Get, and formats it like kubectl with
+// --output=jsonpath=TEMPLATE.
 func (p Plane) Read(ctx context.Context, path, template string) (string, error) {
 	printer := jsonpath.New(path).AllowMissingKeys(true)
 	if err := printer.Parse(template); err != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// An API server is asked by certificate, in its region's network, and its answer is
-// printed as kubectl would.
+// Requests use the administrator's certificate and the region's network, and the answer
+// is formatted as by kubectl.
 func TestRead(t *testing.T) {
 	if os.Getenv("BARRAGE_LAB") == "" || os.Geteuid() != 0 {
 		t.Skip("needs root and BARRAGE_LAB=1")
@@ -52,7 +52,8 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// serve answers for two nodes, one of them without a status, to administrators.
+// serve runs an API server for administrators. It lists two nodes, one of them without a
+// status.
 func serve(t *testing.T, p Plane) {
 	t.Helper()
 	mux := http.NewServeMux()
@@ -77,5 +78,5 @@ func serve(t *testing.T, p Plane) {
 	}
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Second, TLSConfig: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAnyClientCert}}
 	go server.ServeTLS(listener, "", "") //nolint:errcheck // it ends with the test
-	t.Cleanup(func() { server.Close() }) //nolint:errcheck // nobody asks any more
+	t.Cleanup(func() { server.Close() }) //nolint:errcheck // there are no more requests
 }

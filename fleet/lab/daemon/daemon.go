@@ -1,7 +1,7 @@
-// Package daemon runs processes that outlive the command that started them,
-// and finds them again: each has NAME.pid and NAME.log in a folder. The pid
-// file holds the process's start time too, so that a number used again is
-// never mistaken for it.
+// Package daemon runs processes that outlive the command that started them, and finds
+// them again: each has NAME.pid and NAME.log in a folder. The pid file holds the
+// process's start time too, so that another process with the same id is never mistaken
+// for it.
 package daemon
 
 import (
@@ -21,7 +21,7 @@ import (
 
 // A Spec is a process to be run.
 type Spec struct {
-	Dir   string // of pid file and log
+	Dir   string // folder of the pid file and the log
 	Name  string
 	Netns string // a namespace to run in; empty: this one
 	Args  []string
@@ -29,7 +29,8 @@ type Spec struct {
 	Flags uintptr  // more namespaces: syscall.CLONE_NEW…
 }
 
-// Ensure starts the process unless it runs. It says whether it did.
+// Ensure starts the process unless it is already running. It reports whether it started
+// it.
 func Ensure(spec Spec) (started bool, err error) {
 	if Alive(spec.Dir, spec.Name) {
 		return false, nil
@@ -42,7 +43,7 @@ func Ensure(spec Spec) (started bool, err error) {
 		return false, err
 	}
 	defer log.Close()                                   //nolint:errcheck // the child has its own descriptor
-	cmd := exec.Command(spec.Args[0], spec.Args[1:]...) //nolint:noctx // it is to outlive us
+	cmd := exec.Command(spec.Args[0], spec.Args[1:]...) //nolint:noctx // it must outlive this process
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Dir = spec.Dir
 	cmd.Env = append([]string{
@@ -60,7 +61,7 @@ func Ensure(spec Spec) (started bool, err error) {
 		return false, fmt.Errorf("start %s: %w", spec.Name, err)
 	}
 	pid := cmd.Process.Pid
-	go cmd.Wait() //nolint:errcheck // only so that it is no zombie while we live
+	go cmd.Wait() //nolint:errcheck // only so that it does not become a zombie
 	_, _, start := stat(pid)
 	return true, os.WriteFile(pidFile(spec.Dir, spec.Name), fmt.Appendf(nil, "%d %s\n", pid, start), 0o644)
 }
@@ -68,7 +69,7 @@ func Ensure(spec Spec) (started bool, err error) {
 // Alive says whether the process runs.
 func Alive(dir, name string) bool { return PID(dir, name) != 0 }
 
-// PID is the running process's, or 0.
+// PID returns the id of the process, or 0 if it is not running.
 func PID(dir, name string) int {
 	b, err := os.ReadFile(pidFile(dir, name))
 	if err != nil {
@@ -79,8 +80,8 @@ func PID(dir, name string) int {
 	if err != nil {
 		return 0
 	}
-	// The first thread may be dead while others still end: until the last has, the
-	// process's sockets answer.
+	// The first thread may be dead while others are still exiting. The process's sockets
+	// stay open until the last one has exited.
 	state, threads, start := stat(pid)
 	dead := state == "X" || state == "Z" && threads <= 1
 	if start == "" || start != started || dead {
@@ -89,8 +90,8 @@ func PID(dir, name string) int {
 	return pid
 }
 
-// Stop ends the process: it may clean up for grace, and is then killed. It
-// returns when the process is gone; one that does not run is stopped already.
+// Stop asks the process to end, and kills it after grace. It returns when the process is
+// gone. It does nothing if the process is not running.
 func Stop(dir, name string, grace time.Duration) error {
 	pid := PID(dir, name)
 	if pid != 0 && grace > 0 {
@@ -132,8 +133,8 @@ func Tail(dir, name string) string {
 
 func pidFile(dir, name string) string { return filepath.Join(dir, name+".pid") }
 
-// stat gives a process's state and its start time in ticks since boot:
-// fields 3 and 22 of proc(5)'s stat, empty if there is no such process.
+// stat returns a process's state and its start time in ticks since boot: fields 3 and 22
+// of proc(5)'s stat, empty if there is no such process.
 func stat(pid int) (state string, threads int, start string) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -20,7 +20,7 @@ func TestAProcessIsStartedOnceAndStopped(t *testing.T) {
 	if started, err := daemon.Ensure(spec); err != nil || started || daemon.PID(dir, "sleeper") != pid {
 		t.Fatalf("second start: %v, %v, pid %d then %d", started, err, pid, daemon.PID(dir, "sleeper"))
 	}
-	for range 2 { // a stopped process is stopped already
+	for range 2 { // stopping it again does nothing
 		if err := daemon.Stop(dir, "sleeper", 5*time.Second); err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func TestAProcessThatWillNotEndIsKilled(t *testing.T) {
 	}
 }
 
-// The number in a pid file may belong to a stranger by now.
+// The id in a pid file may belong to another process by now.
 func TestAStrangerWithTheSameNumberIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "old.pid"), fmt.Appendf(nil, "%d 1\n", os.Getpid()), 0o644); err != nil {

@@ -20,12 +20,13 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// Command is the lab's subcommand that serves; its one argument is the folder.
+// Command is the lab's subcommand that runs the server. Its only argument is the folder.
 const Command = "git-serve"
 
 const name = "git"
 
-// Up starts the server unless it runs. Repositories are below dir/repositories.
+// Up starts the server unless it is already running. Repositories are below
+// dir/repositories.
 func Up(self, dir string) error {
 	if err := os.MkdirAll(filepath.Join(dir, "repositories"), 0o755); err != nil {
 		return err
@@ -36,16 +37,16 @@ func Up(self, dir string) error {
 	return err
 }
 
-// Running says whether it runs.
+// Running says whether the server is running.
 func Running(dir string) bool { return daemon.Alive(dir, name) }
 
-// Down stops it.
+// Down stops the server.
 func Down(dir string) error { return daemon.Stop(dir, name, time.Second) }
 
 var repository = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 
-// Create makes an empty repository, with branch main, unless it is there, and
-// gives its URL in the lab.
+// Create makes an empty repository with the branch main, unless it exists, and returns
+// its URL in the lab.
 func Create(ctx context.Context, dir, repo string) (string, error) {
 	if !repository.MatchString(repo) {
 		return "", fmt.Errorf("repository %q: want lower-case letters, digits and dashes", repo)
@@ -62,7 +63,7 @@ func Create(ctx context.Context, dir, repo string) (string, error) {
 	return URL(repo), nil
 }
 
-// URL is a repository's in the lab.
+// URL returns the URL of a repository in the lab.
 func URL(repo string) string { return "http://" + plan.Git + "/" + repo + ".git" }
 
 // Serve serves the repositories below dir until ctx is done.
@@ -75,7 +76,8 @@ func Serve(ctx context.Context, dir string) error {
 		Path: filepath.Join(strings.TrimSpace(string(backend)), "git-http-backend"),
 		Env: []string{
 			"GIT_PROJECT_ROOT=" + filepath.Join(dir, "repositories"), "GIT_HTTP_EXPORT_ALL=1", "REMOTE_USER=lab",
-			// The repositories may belong to another user than the server's.
+			// The repositories may belong to a different user than the one who runs the
+			// server.
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=safe.directory", "GIT_CONFIG_VALUE_0=*",
 		},
 	}

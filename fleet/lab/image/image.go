@@ -35,8 +35,8 @@ type Descriptor struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// Pack writes an image with one file, /NAME from binary, which is its entry
-// point, as an OCI layout in a tar archive at path. Users are 65532.
+// Pack writes an image to path, as an OCI layout in a tar archive. Its only file is
+// binary, as /NAME, which is the entry point and runs as user 65532.
 func Pack(path, ref, binary string) error {
 	files, err := build(ref, binary)
 	if err != nil {
@@ -133,9 +133,9 @@ func build(ref, binary string, env ...string) ([]file, error) {
 	})}), nil
 }
 
-// Push copies the image (or index of one for several architectures) in an OCI
-// layout folder to HOST/NAME:TAG and gives its digest. It is the first entry;
-// those that follow are documents about it, which a lab does not need.
+// Push copies an image, or an index of images for several architectures, from an OCI
+// layout folder to HOST/NAME:TAG, and returns its digest. It copies only the layout's
+// first entry. The others are documents about the image, which a lab does not need.
 func Push(ctx context.Context, client *http.Client, layout, ref string) (string, error) {
 	host, rest, ok := strings.Cut(ref, "/")
 	colon := strings.LastIndexByte(rest, ':')
@@ -200,7 +200,7 @@ func (p pusher) manifest(ctx context.Context, d Descriptor, tag string) error {
 
 func (p pusher) upload(ctx context.Context, d Descriptor) error {
 	if _, err := p.do(ctx, http.MethodHead, p.base+"/blobs/"+d.Digest, "", nil); err == nil {
-		return nil // it is there
+		return nil // the registry already has it
 	}
 	b, err := os.ReadFile(p.blob(d))
 	if err != nil {
@@ -239,7 +239,7 @@ func (p pusher) do(ctx context.Context, method, target, kind string, body []byte
 	}
 	defer resp.Body.Close() //nolint:errcheck // read only
 	if resp.StatusCode/100 != 2 {
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096)) //nolint:errcheck // what there is of it
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096)) //nolint:errcheck // a partial text is good enough
 		u := url.URL{Scheme: req.URL.Scheme, Host: req.URL.Host, Path: req.URL.Path}
 		return nil, fmt.Errorf("%s %s: %s %s", method, &u, resp.Status, bytes.TrimSpace(reason))
 	}

@@ -1,5 +1,5 @@
-// Package istio gives what Barrage renders for a mesh to Istio's own analyzers,
-// those of "istioctl analyze". Its tests are the package.
+// Package istio checks the objects that Barrage renders for a mesh with the analyzers of
+// "istioctl analyze". It has only tests.
 package istio
 
 import (
@@ -16,19 +16,19 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// rendered is a cluster with all options, as fleet/render's test keeps it.
+// rendered is a cluster with all options, from the test data of fleet/render.
 const rendered = "../../render/testdata/options/clusters/eu/eu-1/*/objects.yaml"
 
 const separator = "\n---\n"
 
-// The analyzers have nothing to say about what is rendered, not even an advice.
+// The analyzers report nothing about the rendered objects, not even advice.
 func TestAnalyzersFindNothing(t *testing.T) {
 	for _, m := range analyze(t, objects(t)) {
 		t.Error(m.String())
 	}
 }
 
-// They do find what is wrong, in each kind of object that is there for the mesh.
+// The analyzers do find mistakes in each kind of object that is rendered for the mesh.
 func TestAnalyzersFindMistakes(t *testing.T) {
 	all := objects(t)
 	for _, mistake := range []struct{ name, old, new, code string }{
@@ -76,7 +76,8 @@ func analyze(t *testing.T, objects string) diag.Messages {
 		}
 	}
 	a := local.NewIstiodAnalyzer(analyzers.AllCombined(), "", "istio-system", nil)
-	// The other source, which is not of "tests", leaves out pods and services.
+	// Istio's other source, the one that is not meant for tests, leaves out pods and
+	// services.
 	if err := a.AddTestReaderKubeSource([]local.ReaderSource{{Name: "rendered", Reader: strings.NewReader(strings.Join(all, separator))}}); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func analyze(t *testing.T, objects string) diag.Messages {
 	return result.Messages
 }
 
-// objects are all of the cluster.
+// objects returns all objects of the cluster.
 func objects(t *testing.T) string {
 	t.Helper()
 	files, err := filepath.Glob(rendered)
@@ -105,7 +106,8 @@ func objects(t *testing.T) string {
 	return strings.Join(all, separator)
 }
 
-// pod is what becomes of a Deployment or StatefulSet in the mesh; empty of others.
+// pod returns a pod of a Deployment or StatefulSet as it runs in the mesh; empty for
+// other objects.
 func pod(t *testing.T, object string) string {
 	t.Helper()
 	var o struct {

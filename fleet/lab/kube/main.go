@@ -1,9 +1,8 @@
-// Kube is every Kubernetes component the lab runs, and etcd, in one static
-// binary: the first argument (or the name it is called by) picks one. One
-// binary is a tenth of the disk and of the build of seven, and its text is in
-// memory once.
+// Kube is every Kubernetes component the lab runs, and etcd, in one static binary: the
+// first argument (or the name it is called by) picks one. One binary needs a tenth of the
+// disk space and build time of seven, and its code is in memory only once.
 //
-// Link with the version, or the API server reports none:
+// Pass the version to the linker, or the API server reports none:
 //
 //	-X k8s.io/component-base/version.gitVersion=v1.35.4
 package main
@@ -68,7 +67,7 @@ func runEtcd() int {
 }
 
 func runKubectl() int {
-	logs.GlogSetter(kubectl.GetLogVerbosity(os.Args)) //nolint:errcheck // a wrong -v is kubectl's to report
+	logs.GlogSetter(kubectl.GetLogVerbosity(os.Args)) //nolint:errcheck // kubectl itself reports an invalid -v
 	if err := cli.RunNoErrOutput(kubectl.NewDefaultKubectlCommand()); err != nil {
 		kubectlutil.CheckErr(err) // prints and exits as kubectl does
 	}

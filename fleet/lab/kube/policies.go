@@ -18,8 +18,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// runPolicies has this node's kernel hold to the cluster's NetworkPolicies. It is the
-// part of kube-router that does so.
+// runPolicies makes this node's kernel enforce the cluster's NetworkPolicies. It runs
+// only that part of kube-router.
 func runPolicies() int {
 	flags := flag.NewFlagSet("network-policies", flag.ExitOnError)
 	config := options.NewKubeRouterConfig()
@@ -44,7 +44,7 @@ func enforce(config *options.KubeRouterConfig) error {
 	if err != nil {
 		return err
 	}
-	stop := make(chan struct{}) // never closed: the node's end is ours
+	stop := make(chan struct{}) // never closed: this process ends with the node
 	factory := informers.NewSharedInformerFactory(client, 0)
 	pods, policies, namespaces := factory.Core().V1().Pods().Informer(), factory.Networking().V1().NetworkPolicies().Informer(), factory.Core().V1().Namespaces().Informer()
 	factory.Start(stop)
@@ -68,7 +68,7 @@ func enforce(config *options.KubeRouterConfig) error {
 	}
 	beats := make(chan *healthcheck.ControllerHeartbeat)
 	go func() {
-		for range beats { //nolint:revive // nobody asks
+		for range beats { //nolint:revive // the heartbeats are not used
 		}
 	}()
 	var running sync.WaitGroup
@@ -77,16 +77,16 @@ func enforce(config *options.KubeRouterConfig) error {
 	return nil
 }
 
-// remembered keeps the answers about rules that are there for good. The controller asks
-// for them at each change of a pod, and each question is a process: while versions were
-// rolled out, that was a quarter of what the machine did.
+// remembered caches the answers about permanent rules. The controller checks these rules
+// whenever a pod changes, and each check starts a process. Without the cache, this takes
+// a quarter of the machine's time during a rollout.
 type remembered struct {
 	utils.IPTablesHandler
 	known map[string][]string
-	until time.Time // others write to the table too
+	until time.Time // answers expire, because other programs change the table too
 }
 
-// once answers from memory, or asks. An empty answer is not kept.
+// once returns the cached answer, or asks for a new one. An empty answer is not cached.
 func (r *remembered) once(ask func() ([]string, error), question ...string) ([]string, error) {
 	if now := time.Now(); now.After(r.until) {
 		r.known, r.until = map[string][]string{}, now.Add(time.Minute)

@@ -25,21 +25,22 @@ import (
 
 const (
 	cores = 3
-	// age is how long an edge's connection to core lives here. In earnest it is
-	// minutes; here each is a throw of the control plane's dice.
+	// age is the lifetime of an edge's connection to core. In production it is minutes.
+	// Here it is short, because each new connection is one sample of the control plane's
+	// weights.
 	age = 100 * time.Millisecond
-	// patience bounds what should take a moment, on a busy machine.
+	// patience is the timeout for quick operations on a busy machine.
 	patience = time.Minute
 	room     = "lobby"
 )
 
-// A world is a cluster of three core processes and one edge that a control
-// plane tells where they are, with a client that publishes all the time.
+// A world is a cluster of three core processes, one edge that gets their addresses from a
+// control plane, and a client that publishes all the time.
 type world struct {
 	t     *testing.T
 	dir   string
 	ca    *pki.CA
-	cores []*process // c1, c2, c3: of one cluster, in regions of the control plane's own making
+	cores []*process // c1, c2, c3: one cluster, in regions that only the control plane knows
 	edge  *process
 	talk  *talk
 }
@@ -120,7 +121,7 @@ func (w *world) run(list ...*process) {
 	}
 }
 
-// attached counts how often the edge came to each core node.
+// attached counts how often the edge connected to each core node.
 func (w *world) attached() (n [cores]int) {
 	for i, c := range w.cores {
 		n[i] = strings.Count(c.log(), "edge attached")
@@ -128,7 +129,8 @@ func (w *world) attached() (n [cores]int) {
 	return n
 }
 
-// throws waits for so many more connections of the edge and says where they went.
+// throws waits for the given number of new connections of the edge, and returns where
+// they went.
 func (w *world) throws(count int) (n [cores]int) {
 	w.t.Helper()
 	before := w.attached()
@@ -143,8 +145,8 @@ func (w *world) throws(count int) (n [cores]int) {
 	return n
 }
 
-// settles waits until so many connections in a row go only where they may, and
-// says when the first of them was there.
+// settles waits until the given number of connections in a row go only to allowed nodes,
+// and reports when the first of them was made.
 func (w *world) settles(count int, may ...int) time.Duration {
 	w.t.Helper()
 	began := time.Now()
@@ -166,8 +168,8 @@ func (w *world) settles(count int, may ...int) time.Duration {
 	}
 }
 
-// refuses waits until the edge takes none of the peers that it is sent to, for who
-// they are, and keeps the connection that it has.
+// refuses waits until the edge rejects the identity of every new peer and keeps its
+// current connection.
 func (w *world) refuses() {
 	w.t.Helper()
 	refusals := func() int {
@@ -201,18 +203,17 @@ func (w *world) eventually(what string, ok func() bool) {
 	}
 }
 
-// A process is one of barrage's, unless program names another. Its log grows over
-// restarts.
+// A process runs barrage, unless program is set. Its log is kept across restarts.
 type process struct {
 	name, address, ops string
-	program, probe     string // probe is a URL; without one it is that of ops
+	program, probe     string // probe is a URL; empty: that of the ops listener
 	args, env          []string
 	logs               string
 	cmd                *exec.Cmd
-	kept               bool // it will be ended
+	kept               bool // its cleanup is registered
 }
 
-// binary is the one that ships: "make test-mesh" builds it.
+// binary is the production binary, which "make test-mesh" builds.
 const binary = "../../../bin/barrage"
 
 func (p *process) start(dir string) error {
@@ -239,7 +240,8 @@ func (p *process) end(s syscall.Signal) {
 	}
 }
 
-// prober asks on loopback whether a process is ready, and tells it nothing.
+// prober checks on loopback whether a process is ready. It sends no secrets, so it need
+// not verify certificates.
 var prober = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 
 func (p *process) ready() bool {
@@ -276,15 +278,15 @@ func freeAddresses(t *testing.T, n int) (list []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer ln.Close() //nolint:errcheck // all are held until all are known
+		defer ln.Close() //nolint:errcheck // keep all ports open until all are chosen
 		list = append(list, ln.Addr().String())
 	}
 	return list
 }
 
-// A talk is a client that publishes and reads the same room all the time. What
-// it was acknowledged must come back once and in order, whatever the control
-// plane does meanwhile.
+// A talk is a client that publishes and reads the same room all the time. Every
+// acknowledged message must come back once and in order, whatever the control plane does
+// meanwhile.
 type talk struct {
 	t      *testing.T
 	client *client.Client
@@ -348,7 +350,7 @@ func (k *talk) publish(ctx context.Context) {
 	}
 }
 
-// end stops the talk and holds it to account.
+// end stops the client and checks its messages.
 func (k *talk) end() {
 	k.stop()
 	<-k.done

@@ -14,8 +14,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-// lab builds what it does not have of Kubernetes and Istio: "make test-mesh" lets
-// it do so before the tests' time begins to run.
+// lab builds the missing binaries of Kubernetes and Istio. "make test-mesh" does this in
+// advance, so that it does not count towards the tests' timeout.
 const lab = "../../../bin/barrage-lab"
 
 // An istio is Istio's own control plane, and the API server that it follows.
@@ -101,7 +101,7 @@ func (m *istio) apply(objects string) {
 	m.kubectl(objects, "apply", "--filename", "-")
 }
 
-// source is where the module cache has Istio.
+// source returns Istio's folder in the module cache.
 func source(w *world) string {
 	w.t.Helper()
 	var module struct{ Dir string }
@@ -122,7 +122,7 @@ func (w *world) discard(list ...*process) {
 	})
 }
 
-// output is what a command says, which must end well.
+// output returns the output of a command, which must succeed.
 func (w *world) output(stdin, name string, args ...string) string {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*patience)

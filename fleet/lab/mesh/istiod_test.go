@@ -8,19 +8,20 @@ import (
 	"testing"
 )
 
-// rendered is a cluster with all options, as fleet/render's test keeps it.
+// rendered is a cluster with all options, from the test data of fleet/render.
 const rendered = "../../render/testdata/options/clusters/eu/eu-1/"
 
-// An edge of the shipped binary follows a real istiod, by the objects and the
-// bootstrap that docs/mesh.md gives.
+// An edge of the production binary follows a real istiod, with the objects and the
+// bootstrap from docs/mesh.md.
 func TestIstiodSteersAnEdge(t *testing.T) {
 	w := newWorld(t)
 	m := startIstio(w)
-	// A server that knows Istio's kinds takes what is rendered for a mesh.
+	// An API server with Istio's definitions accepts the objects that are rendered for a
+	// mesh.
 	m.kubectl("", "apply", "--filename", rendered+"base/objects.yaml", "--filename", rendered+"istio/objects.yaml")
 
-	// Processes on loopback cannot be pods: they are in the mesh as virtual machines
-	// would be, by their labels.
+	// Processes on loopback cannot be pods, so they join the mesh like virtual machines,
+	// by their labels.
 	for i, region := range []string{"eu", "us", "us"} {
 		_, port, _ := strings.Cut(w.cores[i].address, ":")
 		m.apply(fmt.Sprintf(`{apiVersion: networking.istio.io/v1, kind: WorkloadEntry, metadata: {name: c%d, namespace: barrage},
@@ -52,8 +53,9 @@ spec: {address: 127.0.0.1, ports: {grpc: %s}, locality: %s, labels: {app.kuberne
 	})
 
 	t.Run("the mesh's own TLS", func(t *testing.T) {
-		// Until here istiod named no certificates, and core admits nobody without: it
-		// was the edge's own mutual TLS. Now istiod says who must answer.
+		// So far istiod has named no certificates. Core requires them, so the edge has
+		// used its own mutual TLS. From now on istiod sets the identity that the peer
+		// must have.
 		secure := func(subset, name string) string {
 			return change(t, objects,
 				"location: MESH_INTERNAL", "location: MESH_INTERNAL\n  subjectAltNames: [spiffe://barrage/mesh/core/"+name+"]",
@@ -93,7 +95,7 @@ func documented(t *testing.T) string {
 	return ""
 }
 
-// change puts each second string in the place of the one before it.
+// change replaces texts, which are given as pairs of an old and a new one.
 func change(t *testing.T, objects string, pairs ...string) string {
 	t.Helper()
 	for i := 0; i+1 < len(pairs); i += 2 {

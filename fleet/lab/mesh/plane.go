@@ -1,6 +1,6 @@
-// Package mesh shows that real control planes steer real edges: an xDS server
-// made with go-control-plane, and Istio's own. Its tests are the package; what
-// is here speaks xDS for them.
+// Package mesh shows that real control planes steer real edges: an xDS server made with
+// go-control-plane, and Istio's own. The package exists only for its tests; this file is
+// their xDS server.
 package mesh
 
 import (
@@ -35,8 +35,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-// service is what edges ask for, and node who they are to the control plane.
-// provider is what both call the edge's own certificates: Istio knows no other name.
+// service is the name that edges look up, and node identifies them to the control plane.
+// provider is the name of the edge's own certificates; Istio supports no other name.
 const (
 	service  = "core"
 	node     = "edge"
@@ -48,12 +48,12 @@ type pool struct {
 	name     string
 	weight   uint32
 	places   []place
-	outliers bool   // eject what fails
+	outliers bool   // eject nodes that fail
 	peer     string // prefix of the identity to ask for over the mesh's TLS; empty: the edge's own
 }
 
-// A place is where some of a pool's nodes stand. Those of the lowest priority
-// are used while they live.
+// A place is the location of some of a pool's nodes. The places with the lowest priority
+// number are used as long as they are healthy.
 type place struct {
 	region    string
 	priority  uint32
@@ -81,7 +81,7 @@ func startPlane(ctx context.Context) (*plane, error) {
 
 func (p *plane) stop() { p.server.Stop() }
 
-// steer makes pools the whole of the service.
+// steer replaces all pools of the service.
 func (p *plane) steer(pools ...pool) error {
 	resources := map[resource.Type][]types.Resource{}
 	split := &route.WeightedCluster{}
@@ -175,8 +175,8 @@ func pack(m proto.Message) *anypb.Any {
 	return a
 }
 
-// bootstrap tells a process where its control plane is and who it is to that.
-// tls is the directory of its certificate.
+// bootstrap returns the configuration with a process's control plane and its identity
+// there. tls is the directory of its certificate.
 func bootstrap(address, id, region, tls string, metadata map[string]any) string {
 	b, err := json.Marshal(map[string]any{
 		"xds_servers": []any{map[string]any{

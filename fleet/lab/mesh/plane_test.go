@@ -15,8 +15,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-// An edge of the shipped binary follows a control plane through all that is
-// promised of a mesh, and the people on it notice nothing.
+// An edge of the production binary follows a control plane through all documented mesh
+// features, and its clients notice nothing.
 func TestAControlPlaneSteersAnEdge(t *testing.T) {
 	w := newWorld(t)
 	p, err := startPlane(t.Context())
@@ -40,7 +40,7 @@ func TestAControlPlaneSteersAnEdge(t *testing.T) {
 
 	t.Run("weights", func(t *testing.T) {
 		steer(one("stable", 80, at(0)), one("canary", 20, at(1)))
-		// Of 100 throws 20 go to the canary, give or take 4: 5 and 45 are far out.
+		// Of 100 connections, 20 ± 4 go to the canary, so 5 and 45 are very unlikely.
 		n := w.throws(100)
 		if sum := n[0] + n[1]; n[2] != 0 || n[1]*100 < 5*sum || n[1]*100 > 45*sum {
 			t.Errorf("connections went %v; want 80 to 20", n)
@@ -61,14 +61,14 @@ func TestAControlPlaneSteersAnEdge(t *testing.T) {
 
 	t.Run("outlier", func(t *testing.T) {
 		sick := startSick(t, w)
-		// An edge takes two turns each time, for its feed and for its lanes: by an
-		// even number of healthy nodes half would never see the lanes.
+		// An edge picks a node twice each time, for its feed and for its lanes. With an
+		// even number of healthy nodes, half of them would never get the lanes.
 		sure := one("stable", 100, at(0), at(1), at(2), sick.address)
 		steer(sure)
 		w.eventually("calls reach the sick node", func() bool { return sick.calls.Load() >= 3 })
 		sure.outliers = true
 		steer(sure)
-		// Ejected, it gets nothing, however often the others are chosen.
+		// Once it is ejected, it gets no calls, however often the others are chosen.
 		for calls := sick.calls.Load(); ; calls = sick.calls.Load() {
 			if w.throws(20); sick.calls.Load() == calls {
 				break

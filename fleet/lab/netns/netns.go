@@ -1,4 +1,4 @@
-// Package netns makes network namespaces, and does things inside of them.
+// Package netns creates network namespaces, and runs code and commands inside them.
 package netns
 
 import (
@@ -16,7 +16,7 @@ import (
 
 const dir = "/run/netns"
 
-// Add makes a namespace unless it is there.
+// Add makes a namespace unless it exists.
 func Add(name string) error {
 	if Exists(name) {
 		return nil
@@ -24,8 +24,7 @@ func Add(name string) error {
 	return run("", "ip", "netns", "add", name)
 }
 
-// Delete removes a namespace, if it is there. It disappears with its last
-// process.
+// Delete removes a namespace, if it exists. It disappears with its last process.
 func Delete(name string) error {
 	if _, err := os.Lstat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -33,7 +32,7 @@ func Delete(name string) error {
 	return run("", "ip", "netns", "delete", name)
 }
 
-// List gives the namespaces whose names begin with prefix.
+// List returns the namespaces whose names begin with prefix.
 func List(prefix string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -69,8 +68,8 @@ func Do(name string, f func() error) error {
 	return <-done
 }
 
-// do has a goroutine of its own: should the thread not find its way back, it
-// ends with it.
+// do runs in a goroutine of its own. If the thread cannot return to its original
+// namespace, it ends with the goroutine.
 func do(name string, f func() error) error {
 	runtime.LockOSThread()
 	home, err := unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0)

@@ -19,13 +19,13 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// prefix of the names of all our namespaces.
+// prefix begins the names of all our namespaces.
 const prefix = "barrage-"
 
 // uplink is the router's side of its cable to the world.
 const uplink = "up0"
 
-// routing lets a namespace pass on what is not for itself, by whatever way.
+// routing makes a namespace forward packets, whichever interface they arrive on.
 var routing = map[string]string{
 	"net.ipv4.ip_forward":                  "1",
 	"net.ipv4.conf.all.rp_filter":          "0",
@@ -34,7 +34,7 @@ var routing = map[string]string{
 	"net.ipv4.conf.default.send_redirects": "0",
 }
 
-// Up builds what is missing of the world and the routers.
+// Up creates the outside network and the routers, unless they exist.
 func Up(lab plan.Lab) error {
 	if err := world(); err != nil {
 		return err
@@ -106,7 +106,7 @@ func Plug(node plan.Node) error {
 	if err := netns.Sysctl(ns, routing); err != nil {
 		return err
 	}
-	// Pods of one node talk over its bridge, where NetworkPolicies hold too.
+	// Pods of one node talk over its bridge, where NetworkPolicies must apply too.
 	if err := netns.Sysctl(ns, map[string]string{"net.bridge.bridge-nf-call-iptables": "1"}); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func Plug(node plan.Node) error {
 	)
 }
 
-// Silence takes a node's cable away: from now on not even a reset gets out.
+// Silence disconnects a node's cable, so that not even a TCP reset gets out.
 func Silence(node plan.Node) error {
 	if !netns.Exists(node.Namespace()) || !netns.Exists(node.Region.Namespace()) {
 		return nil
@@ -144,7 +144,7 @@ func Unplug(node plan.Node) error {
 	return errors.Join(err, netns.Delete(node.Namespace()))
 }
 
-// Uplink joins a region to the world, or parts them.
+// Uplink connects a region to the outside network, or disconnects it.
 func Uplink(region plan.Region, up bool) error {
 	if !up {
 		return netns.IP(region.Namespace(), "link set "+uplink+" down")
@@ -156,7 +156,7 @@ func Uplink(region plan.Region, up bool) error {
 	)
 }
 
-// Down removes every namespace of a lab, known or not.
+// Down removes all namespaces of a lab, even those that are not in its plan.
 func Down() error {
 	names, err := netns.List(prefix)
 	for _, name := range names {
@@ -165,7 +165,7 @@ func Down() error {
 	return err
 }
 
-// Left lists what of a lab's network is there.
+// Left lists the namespaces of a lab that still exist.
 func Left() ([]string, error) { return netns.List(prefix) }
 
 // port is the router's side of a node's cable.

@@ -65,8 +65,8 @@ func makeCgroup(name string) error {
 	return nil
 }
 
-// removeCgroup removes a group and those below it from every hierarchy, once
-// their last processes are gone. A group that is not there is removed already.
+// removeCgroup removes a group and those below it from every hierarchy, once their last
+// processes are gone. A missing group is not an error.
 func removeCgroup(name string, patience time.Duration) error {
 	roots, err := hierarchies()
 	if err != nil {
@@ -104,7 +104,7 @@ func removeTree(dir string) error {
 	return nil
 }
 
-// LeftCgroups lists groups of machines that are there.
+// LeftCgroups lists the groups of machines that still exist.
 func LeftCgroups() ([]string, error) {
 	roots, err := hierarchies()
 	if err != nil {
@@ -125,7 +125,7 @@ func LeftCgroups() ([]string, error) {
 	return left, nil
 }
 
-// RemoveLeft removes the groups of all machines, known or not.
+// RemoveLeft removes the groups of all machines, even those that are not in the plan.
 func RemoveLeft() error {
 	left, err := LeftCgroups()
 	for _, dir := range left {

@@ -18,9 +18,10 @@ import (
 
 const socket = "/run/containerd/containerd.sock"
 
-// Init is process 1 of a machine. It mounts, starts containerd, loads the
-// images, starts kubelet, kube-proxy and what enforces NetworkPolicies, starts
-// again what ends, and reaps. It returns only if the machine cannot start.
+// Init is process 1 of a machine. It mounts the file systems, starts containerd, loads
+// the images, and starts the kubelet, kube-proxy and the controller of NetworkPolicies.
+// Then it reaps processes and restarts services that exit. It returns only if the machine
+// cannot start.
 func Init(dir string, log io.Writer) error {
 	b, err := os.ReadFile(filepath.Join(dir, "machine.json"))
 	if err != nil {
@@ -57,11 +58,11 @@ func Init(dir string, log io.Writer) error {
 	return nil
 }
 
-// mount gives the machine a /proc, an empty /run of what it writes to, and its
-// disk at the places where programs look for it.
+// mount gives the machine its own /proc and empty folders where it writes below /run. It
+// mounts the machine's disk where programs expect their data.
 func (m Machine) mount() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return fmt.Errorf("part from the host's mounts: %w", err)
+		return fmt.Errorf("detach from the host's mounts: %w", err)
 	}
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NOEXEC|unix.MS_NODEV, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
@@ -90,7 +91,7 @@ func mountOn(dir, source, kind string, flags uintptr) error {
 	return nil
 }
 
-// A service is a program that is to run as long as the machine.
+// A service is a program that must run as long as the machine does.
 type service struct {
 	name string
 	args []string
@@ -147,8 +148,8 @@ func ctr(ctx context.Context, args ...string) ([]byte, error) {
 	return exec.CommandContext(ctx, "/usr/bin/ctr", append([]string{"--address", socket}, args...)...).CombinedOutput()
 }
 
-// reap waits for everything that ends, which as process 1 is every orphan of
-// the machine, and starts services again after a second.
+// reap waits for child processes, which for process 1 include every orphan of the
+// machine. It restarts a service one second after it exits.
 func (s *supervisor) reap() {
 	for {
 		var status syscall.WaitStatus

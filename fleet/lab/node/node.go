@@ -1,8 +1,7 @@
-// Package node runs machines of a cluster: containerd, kubelet and kube-proxy
-// in network, mount, process, host name and IPC namespaces of their own. All
-// of a node descends from one process, which is number 1 inside: killing it is
-// a power cut. Every process of the node dies with it and every mount goes
-// away; its disk, a folder, stays.
+// Package node runs machines of a cluster: containerd, kubelet and kube-proxy in network,
+// mount, process, host name and IPC namespaces of their own. All processes of a node
+// descend from its process 1, so killing that one simulates a power cut. Every process of
+// the node dies with it and every mount goes away; its disk, a folder, stays.
 package node
 
 import (
@@ -23,7 +22,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// A Machine is a node and where its things are.
+// A Machine is a node and the paths of its files.
 type Machine struct {
 	Node   plan.Node
 	Dir    string // its disk, configuration and logs
@@ -35,8 +34,8 @@ type Machine struct {
 	Pause  string // name of the image that holds a pod's namespaces
 }
 
-// InitCommand is the lab's subcommand that is process 1; its one argument is
-// the folder of the machine.
+// InitCommand is the lab's subcommand that is process 1; its only argument is the folder
+// of the machine.
 const InitCommand = "node-init"
 
 // process is the name of its pid file and log.
@@ -48,13 +47,13 @@ var files embed.FS
 // Disk is the folder of one of the node's volumes.
 func (m Machine) Disk(i int) string { return filepath.Join(m.Disks, strconv.Itoa(i)) }
 
-// On starts the machine unless it runs.
+// On starts the machine unless it is already running.
 func (m Machine) On() error {
 	if m.Running() {
 		return nil
 	}
-	// What a power cut left behind: a cable that is down, folders of dead
-	// containers, for each of which the kubelet would wait for seconds.
+	// Clean up after a power cut. The cable is still down, and the kubelet would wait for
+	// seconds for each folder of a dead container.
 	if err := m.clear(); err != nil {
 		return err
 	}
@@ -75,8 +74,8 @@ func (m Machine) On() error {
 	return err
 }
 
-// Off cuts the machine's power. Its cable goes first, so that no peer hears of
-// it: the kernel would otherwise close the dead processes' connections.
+// Off cuts the machine's power. It disconnects the cable first, so that no peer is
+// notified when the kernel closes the connections of the dead processes.
 func (m Machine) Off() error {
 	err := network.Silence(m.Node)
 	return errors.Join(err, daemon.Stop(m.Dir, process, 0), m.clear())
@@ -85,7 +84,7 @@ func (m Machine) Off() error {
 // Running says whether the machine has power.
 func (m Machine) Running() bool { return daemon.Alive(m.Dir, process) }
 
-// Log is the end of what process 1 said.
+// Log returns the end of the output of process 1.
 func (m Machine) Log() string { return daemon.Tail(m.Dir, process) }
 
 func (m Machine) clear() error {

@@ -1,5 +1,5 @@
-// Pause holds a pod's namespaces: it reaps what its containers orphan and
-// waits to be told to end.
+// Pause keeps a pod's namespaces alive. It reaps the orphans of the pod's containers
+// until it gets a signal to end.
 package main
 
 import (

@@ -1,6 +1,6 @@
-// Package pki makes what a cluster's processes know each other by: its two
-// authorities, serving and client certificates, the key that signs service
-// account tokens, and a kubeconfig for each user.
+// Package pki creates the credentials of a cluster's processes: its two authorities,
+// serving and client certificates, the key that signs service account tokens, and a
+// kubeconfig for each user.
 package pki
 
 import (
@@ -21,10 +21,11 @@ import (
 	"github.com/barrage-im/barrage/fleet/lab/plan"
 )
 
-// validity is long enough for any lab and short enough to be no asset.
+// validity is long enough for any lab, and short enough that a leaked key is of little
+// value.
 const validity = 30 * 24 * time.Hour
 
-// Ensure writes the region's files into dir unless they are there:
+// Ensure writes the region's files into dir unless they exist:
 //
 //	ca, front-proxy-ca                  .crt .key
 //	apiserver, kubelet-NODE             .crt .key   serving
@@ -32,7 +33,7 @@ const validity = 30 * 24 * time.Hour
 //	service-account                     .pub .key
 //	admin, controller-manager, scheduler, proxy, policies, node-NODE   .kubeconfig
 //
-// The last file written says that all are there.
+// If the file that is written last exists, all of them do.
 func Ensure(dir string, region plan.Region) error {
 	done := filepath.Join(dir, "complete")
 	if _, err := os.Stat(done); err == nil {
@@ -100,7 +101,7 @@ func (a *authority) client(name, group string) pair {
 
 func (a *authority) sign(t *x509.Certificate) pair {
 	if a == nil {
-		return pair{} // the writer holds the reason
+		return pair{} // the writer has the error
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

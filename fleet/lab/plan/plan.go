@@ -1,5 +1,5 @@
-// Package plan says which regions and nodes a lab has and where each of them
-// is: names, addresses, namespaces. Pure.
+// Package plan says which regions and nodes a lab has and where each of them is: names,
+// addresses, namespaces. It is pure.
 //
 // Region I (counted from 1) has a router at 10.200.I.254, nodes at 10.200.I.N,
 // pods of node N in 10.(100+I).N.0/24 and services in 10.(150+I).0.0/16. Pods
@@ -35,7 +35,7 @@ const APIPort = 6443
 // DNSNodePort is where a region's DNS server is reached from other regions.
 const DNSNodePort = 30053
 
-// Disks is how many volumes each node has to give.
+// Disks is the number of volumes on each node.
 const Disks = 3
 
 // A Lab is a list of regions, as kept in the state directory.
@@ -59,7 +59,8 @@ type Node struct {
 // Names become interface names (15 bytes) and parts of host names.
 var name = regexp.MustCompile(`^[a-z][a-z0-9]{0,7}$`)
 
-// New makes the plan of a lab, or says why it cannot be.
+// New makes the plan of a lab. It returns an error if the regions or the number of nodes
+// are invalid.
 func New(regions []string, nodes int) (Lab, error) {
 	if len(regions) == 0 || len(regions) > MaxRegions {
 		return Lab{}, fmt.Errorf("%d regions: want 1 to %d", len(regions), MaxRegions)
@@ -122,13 +123,13 @@ func (r Region) Namespace() string { return "barrage-" + r.Name }
 // IP is the router's address, which is also the API server's.
 func (r Region) IP() string { return fmt.Sprintf("10.200.%d.254", r.Index) }
 
-// Network holds the router and the nodes.
+// Network is the address range of the router and the nodes.
 func (r Region) Network() string { return fmt.Sprintf("10.200.%d.0/24", r.Index) }
 
-// Pods holds the pods of all nodes.
+// Pods is the address range of the pods of all nodes.
 func (r Region) Pods() string { return fmt.Sprintf("10.%d.0.0/16", 100+r.Index) }
 
-// Services holds the cluster addresses.
+// Services is the range of the cluster addresses.
 func (r Region) Services() string { return fmt.Sprintf("10.%d.0.0/16", 150+r.Index) }
 
 // KubernetesIP is the cluster address of the API server.
@@ -137,9 +138,8 @@ func (r Region) KubernetesIP() string { return fmt.Sprintf("10.%d.0.1", 150+r.In
 // Server is the API server's URL.
 func (r Region) Server() string { return fmt.Sprintf("https://%s:%d", r.IP(), APIPort) }
 
-// Domain is the region's DNS zone as other regions see it: what is
-// NAME.NAMESPACE.svc.cluster.local at home is NAME.NAMESPACE.svc.DOMAIN
-// everywhere.
+// Domain is the region's DNS zone as other regions see it. The local name
+// NAME.NAMESPACE.svc.cluster.local is NAME.NAMESPACE.svc.DOMAIN in every region.
 func (r Region) Domain() string { return r.Name + ".lab" }
 
 // All lists the region's nodes.
@@ -170,7 +170,7 @@ func (n Node) Namespace() string { return "barrage-" + n.Name() }
 // IP is the node's address.
 func (n Node) IP() string { return fmt.Sprintf("10.200.%d.%d", n.Region.Index, n.Number) }
 
-// Pods holds the node's pods.
+// Pods is the address range of the node's pods.
 func (n Node) Pods() string { return fmt.Sprintf("10.%d.%d.0/24", 100+n.Region.Index, n.Number) }
 
 // Cgroup is the folder of everything on the node, in every hierarchy.

@@ -1,5 +1,5 @@
-// Probe is what the lab's own tests run in pods, for want of a shell in an
-// image: it says who it is, resolves names and fetches URLs when asked.
+// Probe runs in the pods of the lab's own tests, because the images have no shell. On
+// request, it reports its name, resolves names and fetches URLs.
 //
 //	GET /            the pod's host name
 //	GET /resolve?name=N   N's addresses, one a line
@@ -56,5 +56,5 @@ func answer(w http.ResponseWriter, text string, err error) {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
 	}
-	fmt.Fprintln(w, text) //nolint:errcheck // the asker went away
+	fmt.Fprintln(w, text) //nolint:errcheck // the client is gone
 }

@@ -1,5 +1,5 @@
-// Package registry runs Debian's docker-registry for the lab's images, over
-// plain HTTP at plan.Registry, which every node is told to trust.
+// Package registry runs Debian's docker-registry for the lab's images, over plain HTTP at
+// plan.Registry, which every node is configured to trust.
 package registry
 
 import (
@@ -18,7 +18,7 @@ import (
 
 const name = "registry"
 
-// Up starts the registry unless it runs, with its blobs in dir.
+// Up starts the registry unless it is already running, with its blobs in dir.
 func Up(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -42,13 +42,13 @@ http: {addr: %q}
 	return err
 }
 
-// Running says whether it runs.
+// Running says whether the registry is running.
 func Running(dir string) bool { return daemon.Alive(dir, name) }
 
-// Down stops it.
+// Down stops the registry.
 func Down(dir string) error { return daemon.Stop(dir, name, 2*time.Second) }
 
-// Wait returns when it answers.
+// Wait waits until the registry answers.
 func Wait(ctx context.Context, dir string) error {
 	client := Client()
 	for {
@@ -68,8 +68,8 @@ func Wait(ctx context.Context, dir string) error {
 	}
 }
 
-// Client speaks HTTP from the lab's world: it reaches the registry and what
-// else has an address there.
+// Client returns an HTTP client in the lab's outside network. It reaches the registry and
+// the other servers there.
 func Client() *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {

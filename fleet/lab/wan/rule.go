@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A Rule says what happens to packets in one direction of a link. The zero
-// Rule passes them on at once.
+// A Rule says what happens to packets in one direction between two regions. The zero Rule
+// passes them on at once.
 type Rule struct {
 	Delay  time.Duration `json:"delay,omitempty"`  // one way
 	Jitter time.Duration `json:"jitter,omitempty"` // added to Delay, uniformly from 0 to this; order is kept
@@ -15,30 +15,30 @@ type Rule struct {
 	Rate   float64       `json:"rate,omitempty"`   // bytes a second; 0: unlimited
 }
 
-// Check says what is wrong with a rule.
+// Check returns an error if a rule is invalid.
 func (r Rule) Check() error {
 	switch {
 	case r.Delay < 0 || r.Jitter < 0:
-		return fmt.Errorf("delay %s, jitter %s: want none below zero", r.Delay, r.Jitter)
+		return fmt.Errorf("delay %s, jitter %s: want 0 or more", r.Delay, r.Jitter)
 	case r.Delay+r.Jitter > time.Minute:
 		return fmt.Errorf("delay %s and jitter %s: want at most a minute", r.Delay, r.Jitter)
 	case !(r.Loss >= 0 && r.Loss <= 1):
 		return fmt.Errorf("loss %v: want 0 to 1", r.Loss)
 	case !(r.Rate >= 0):
-		return fmt.Errorf("rate %v: want none below zero", r.Rate)
+		return fmt.Errorf("rate %v: want 0 or more", r.Rate)
 	}
 	return nil
 }
 
-// queueTime is how much a slow link buffers before it drops: a router's usual
-// tenth of a second or so.
+// queueTime is how long packets may wait for bandwidth before further ones are dropped.
+// About a tenth of a second is usual for routers.
 const queueTime = 100 * time.Millisecond
 
 // A shaper applies a Rule to the packets of one direction, one after another.
 type shaper struct {
 	rng  *rand.Rand
-	free time.Time // when the link has sent what it accepted
-	last time.Time // when the packet before arrives
+	free time.Time // when all accepted packets have been sent
+	last time.Time // when the previous packet arrives
 }
 
 // next says when a packet of size bytes that enters at now arrives, or that it

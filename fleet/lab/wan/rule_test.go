@@ -70,7 +70,7 @@ func TestARateQueuesForATenthOfASecondAndThenDrops(t *testing.T) {
 		t.Fatalf("%d packets of 100 passed, want 11", passed)
 	}
 	if at, ok := s.next(r, 1000, now.Add(time.Second)); !ok || at.Sub(now) != time.Second+10*time.Millisecond {
-		t.Fatal("an idle link did not recover")
+		t.Fatal("an idle shaper did not recover")
 	}
 }
 

@@ -1,7 +1,7 @@
-// Package wan carries packets between regions, with the delay, jitter, loss
-// and bandwidth that each direction of each link is given. It is a router in
-// user space, because many kernels come without the netem queueing discipline:
-// one TUN device in each region's namespace, whole IP packets through it.
+// Package wan carries packets between regions, with a configurable delay, jitter, loss
+// and bandwidth for each direction. It is a router in user space, because many kernels
+// lack the netem queueing discipline. It reads and writes whole IP packets through a TUN
+// device in each region's namespace.
 package wan
 
 import (
@@ -31,29 +31,31 @@ import (
 const (
 	device = "wan0"
 	mtu    = 1500
-	// queued packets of one direction: 6 MB of full ones, 0.3 s at 160 Mbit/s.
+	// queued is the maximum number of waiting packets in one direction. At full size they
+	// are 6 MB, or 0.3 s at 160 Mbit/s.
 	queued = 4096
-	// maxTable bounds a table sent to the router: far above any lab's.
+	// maxTable limits the size of a table that is sent to the router. Real tables are far
+	// smaller.
 	maxTable = 1 << 20
 )
 
-// A Table is what every link does, and which regions are cut off from all
-// others. A link that is not named passes everything on at once.
+// A Table has the rule of each direction, and the regions that are cut off from all
+// others. A direction without a rule forwards everything at once.
 type Table struct {
-	Links map[string]Rule `json:"links,omitempty"` // by Link
+	Rules map[string]Rule `json:"links,omitempty"` // by Direction
 	Cut   map[string]bool `json:"cut,omitempty"`   // by region
 	Seed  uint64          `json:"seed,omitempty"`  // of loss and jitter
 }
 
-// Link names the direction from one region to another.
-func Link(from, to string) string { return from + ">" + to }
+// Direction names the direction from one region to another.
+func Direction(from, to string) string { return from + ">" + to }
 
 // Count is what one direction has carried and dropped since the router began.
 type Count struct {
 	Packets uint64 `json:"packets"`
 	Bytes   uint64 `json:"bytes"`
 	Lost    uint64 `json:"lost"`    // by rule or cut
-	Dropped uint64 `json:"dropped"` // for want of room
+	Dropped uint64 `json:"dropped"` // because the queue was full
 }
 
 // Status is what the router answers.
@@ -68,7 +70,7 @@ type packet struct {
 	data []byte
 }
 
-// A direction is one direction between two regions.
+// A direction carries the packets from one region to another.
 type direction struct {
 	out   *os.File // the far region's device
 	queue chan packet
@@ -104,18 +106,18 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 		if err != nil {
 			return fmt.Errorf("device of region %s: %w", region.Name, err)
 		}
-		defer f.Close() //nolint:errcheck // the device goes with it
+		defer f.Close() //nolint:errcheck // this also removes the device
 		r.devices = append(r.devices, f)
 	}
 	for i, from := range lab.Regions {
 		for j, to := range lab.Regions {
 			if i != j {
-				r.directions[Link(from.Name, to.Name)] = &direction{out: r.devices[j], queue: make(chan packet, queued)}
+				r.directions[Direction(from.Name, to.Name)] = &direction{out: r.devices[j], queue: make(chan packet, queued)}
 			}
 		}
 	}
 	r.apply()
-	for _, region := range lab.Regions { // a route only leads somewhere now
+	for _, region := range lab.Regions { // routes can be added only when the devices exist
 		if err := r.connect(region); err != nil {
 			return fmt.Errorf("routes of region %s: %w", region.Name, err)
 		}
@@ -162,13 +164,13 @@ func (r *router) read(from plan.Region, device *os.File) {
 			return
 		}
 		if n < 20 || buffer[0]>>4 != 4 {
-			continue // only IPv4 has a plan
+			continue // the lab has only IPv4 addresses
 		}
 		to, ok := r.lab.At(netip.AddrFrom4([4]byte(buffer[16:20])))
 		if !ok || to == from {
 			continue
 		}
-		r.directions[Link(from.Name, to.Name)].accept(buffer[:n], time.Now())
+		r.directions[Direction(from.Name, to.Name)].accept(buffer[:n], time.Now())
 	}
 }
 
@@ -193,8 +195,8 @@ func (d *direction) accept(data []byte, now time.Time) {
 	}
 }
 
-// deliver writes packets into the far region, each at its time. What was on
-// its way when the link was cut does not arrive.
+// deliver writes each packet to the destination region when it is due. Packets that are
+// on their way when a region is cut off are lost.
 func (d *direction) deliver(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -225,7 +227,7 @@ func (d *direction) deliver(ctx context.Context) {
 	}
 }
 
-// ServeHTTP answers GET with a Status, and PUT of a Table by obeying it.
+// ServeHTTP returns the Status for a GET, and applies the Table of a PUT.
 func (r *router) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if req.Method == http.MethodPut {
 		var t Table
@@ -247,11 +249,11 @@ func (r *router) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		status.Counts[name] = Count{Packets: d.packets.Load(), Bytes: d.bytes.Load(), Lost: d.lost.Load(), Dropped: d.dropped.Load()}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(status) //nolint:errcheck,errchkjson // the asker went away
+	json.NewEncoder(w).Encode(status) //nolint:errcheck,errchkjson // the client is gone
 }
 
 func (r *router) set(t Table) error {
-	for name, rule := range t.Links {
+	for name, rule := range t.Rules {
 		if r.directions[name] == nil {
 			return fmt.Errorf("link %s: %w", name, plan.ErrUnknown)
 		}
@@ -292,16 +294,16 @@ func (r *router) load() error {
 	return nil
 }
 
-// apply gives each direction its rule. Losses follow the seed from here on.
+// apply gives each direction its rule. It also restarts the random losses from the seed.
 func (r *router) apply() {
 	for i, from := range r.lab.Regions {
 		for j, to := range r.lab.Regions {
-			d := r.directions[Link(from.Name, to.Name)]
+			d := r.directions[Direction(from.Name, to.Name)]
 			if d == nil {
 				continue
 			}
 			d.mu.Lock()
-			d.rule = r.table.Links[Link(from.Name, to.Name)]
+			d.rule = r.table.Rules[Direction(from.Name, to.Name)]
 			d.cut = r.table.Cut[from.Name] || r.table.Cut[to.Name]
 			d.shaper = shaper{rng: rand.New(rand.NewPCG(r.table.Seed, uint64(i)<<32|uint64(j))), last: d.shaper.last}
 			d.mu.Unlock()
@@ -331,7 +333,7 @@ func open(region plan.Region) (f *os.File, err error) {
 	return f, err
 }
 
-// connect leads a region's traffic for all others into its device.
+// connect routes a region's traffic for all other regions through its device.
 func (r *router) connect(region plan.Region) error {
 	lines := []string{fmt.Sprintf("link set %s mtu %d up", device, mtu)}
 	for _, other := range r.lab.Regions {
@@ -344,10 +346,10 @@ func (r *router) connect(region plan.Region) error {
 	return netns.IP(region.Namespace(), lines...)
 }
 
-// Get asks the router of a lab how it is.
+// Get returns the status of a lab's router.
 func Get(ctx context.Context, dir string) (Status, error) { return call(ctx, dir, http.MethodGet, nil) }
 
-// Set gives it a new table.
+// Set sends a new table to the router.
 func Set(ctx context.Context, dir string, t Table) (Status, error) {
 	return call(ctx, dir, http.MethodPut, t)
 }
@@ -373,7 +375,7 @@ func call(ctx context.Context, dir, method string, body any) (Status, error) {
 	}
 	defer resp.Body.Close() //nolint:errcheck // read only
 	if resp.StatusCode != http.StatusOK {
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096)) //nolint:errcheck // what there is of it
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096)) //nolint:errcheck // a partial text is good enough
 		return Status{}, fmt.Errorf("router between regions: %s", reason)
 	}
 	var s Status
