@@ -23,7 +23,7 @@ func slowly(t *testing.T) Config {
 	return cfg
 }
 
-// wholeHistory looks whether each step of a history has the load of its time.
+// wholeHistory checks that each step of a history has the load of its time.
 func wholeHistory(t *testing.T, s *service, missing int) {
 	t.Helper()
 	holes := 0
@@ -40,8 +40,8 @@ func wholeHistory(t *testing.T, s *service, missing int) {
 	}
 }
 
-// Whatever a machine's clock says when a predictor starts, it goes on with the stored
-// history, and forecasts for the time that those who tell the load have.
+// Whatever the machine's clock says at the start, a predictor continues with the stored
+// history and forecasts by the clock of the load's source.
 func TestAWrongClockAtTheStart(t *testing.T) {
 	for _, off := range []time.Duration{10 * time.Second, time.Hour, 25 * time.Hour, 30 * 365 * day} {
 		for _, ahead := range []time.Duration{off, -off} {
@@ -64,16 +64,16 @@ func TestAWrongClockAtTheStart(t *testing.T) {
 						if down {
 							pass(2 * time.Minute)
 							if got := s.published(); off > maxOff && got != 0 {
-								t.Errorf("told %v, and nobody has said what time it is", got)
+								t.Errorf("published %v before the source reported its time", got)
 							}
 							source.set(func() { source.err = nil })
 						}
 						pass(2 * time.Minute)
 						now := daily(time.Now().Add(ahead))
 						if got := s.published(); got < now || got > 1.2*now {
-							t.Errorf("told %v at a load of %v", got, now)
+							t.Errorf("published %v at a load of %v", got, now)
 						}
-						stop() // what it owned is read now
+						stop() // the fields that Run owns can be read after this
 						wholeHistory(t, s, 5)
 					})
 				})
@@ -82,8 +82,8 @@ func TestAWrongClockAtTheStart(t *testing.T) {
 	}
 }
 
-// The time of those who tell the load can change while a predictor runs: its machine
-// was suspended, or their clocks were set.
+// The difference from the source's clock can change while a predictor runs, if its
+// machine is suspended or the source's clock is set.
 func TestTheTimeChangesWhileItRuns(t *testing.T) {
 	for _, c := range []struct {
 		ahead   time.Duration
@@ -101,18 +101,18 @@ func TestTheTimeChangesWhileItRuns(t *testing.T) {
 					before := s.published()
 					pass(5 * time.Second)
 					if got := s.published(); got < before/2 {
-						t.Fatalf("told %v after %v", got, before)
+						t.Fatalf("published %v after %v", got, before)
 					}
 				}
 				pass(10 * time.Minute)
 				if got, now := s.published(), daily(time.Now().Add(c.ahead)); got < now {
-					t.Errorf("told %v at a load of %v", got, now)
+					t.Errorf("published %v at a load of %v", got, now)
 				}
 				if errs := testutil.ToFloat64(s.m.errors.WithLabelValues(errorState)); errs != 0 {
 					t.Errorf("%v errors of the stored state", errs)
 				}
-				stop()           // what it owned is read now
-				if c.ahead < 0 { // what was after the new time has gone, and nothing else
+				stop()           // the fields that Run owns can be read after this
+				if c.ahead < 0 { // only the steps after the new time are removed
 					if n := s.history.samples(); n < 3*288-100 {
 						t.Errorf("%d samples are left", n)
 					}

@@ -158,8 +158,8 @@ func run(t *testing.T, cfg Config) *running {
 	return r
 }
 
-// told is the load that KEDA gets.
-func (r *running) told() float64 {
+// published is the load that KEDA gets.
+func (r *running) published() float64 {
 	r.t.Helper()
 	ref := &keda.ScaledObjectRef{Name: "edge", Namespace: "live", ScalerMetadata: map[string]string{"targetSize": "100"}}
 	got, err := r.keda.GetMetrics(r.t.Context(), &keda.GetMetricsRequest{ScaledObjectRef: ref, MetricName: keda.MetricName})
@@ -203,11 +203,11 @@ func errorsOf(kind string) string {
 func (r *running) agesToNothing(fade time.Duration, meanwhile func()) {
 	r.t.Helper()
 	begun := time.Now()
-	most, asked := r.told(), begun
+	most, asked := r.published(), begun
 	last := most
 	for last > 0 {
 		asking := time.Now()
-		now := r.told()
+		now := r.published()
 		answered := time.Now()
 		most = max(most, now)
 		if fell, may := last-now, most*answered.Sub(asked).Seconds()/fade.Seconds(); fell > may*1.01+1e-6 {
@@ -249,9 +249,9 @@ func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
 	cfg.Ageing = signal.Ageing{Fresh: 2 * time.Second, Fade: 2 * time.Second}
 	cfg.Demand.Prometheus, cfg.Demand.Timeout, cfg.Demand.Complete = "http://"+prom.address, 300*time.Millisecond, "min(up)"
 	r := run(t, cfg)
-	until(t, "1000 is published", func() bool { return r.told() >= 1000 })
+	until(t, "1000 is published", func() bool { return r.published() >= 1000 })
 	load.Store(1500)
-	until(t, "more is published", func() bool { return r.told() >= 1500 })
+	until(t, "more is published", func() bool { return r.published() >= 1500 })
 	r.callAdapter()
 
 	prom.signal(syscall.SIGSTOP)
@@ -260,7 +260,7 @@ func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
 		t.Error("a paused Prometheus is not counted")
 	}
 	prom.signal(syscall.SIGCONT)
-	until(t, "it is published again", func() bool { return r.told() >= 1500 })
+	until(t, "it is published again", func() bool { return r.published() >= 1500 })
 
 	prom.kill()
 	var garbage *http.Server
@@ -277,7 +277,7 @@ func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
 	until(t, "garbage is counted", func() bool { return r.metric(errorsOf("garbage")) >= 1 })
 	_ = garbage.Close()
 	prom.start()
-	until(t, "it is published in the end", func() bool { return r.told() >= 1500 })
+	until(t, "it is published in the end", func() bool { return r.published() >= 1500 })
 
 	r.stop()
 	h, err := readSnapshot(cfg.State, "local "+r.p.source.String(), cfg.Step, 0)

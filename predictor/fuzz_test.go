@@ -167,8 +167,8 @@ func FuzzPlacedHistory(f *testing.F) {
 			t.Fatalf("%d filled, %d samples of %d, %v where %v was", filled, got, len(s.history.load), s.history.load[knownAt], known)
 		}
 		s.learn()
-		if err := s.told.Check(); err != nil || s.told.At.IsZero() || s.told.Load > 1e3*forecast.MaxLoad {
-			t.Fatalf("published %+v: %v", s.told, err)
+		if err := s.newest.Check(); err != nil || s.newest.At.IsZero() || s.newest.Load > 1e3*forecast.MaxLoad {
+			t.Fatalf("published %+v: %v", s.newest, err)
 		}
 		back, err := decodeHistory(s.history.encode("x"), "x", time.Minute, 0)
 		if err != nil || back.samples() != s.history.samples() {

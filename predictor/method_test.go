@@ -94,7 +94,7 @@ func TestAQuantileKnowsWhatAPodCarries(t *testing.T) {
 	if got := p.Want(1000); got != 1000 {
 		t.Errorf("wanted %v for a load of 1000", got)
 	}
-	p.Tell(50, 0)
+	p.SetFleet(50, 0)
 	if got := p.Want(1000); got != 2000 {
 		t.Errorf("wanted %v where a pod carries half of what is configured", got)
 	}

@@ -15,9 +15,9 @@ type planner interface {
 	// Want adds the load of the tick that has just ended, and returns the load for
 	// which capacity is needed. NaN means that the load is not known.
 	Want(load float64) float64
-	// Tell sets the learnt load per pod, and the number of pods that serve; 0: not
+	// SetFleet sets the learnt load per pod, and the number of pods that serve; 0: not
 	// known.
-	Tell(perPod float64, ready int)
+	SetFleet(perPod float64, ready int)
 }
 
 // newPlanner returns the capacity policy if the load per pod is configured, otherwise
@@ -43,9 +43,9 @@ type peak struct {
 
 func (*peak) Fit([]float64) {}
 
-// Tell increases the load if a pod can carry less than configured, because the
+// SetFleet increases the load if a pod can carry less than configured, because the
 // autoscaler divides by the configured value.
-func (p *peak) Tell(perPod float64, _ int) {
+func (p *peak) SetFleet(perPod float64, _ int) {
 	if perPod > 0 && p.perPod > 0 {
 		p.more = p.perPod / perPod
 	}
@@ -75,8 +75,8 @@ type pods struct {
 	ready  int     // pods that serve; 0: not known
 }
 
-// Tell sets what is known about the fleet.
-func (p *pods) Tell(perPod float64, ready int) {
+// SetFleet sets what is known about the fleet.
+func (p *pods) SetFleet(perPod float64, ready int) {
 	p.perPod, p.ready = perPod, ready
 	p.policy.SetPerPod(perPod)
 }

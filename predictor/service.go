@@ -29,24 +29,24 @@ type service struct {
 	m      *metrics
 
 	// Owned by Run.
-	ahead    time.Duration // of counted's time is the time of day
-	sure     bool          // those who tell the load have said what time it is
-	aside    bool          // the stored history is not used: by this clock it is of the future
-	engine   *engine
-	history  *history
-	calendar calendar
-	due      time.Time // the next step that needs a sample
-	owed     time.Time // first step that was not read, but may be read later; zero: none
-	owedAt   time.Time // do not try that before this time
-	failures int       // failed readings in a row
-	notAt    time.Time // do not read the demand before this time
-	fleetBad int       // failed readings of the fleet in a row
-	stored   time.Time // when the state was last stored
-	learnt   bool      // the history has been fitted
+	ahead         time.Duration // the time of day minus the time of counted
+	clockKnown    bool          // the source has reported its time
+	stateDeferred bool          // the stored history is not used yet, because it seems to be from the future
+	engine        *engine
+	history       *history
+	calendar      calendar
+	due           time.Time // the next step that needs a sample
+	gapFrom       time.Time // first step that was not read, but may be read later; zero: none
+	refillAt      time.Time // do not try that before this time
+	failures      int       // failed readings in a row
+	retryAt       time.Time // do not read the demand before this time
+	fleetBad      int       // failed readings of the fleet in a row
+	stored        time.Time // when the state was last stored
+	learnt        bool      // the history has been fitted
 
-	mu   sync.Mutex      // guards the fields below
-	told signal.Forecast // newest forecast for autoscalers; At is a time of counted
-	load float64         // load of its sample
+	mu     sync.Mutex      // guards the fields below
+	newest signal.Forecast // newest forecast for autoscalers; At is by the clock of counted
+	load   float64         // load of its sample
 }
 
 // of identifies the source of a stored history.
@@ -67,9 +67,9 @@ func newService(cfg Config, source demand.Source, leads func() bool, log *slog.L
 // forecast that still counts at its age.
 func (s *service) wanted() (load, share float64) {
 	s.mu.Lock()
-	told := s.told
+	newest := s.newest
 	s.mu.Unlock()
-	return s.cfg.Ageing.Value(told, counted())
+	return s.cfg.Ageing.Value(newest, counted())
 }
 
 // published returns the load that autoscalers get.
@@ -86,22 +86,22 @@ func (s *service) published() float64 {
 func (s *service) current() (load float64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.load, !s.told.At.IsZero() && counted().Sub(s.told.At) < s.cfg.Ageing.Fresh
+	return s.load, !s.newest.At.IsZero() && counted().Sub(s.newest.At) < s.cfg.Ageing.Fresh
 }
 
 // age returns the age of the newest sample, in seconds.
 func (s *service) age() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.told.At.IsZero() {
+	if s.newest.At.IsZero() {
 		return never
 	}
-	return counted().Sub(s.told.At).Seconds()
+	return counted().Sub(s.newest.At).Seconds()
 }
 
 // Run reads the demand in every tick until ctx ends, then stores the state.
 func (s *service) Run(ctx context.Context) error {
-	if s.ask(ctx); !s.follow(ctx) {
+	if s.askTime(ctx); !s.followClock(ctx) {
 		s.open(ctx, s.now())
 	}
 	for {
@@ -122,23 +122,23 @@ func (s *service) Run(ctx context.Context) error {
 // open loads the stored history, and reads the missing part from the source.
 func (s *service) open(ctx context.Context, now time.Time) {
 	s.look()
-	s.goOn(ctx, now, s.stow(s.dueAt(now)))
+	s.continueFrom(ctx, now, s.loadStored(s.dueAt(now)))
 }
 
 // dueAt returns the first step after a time. The sample of the step before may already exist.
 func (s *service) dueAt(now time.Time) time.Time { return now.Truncate(s.cfg.Step).Add(s.cfg.Step) }
 
-// goOn continues from a history, which may be nil, and reads the missing part up to now.
-func (s *service) goOn(ctx context.Context, now time.Time, h *history) {
+// continueFrom takes over a history, which may be nil, and reads the missing part up to now.
+func (s *service) continueFrom(ctx context.Context, now time.Time, h *history) {
 	s.due = s.dueAt(now)
 	begin := s.due.Add(-time.Duration(s.cfg.length()) * s.cfg.Step)
-	s.owed, s.owedAt, s.notAt, s.learnt = begin, time.Time{}, time.Time{}, false
+	s.gapFrom, s.refillAt, s.retryAt, s.learnt = begin, time.Time{}, time.Time{}, false
 	if h != nil {
 		h.cut(s.due)
 	}
 	if h != nil && len(h.load) > 0 && h.next.After(begin) {
 		s.history.load, s.history.known, s.history.next = h.load, h.known, h.next
-		s.owed = h.next
+		s.gapFrom = h.next
 	} else {
 		s.history.load, s.history.known, s.history.next = nil, nil, begin
 	}
@@ -148,9 +148,9 @@ func (s *service) goOn(ctx context.Context, now time.Time, h *history) {
 	s.stored = now
 }
 
-// stow loads the stored history, if it is recent enough; otherwise it returns nil.
-func (s *service) stow(due time.Time) *history {
-	s.aside = false
+// loadStored loads the stored history, if it is recent enough; otherwise it returns nil.
+func (s *service) loadStored(due time.Time) *history {
+	s.stateDeferred = false
 	if s.cfg.State == "" {
 		return nil
 	}
@@ -163,8 +163,8 @@ func (s *service) stow(due time.Time) *history {
 		s.m.errors.WithLabelValues(errorState).Inc()
 		s.log.Warn("could not use the stored state; reading the history again", "path", s.cfg.State, "err", err)
 		return nil
-	case h.next.Sub(due) > maxOff && !s.sure:
-		s.aside = true
+	case h.next.Sub(due) > maxOff && !s.clockKnown:
+		s.stateDeferred = true
 		s.log.Warn("the stored state is from the future; keeping it until the source of the load has reported the time of day", "path", s.cfg.State, "until", h.next)
 		return nil
 	case h.next.Sub(due) > maxOff:
@@ -213,39 +213,39 @@ func (s *service) look() {
 func (s *service) tick(ctx context.Context, at time.Time) {
 	s.look()
 	s.pass(at)
-	if at.Before(s.notAt) {
-		s.tell(at, math.NaN())
+	if at.Before(s.retryAt) {
+		s.publish(at, math.NaN())
 		return
 	}
 	y, of, err := s.read(ctx, at)
-	if s.follow(ctx) {
-		return // what was read is of another time
+	if s.followClock(ctx) {
+		return // the sample was requested for the wrong time
 	}
 	if err != nil {
 		if ctx.Err() != nil {
 			return
 		}
 		s.failed(at, err)
-		s.tell(at, math.NaN())
+		s.publish(at, math.NaN())
 		return
 	}
-	s.failures, s.notAt = 0, time.Time{}
+	s.failures, s.retryAt = 0, time.Time{}
 	s.m.load.Set(y)
 	if of.Equal(s.due) {
 		s.step(y)
 	}
-	s.see(ctx, of, y)
-	if !s.owed.IsZero() && !at.Before(s.owedAt) {
+	s.observeFleet(ctx, of, y)
+	if !s.gapFrom.IsZero() && !at.Before(s.refillAt) {
 		s.refill(ctx, at)
 	}
-	s.tell(of, y)
+	s.publish(of, y)
 	if at.Sub(s.stored) >= s.cfg.StateEvery {
 		s.store(at)
 	}
 }
 
-// see learns the load per pod. Without an answer, the last estimate stays.
-func (s *service) see(ctx context.Context, at time.Time, load float64) {
+// observeFleet learns the load per pod. Without an answer, the last estimate stays.
+func (s *service) observeFleet(ctx context.Context, at time.Time, load float64) {
 	if s.fleet == nil {
 		return
 	}
@@ -257,13 +257,13 @@ func (s *service) see(ctx context.Context, at time.Time, load float64) {
 	} else {
 		s.fleetBad = 0
 	}
-	s.carries(ready)
+	s.applyPerPod(ready)
 }
 
-func (s *service) carries(ready int) {
+func (s *service) applyPerPod(ready int) {
 	perPod := s.fleet.perPod.Load()
 	s.m.perPod.Set(perPod)
-	s.engine.plan.Tell(perPod, ready)
+	s.engine.plan.SetFleet(perPod, ready)
 }
 
 // recall learns the load per pod from the time before this process started.
@@ -275,7 +275,7 @@ func (s *service) recall(ctx context.Context) {
 	if err != nil {
 		s.fleetFailed(err)
 	}
-	s.carries(0)
+	s.applyPerPod(0)
 	s.log.Info("load per pod", "configured", s.cfg.Plan.PerPod, "steps", steps, "learnt", s.fleet.perPod.Load())
 }
 
@@ -289,8 +289,8 @@ func (s *service) fleetFailed(err error) {
 // pass records a missing sample if the next step is already due.
 func (s *service) pass(at time.Time) {
 	for !at.Before(s.due.Add(s.cfg.Step)) {
-		if s.owed.IsZero() {
-			s.owed = s.due
+		if s.gapFrom.IsZero() {
+			s.gapFrom = s.due
 		}
 		s.m.missing.Inc()
 		s.step(math.NaN())
@@ -323,8 +323,8 @@ func (s *service) step(y float64) {
 	s.m.show(s.engine)
 }
 
-// longestPause between two attempts to read the demand: a source that works again is
-// soon asked again, even if steps are long.
+// longestPause limits the pause between two attempts to read the demand, so that a source
+// that has recovered is soon used again, even if steps are long.
 const longestPause = time.Minute
 
 // failed counts an error and sets the time of the next attempt. The pause doubles
@@ -335,35 +335,35 @@ func (s *service) failed(at time.Time, err error) {
 	kind := demand.KindOf(err)
 	s.m.errors.WithLabelValues(string(kind)).Inc()
 	wait := max(min(s.cfg.Tick<<min(s.failures-1, 16), s.cfg.Step, longestPause), s.cfg.Tick)
-	s.notAt = at.Add(wait - time.Duration(rand.Int64N(int64(wait/2)+1)))
+	s.retryAt = at.Add(wait - time.Duration(rand.Int64N(int64(wait/2)+1)))
 	if s.failures&(s.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
 		s.log.Warn("could not read the demand; the published forecast is getting older", "kind", string(kind), "failures", s.failures, "err", err)
 	}
 }
 
-// tell updates the load for autoscalers after a sample. If the sample is missing, the
+// publish updates the load for autoscalers after a sample. If the sample is missing, the
 // load is not lowered; it only ages.
-func (s *service) tell(at time.Time, y float64) {
+func (s *service) publish(at time.Time, y float64) {
 	want := s.engine.plan.Want(y)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}
 	if math.IsNaN(y) {
-		f = signal.Forecast{Load: max(want, s.told.Load), At: s.told.At}
+		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}
 	}
 	if err := f.Check(); err != nil {
 		s.log.Error("ignored an invalid forecast", "err", err)
 		return
 	}
-	s.told = f
+	s.newest = f
 	if !math.IsNaN(y) {
 		s.load = y
 	}
 }
 
 const (
-	// owedEvery is how often missing history is requested again, in steps.
-	owedEvery = 2
+	// refillEvery is how often missing history is requested again, in steps.
+	refillEvery = 2
 	// learnPause limits the time spent on learning: the pause before the history is
 	// learnt again is this many times as long as learning took. Samples are missed
 	// while learning, and would otherwise start it again at once.
@@ -374,11 +374,11 @@ const (
 // history again.
 func (s *service) refill(ctx context.Context, now time.Time) {
 	end := s.history.next.Add(-s.cfg.Step)
-	if s.owed.IsZero() {
+	if s.gapFrom.IsZero() {
 		return
 	}
 	begin := s.history.begin()
-	from := s.owed
+	from := s.gapFrom
 	if from.Before(begin) {
 		from = begin
 	}
@@ -390,7 +390,7 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 			s.log.Info("no history to learn from", "from", from, "err", err)
 		case err != nil:
 			if ctx.Err() == nil {
-				s.owedAt = now.Add(owedEvery * s.cfg.Step)
+				s.refillAt = now.Add(refillEvery * s.cfg.Step)
 				s.m.errors.WithLabelValues(string(demand.KindOf(err))).Inc()
 				s.log.Warn("could not read the history; retrying later", "from", from, "err", err)
 			}
@@ -404,11 +404,11 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 			}
 		}
 	}
-	s.owed = time.Time{}
+	s.gapFrom = time.Time{}
 	if !s.learnt {
 		begun := time.Now()
 		s.learn()
-		s.owedAt = now.Add(learnPause * time.Since(begun))
+		s.refillAt = now.Add(learnPause * time.Since(begun))
 	}
 }
 
@@ -442,17 +442,17 @@ func (s *service) learn() {
 	s.m.history.Set(float64(s.history.samples()))
 	s.m.show(s.engine)
 	s.mu.Lock()
-	fresh := s.told.At.IsZero()
+	fresh := s.newest.At.IsZero()
 	s.mu.Unlock()
 	if last := s.history.last(); fresh && !last.IsZero() { // after a restart, continue with the last known load
-		s.tell(last, s.history.load[s.history.place(last)])
+		s.publish(last, s.history.load[s.history.place(last)])
 	}
 }
 
 // store writes the history to its file.
 func (s *service) store(now time.Time) {
 	s.stored = now
-	if s.cfg.State == "" || !s.sure || s.history.samples() == 0 {
+	if s.cfg.State == "" || !s.clockKnown || s.history.samples() == 0 {
 		return
 	}
 	s.history.trim()

@@ -28,7 +28,7 @@ type fake struct {
 	load    func(at time.Time) float64
 	err     error         // of Now
 	past    error         // of History
-	ahead   time.Duration // its clock, of that which counts
+	ahead   time.Duration // how far its clock is ahead of counted
 	asked   int
 	history int
 

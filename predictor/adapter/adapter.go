@@ -48,7 +48,7 @@ type Config struct {
 	Open       bool   `yaml:"open" help:"let every client read the metrics, without asking Kubernetes; only on loopback"`
 }
 
-// Validate refuses what cannot work.
+// Validate returns an error if the configuration cannot work.
 func (c Config) Validate() error {
 	var errs []error
 	if (c.Cert == "") != (c.Key == "") {
@@ -84,7 +84,7 @@ type Server struct {
 }
 
 // Listen opens the listener. Serve answers requests.
-func Listen(ctx context.Context, cfg Config, region string, told Published, log *slog.Logger) (*Server, error) {
+func Listen(ctx context.Context, cfg Config, region string, published Published, log *slog.Logger) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func Listen(ctx context.Context, cfg Config, region string, told Published, log 
 	protocols.SetHTTP1(true)
 	log.Info("external metrics listener", "address", ln.Addr().String(), "open", cfg.Open)
 	return &Server{listener: ln, guard: g, http: &http.Server{
-		Handler: newHandler(g, metrics{region, told}), TLSConfig: secure, Protocols: &protocols,
+		Handler: newHandler(g, metrics{region, published}), TLSConfig: secure, Protocols: &protocols,
 		MaxHeaderBytes: maxHeader, ReadHeaderTimeout: headerWithin, ReadTimeout: requestWithin, WriteTimeout: requestWithin, IdleTimeout: idleWithin,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}}, nil

@@ -84,18 +84,18 @@ func TestOnlyPlainJSONIsServed(t *testing.T) {
 }
 
 func TestLoads(t *testing.T) {
-	for want, told := range map[string]Published{
+	for want, published := range map[string]Published{
 		`"value":"0"`:  {Predicted: func() float64 { return 0 }},
 		`"value":"1"`:  {Predicted: func() float64 { return 0.9999 }}, // never less than the load
 		`"value":"1P"`: {Predicted: func() float64 { return 1e300 }},
 		`the load of region eu is not known at present","reason":"ServiceUnavailable","code":503`: {Load: func() (float64, bool) { return 0, false }},
 	} {
 		name := MetricName
-		if told.Load != nil {
+		if published.Load != nil {
 			name = LoadName
 		}
 		w := httptest.NewRecorder()
-		newHandler(nil, metrics{"eu", told}).ServeHTTP(w, request(t, groupPath+"/namespaces/live/"+name))
+		newHandler(nil, metrics{"eu", published}).ServeHTTP(w, request(t, groupPath+"/namespaces/live/"+name))
 		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%d %s, want %s", w.Code, w.Body, want)
 		}

@@ -231,7 +231,7 @@ func (a *authority) of(name string, groups ...string) *tls.Certificate {
 	return a.issue(func(c *x509.Certificate) { c.Subject = pkix.Name{CommonName: name, Organization: groups} })
 }
 
-// A served is a server that runs until the test ends, or stop.
+// A served is a server that runs until the test ends or stop is called.
 type served struct {
 	t    *testing.T
 	url  string
@@ -240,10 +240,10 @@ type served struct {
 
 var steady = Published{Predicted: func() float64 { return 1500.5 }, Load: func() (float64, bool) { return 7, true }}
 
-func serve(t *testing.T, cfg Config, told Published) *served {
+func serve(t *testing.T, cfg Config, published Published) *served {
 	t.Helper()
 	cfg.Listen = "127.0.0.1:0"
-	s, err := Listen(t.Context(), cfg, "eu", told, slog.New(slog.DiscardHandler))
+	s, err := Listen(t.Context(), cfg, "eu", published, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 // such requests.
 const (
 	askWithin = 10 * time.Second
-	askRate   = 100 // a second, of each kind of question
+	askRate   = 100 // per second, for each kind of request
 	askBurst  = 200
 )
 

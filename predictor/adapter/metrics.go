@@ -13,8 +13,8 @@ import (
 
 // metrics are the two metrics of a region. They are the same in every namespace.
 type metrics struct {
-	region string
-	told   Published
+	region    string
+	published Published
 }
 
 // answer returns one of the metrics. For the predicted load, 0 means that there is no
@@ -31,10 +31,10 @@ func (m metrics) answer(name, query string) ([]byte, error) {
 	}
 	var load float64
 	if name == MetricName {
-		load = m.told.Predicted()
+		load = m.published.Predicted()
 	} else {
 		var known bool
-		if load, known = m.told.Load(); !known {
+		if load, known = m.published.Load(); !known {
 			return nil, refusal(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "the load of region %s is not known at present", m.region)
 		}
 	}

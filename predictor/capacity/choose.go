@@ -17,7 +17,7 @@ const (
 	// dearest limits the learnt price, in multiples of the usual number of pods. If
 	// shortages come as a surprise, no price prevents them.
 	dearest = 60
-	// usualOver is over about how many ticks the usual number of pods is averaged.
+	// usualOver is about how many ticks the usual number of pods is averaged over.
 	usualOver = 5000
 )
 

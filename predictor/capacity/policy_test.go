@@ -284,7 +284,7 @@ func TestNeverDearerThanAReactiveAutoscaler(t *testing.T) {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
 	for _, kind := range sim.MadeKinds() {
-		y, err := sim.Made(kind, 2) // another seed than the one with which the policy was developed
+		y, err := sim.Made(kind, 2) // not the seed with which the policy was developed
 		if err != nil {
 			t.Fatal(err)
 		}

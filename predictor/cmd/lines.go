@@ -36,7 +36,7 @@ type lineOpening struct {
 	History  []float64 `json:"history"`
 }
 
-// A later line.
+// A lineQuestion is a line after the first one.
 type lineQuestion struct {
 	Origin *int       `json:"origin"`
 	Y      []*float64 `json:"y"` // null: the sample is missing

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/study/sim"
 )
 
-// metricTicks is the number of ticks of which a replay's metric is the mean.
+// metricTicks is the number of ticks over which a replay's metric is averaged.
 const metricTicks = 4
 
 // ticksOf computes the load of each tick from the running mean of four ticks: the new

@@ -10,20 +10,20 @@ import (
 )
 
 const (
-	// maxClocks bounds what is kept: a hundred clocks say as well as all what time it is.
+	// maxClocks limits the stored readings. A hundred are enough for a good median.
 	maxClocks = 100
-	// maxAhead is more than a machine is off that begins with 1970 at each start.
+	// maxAhead is the largest plausible difference. It allows for a machine whose clock
+	// starts at 1970 after each boot.
 	maxAhead = 100 * 365 * 24 * time.Hour
 )
 
-// clocks are how far those who answered are ahead of steady's time.
+// clocks records how far the clocks of servers are ahead of the time of package steady.
 type clocks struct {
 	mu    sync.Mutex // guards the field below
 	ahead []time.Duration
 }
 
-// hear takes the Date of an answer. One without a Date counts as an answer by this
-// machine's clock.
+// hear records the Date header of a response. Without one, it uses this machine's clock.
 func (c *clocks) hear(date string, asked, answered time.Time) {
 	from, to := steady.Nano(asked), steady.Nano(answered)
 	said, count := answered, time.Unix(0, to)
@@ -41,7 +41,7 @@ func (c *clocks) hear(date string, asked, answered time.Time) {
 	}
 }
 
-// median is what was heard since the last call.
+// median returns the median of the differences that were recorded since the last call.
 func (c *clocks) median() (median time.Duration, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

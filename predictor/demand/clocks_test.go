@@ -11,7 +11,7 @@ import (
 func TestThoseWhoAnswerSayWhatTimeItIs(t *testing.T) {
 	for name, c := range map[string]struct {
 		ahead []time.Duration // of each edge
-		date  string          // instead, if it is not empty; "-": none
+		date  string          // a Date header to send instead, if not empty; "-": no header
 		want  time.Duration
 		none  bool
 	}{

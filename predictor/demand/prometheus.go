@@ -193,28 +193,28 @@ func partial(warnings v1.Warnings) error {
 // explain adds the kind and advice to an error.
 func (p *prometheus) explain(ctx context.Context, err error) error {
 	what := "Prometheus at " + p.cfg.Prometheus
-	var told *v1.Error
-	if !errors.As(err, &told) {
+	var apiErr *v1.Error
+	if !errors.As(err, &apiErr) {
 		if strings.Contains(err.Error(), "JSON") || strings.Contains(err.Error(), "json") || strings.Contains(err.Error(), "unmarshal") {
 			return errorf(Garbage, "%s does not return the JSON of its API; check the URL: %s", what, short(err.Error()))
 		}
 		return because(ctx, err, what)
 	}
-	switch told.Type {
+	switch apiErr.Type {
 	case v1.ErrBadResponse:
-		return errorf(Garbage, "%s does not answer like its API; check the URL: %s", what, short(told.Msg))
+		return errorf(Garbage, "%s does not answer like its API; check the URL: %s", what, short(apiErr.Msg))
 	case v1.ErrTimeout, v1.ErrCanceled:
-		return errorf(Slow, "%s has cancelled the query: %s", what, short(told.Msg))
+		return errorf(Slow, "%s has cancelled the query: %s", what, short(apiErr.Msg))
 	case v1.ErrBadData, v1.ErrExec:
-		return errorf(Refused, "%s refuses the query: %s %s", what, short(told.Msg), short(told.Detail))
+		return errorf(Refused, "%s refuses the query: %s %s", what, short(apiErr.Msg), short(apiErr.Detail))
 	case v1.ErrClient:
-		return errorf(Refused, "%s refuses the request (%s); check token_file, user, password_file and tenant", what, short(told.Msg))
+		return errorf(Refused, "%s refuses the request (%s); check token_file, user, password_file and tenant", what, short(apiErr.Msg))
 	case v1.ErrServer:
 		kind := Refused
-		if strings.Contains(told.Detail, `"errorType":"timeout"`) || strings.Contains(told.Detail, `"errorType":"canceled"`) {
+		if strings.Contains(apiErr.Detail, `"errorType":"timeout"`) || strings.Contains(apiErr.Detail, `"errorType":"canceled"`) {
 			kind = Slow
 		}
-		return errorf(kind, "%s has an internal error: %s %s", what, short(told.Msg), short(told.Detail))
+		return errorf(kind, "%s has an internal error: %s %s", what, short(apiErr.Msg), short(apiErr.Detail))
 	}
-	return errorf(Refused, "%s: %s", what, short(told.Msg))
+	return errorf(Refused, "%s: %s", what, short(apiErr.Msg))
 }

@@ -38,7 +38,7 @@ const (
 	closeWithin = 3 * time.Second
 )
 
-// silence is after how long the connection of a KEDA that hangs is closed. KEDA keeps its
+// silence sets when the connection of an unresponsive KEDA is closed. KEDA keeps its
 // connections between two requests, which are half a minute apart by default.
 var silence = alive.Limits{Quiet: time.Minute, Wait: 10 * time.Second}
 

@@ -44,7 +44,7 @@ func write(file string, panels []*panel) error {
 	if err != nil {
 		return fmt.Errorf("draw %s: %w", file, err)
 	}
-	return os.WriteFile(file, content, 0o644) //nolint:gosec // a picture for everybody
+	return os.WriteFile(file, content, 0o644) //nolint:gosec // the picture is not secret
 }
 
 func newCanvas(file string, height float64) (canvas, error) {

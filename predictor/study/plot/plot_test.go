@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// replicas is a small plot with every kind of thing but dashes. The title is a name that
-// somebody gave a file.
+// replicas is a small plot with every kind of shape except dashed lines. The title is an
+// arbitrary file name.
 func replicas(t *testing.T, ext string) []byte {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "plot"+ext)

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/image/vector"
 )
 
-// pixels in a point.
+// pixels is the number of pixels per point.
 const pixels = 110.0 / 72
 
 // A raster is a canvas of pixels.

@@ -57,7 +57,7 @@ func (s *svg) text(t string, at spot, size, anchor float64, upright bool) {
 		turn = fmt.Sprintf(` transform="rotate(-90 %.2f %.2f)"`, at.x, at.y)
 	}
 	fmt.Fprintf(&s.out, `<text x="%.2f" y="%.2f" font-size="%g" text-anchor="%s" fill="%s"%s>`, at.x, at.y, size, name, hex(black), turn)
-	_ = xml.EscapeText(&s.out, []byte(t)) // a buffer takes everything
+	_ = xml.EscapeText(&s.out, []byte(t)) // writing to a buffer cannot fail
 	s.out.WriteString("</text>\n")
 }
 

@@ -1,8 +1,8 @@
 package sim
 
-// A Fleet simulates the pods of one workload. A pod costs from the scaling decision on
-// and serves after its start-up time. A removed pod gets no new load but costs until it
-// is drained. Starting pods are removed first.
+// A Fleet simulates the pods of one workload. A pod is billed from the scaling decision
+// on and serves after its start-up time. A removed pod gets no new load but is billed
+// until it is drained. Starting pods are removed first.
 type Fleet struct {
 	startup, drain int // ticks
 	ready          int
@@ -27,7 +27,7 @@ func (f *Fleet) Ready() int { return f.ready }
 // Replicas returns the number of ready and starting pods.
 func (f *Fleet) Replicas() int { return f.ready + count(f.starting) }
 
-// Billed returns the number of pods that cost.
+// Billed returns the number of pods that are paid for.
 func (f *Fleet) Billed() int { return f.Replicas() + count(f.draining) }
 
 func count(batches []batch) int {

@@ -62,7 +62,7 @@ func between(steps []float64, step, s float64) float64 {
 	return slope*(s-from) + steps[i]
 }
 
-// metricTicks is the number of ticks of which the metric is the mean.
+// metricTicks is the number of ticks over which the metric is averaged.
 const metricTicks = 4
 
 // Metric returns the input of an autoscaler at tick j: the mean of the previous four
