@@ -31,7 +31,7 @@ type Span struct {
 }
 
 // MaxText is the number of bytes that one call reads; the rest of a longer text is
-// ignored. No message is as long, and offsets fit into 32 bits.
+// ignored. No message is that long, and offsets fit into 32 bits.
 const MaxText = 1 << 30
 
 // Options of Compile.

@@ -54,8 +54,8 @@ func (p *problems) add(line int, fatal bool, format string, args ...any) {
 	p.moreFatal = p.moreFatal || fatal
 }
 
-// all returns at most MaxProblems problems, sorted by line, and one more that has the
-// number of the others.
+// all returns at most MaxProblems problems, sorted by line, and a last one that says how
+// many were left out.
 func (p *problems) all() []Problem {
 	room := MaxProblems - len(p.fatal)
 	if rest := len(p.warnings) - room; rest > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 )
 
-// The slowest texts that a sender could write who knows the list and the engine.
+// The slowest texts that a sender who knows the list and the engine could write.
 
 // A family is a group of texts that are slow for the same reason. They are made from
 // listed words.

@@ -36,8 +36,9 @@ type worst struct {
 // percent returns the share of ordinary messages with a match.
 func (r *report) percent() float64 { return 100 * float64(r.hit) / float64(max(1, r.messages)) }
 
-// compileSet compiles and tests a set, and adds the problems that it finds to the set. It
-// returns nil if the set cannot be compiled.
+// compileSet compiles and tests a set, and adds the problems that it finds to the set.
+// maxHits is the percentage of ordinary messages that may match. It returns nil if the
+// set cannot be compiled.
 func (s *set) compileSet(maxHits float64) *report {
 	if s.fatal > 0 {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-// maxLine is the maximum length of a line from standard input, in bytes. No message is as
-// long.
+// maxLine is the maximum length of a line from standard input, in bytes. No message is
+// that long.
 const maxLine = 1 << 20
 
 // textView is the verdict for a text, in JSON.

@@ -57,13 +57,14 @@ func entryLines(lines []string) (places []int) {
 	return places
 }
 
-// nearly says whether almost all lines have a form, and not just a few words.
+// nearly says whether n is almost all of the lines, and at least two.
 func nearly(n, all int) bool { return n >= 2 && n*10 >= all*9 }
 
 // separators of words, in several scripts.
 const separators = ",;、，；،"
 
-// manyInOne is a number of parts in a line that is too high for the columns of a table.
+// manyInOne is the number of parts at which a line is read as many words instead of a
+// table row.
 const manyInOne = 20
 
 // allInOne splits lines that hold many words.

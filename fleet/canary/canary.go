@@ -26,7 +26,7 @@ const (
 	// patience is how long a message may take before it counts as lost. The SDK
 	// retries it in the meantime.
 	patience = protocol.MaxPublishTimeout
-	// late is the delivery time from which on users would call the service broken.
+	// late is the delivery time above which users would consider the service broken.
 	late = 10 * time.Second
 	// maxLate is the tolerated percentage of late messages, and of refused ones:
 	// networks have short faults.

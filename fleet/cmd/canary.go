@@ -16,7 +16,7 @@ type canaryFlags struct {
 	CA    string `yaml:"ca" help:"file with the CA certificates of the edges; empty: the system's"`
 }
 
-// start starts canary messages if a wave wants them; nil: none does.
+// start starts sending canary messages. It returns nil if no wave needs them.
 func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, error) {
 	if !slices.ContainsFunc(f.Waves, func(w spec.Wave) bool { return w.Gate.Canary }) {
 		return nil, nil //nolint:nilnil // no wave needs it

@@ -49,7 +49,7 @@ func (e *observer) seen() ([]row, int) {
 // stays one to two spans behind, so that an hour without errors cannot hide a minute
 // with errors.
 type window struct {
-	commit        string // that moved the cluster
+	commit        string // the commit that moved the cluster
 	from, between counted
 	disturbed     bool // by a rollout step in another cluster
 }

@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/httpstream" //nolint:staticcheck // what client-go gives
+	"k8s.io/apimachinery/pkg/util/httpstream" //nolint:staticcheck // client-go returns these types
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/client-go/transport/spdy"

@@ -17,8 +17,7 @@ const partPrefix = "barrage-"
 
 var namespaces = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
 
-// wrongCluster is the error for a context that leads to another cluster than its name
-// says.
+// wrongCluster is the error for a context that leads to the wrong cluster.
 type wrongCluster struct{ applied, meant string }
 
 func (e *wrongCluster) Error() string {

@@ -15,8 +15,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 
-// From the end of a pod until it is killed there are beforeDrain, the drain and
-// afterDrain. afterDrain is a margin for connections that do not move when asked.
+// A pod's grace period is the sum of beforeDrain, the drain and afterDrain. afterDrain is
+// a margin for connections that do not move when asked.
 const (
 	beforeDrain = 5 * time.Second
 	afterDrain  = 30 * time.Second

@@ -190,7 +190,8 @@ func (c *cluster) federation() part {
 		conf["webhooks"] = object{"secret": "/etc/barrage/webhooks/webhooks.secret", "private": f.Webhooks == spec.PrivateWebhooks}
 		pod["containers"] = list{object{"name": "federation", "volumeMounts": list{object{"name": "webhooks", "mountPath": "/etc/barrage/webhooks", "readOnly": true}}}}
 		pod["volumes"] = list{object{"name": "webhooks", "secret": object{"secretName": "federation-webhooks", "defaultMode": 0o440}}}
-		// All addresses, by TCP: the process itself decides where its connections may lead.
+		// Allow TCP to all addresses, because the process itself restricts where it
+		// connects.
 		p.objects = append(p.objects, allow("federation", "webhooks", networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, 0)}))
 	}
 	p.objects = append(p.objects, config("federation", conf, keys))

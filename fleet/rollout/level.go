@@ -14,7 +14,7 @@ var ErrLevel = errors.New("it cannot be rolled back")
 // answered.
 type Levels struct {
 	Used       int // the highest level in use
-	Understood int // the lowest level that a node understands at most
+	Understood int // the highest level that all nodes understand
 }
 
 // With combines the levels with those of other nodes.

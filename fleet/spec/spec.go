@@ -33,7 +33,7 @@ type Fleet struct {
 	file  string
 }
 
-// A Version is an image. Its digest decides.
+// A Version is an image, identified by its digest.
 type Version struct {
 	Image  string `yaml:"image" help:"repository, such as registry.example.com/barrage"`
 	Tag    string `yaml:"tag" help:"for people"`

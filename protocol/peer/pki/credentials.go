@@ -121,7 +121,7 @@ func stamp(paths ...string) string {
 	return s
 }
 
-// stamp is that of the three files.
+// stamp returns the stamp of the three files.
 func (c *Credentials) stamp() string {
 	return stamp(filepath.Join(c.dir, FileCA), filepath.Join(c.dir, FileCert), filepath.Join(c.dir, FileKey))
 }

@@ -1,4 +1,4 @@
-// Command version says which version it was given, as barrage would.
+// Command version prints the version that it was built with, as barrage does.
 package main
 
 import (
