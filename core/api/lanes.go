@@ -16,6 +16,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+var errLevel = status.Error(codes.FailedPrecondition, "a command needs a higher level than this replica has reached")
+
 // laneKey identifies a lane: one edge incarnation's commands to one shard.
 type laneKey struct {
 	edge  uint64
@@ -60,14 +62,17 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	shard := l.s.roomShard(p.GetShard())
 	key := laneKey{edge, p.GetShard()}
 	n, cost, err := checkProposal(edge, p, shard)
-	if err != nil && l.forward {
+	switch {
+	case err == nil:
+	case errors.Is(err, errLevel):
+		// The edge may have learned the level from another node, and this replica is still catching up.
+		l.refuse(key, p.GetGeneration(), protocol.Unavailable)
+		return nil
+	case l.forward:
 		return err
-	}
-	if err != nil { // a relay also carries other edges' lanes, so reset only this lane
+	default: // a relay also carries other edges' lanes, so reset only this lane
 		l.s.log.Warn("proposal from another node refused", "error", err)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.resetLocked(key, l.laneLocked(key), p.GetGeneration(), protocol.BadCommand, resetWaitMax)
+		l.refuse(key, p.GetGeneration(), protocol.BadCommand)
 		return nil
 	}
 	if err := l.wait(ctx, cost); err != nil {
@@ -143,7 +148,7 @@ func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost 
 			return 0, 0, status.Error(codes.InvalidArgument, "this version does not support a command: upgrade the core nodes before the edges")
 		}
 		if !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) { // older replicas would stop
-			return 0, 0, status.Errorf(codes.FailedPrecondition, "a command needs a higher level than %d; see barrage core level", shard.Level())
+			return 0, 0, errLevel
 		}
 	}
 	if n > maxProposalCommands {
@@ -260,6 +265,15 @@ func (l *lanes) reset(key laneKey, generation uint64, code protocol.Code, wait t
 	defer l.mu.Unlock()
 	if ln := l.byKey[key]; ln != nil && generation > ln.closedGeneration {
 		l.resetLocked(key, ln, generation, code, wait)
+	}
+}
+
+// refuse is reset for a proposal that was not submitted, so its lane may not exist yet.
+func (l *lanes) refuse(key laneKey, generation uint64, code protocol.Code) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if ln := l.laneLocked(key); generation > ln.closedGeneration {
+		l.resetLocked(key, ln, generation, code, resetWaitMax)
 	}
 }
 
