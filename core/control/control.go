@@ -257,19 +257,7 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 		return protocol.Errorf(protocol.EpochChanged,
 			"the policies have version %d, not %d: read them again and change the newest version", c.table.Version, in.GetExpect())
 	}
-	err := rpc.CheckPolicies(in.Policies, c.init.Placements)
-	if err == nil && c.Level() < rpc.LevelUserIDs {
-		err = rpc.CheckPoliciesOfLevel1(in.Policies)
-	} else if err == nil {
-		err = rpc.CheckAdmission(in.Policies)
-	}
-	if err == nil && c.Level() >= rpc.LevelReactions {
-		err = rpc.CheckReactions(in.Policies)
-	}
-	if err == nil && c.Level() >= rpc.LevelSamples {
-		err = rpc.CheckDeliverRates(in.Policies)
-	}
-	if err != nil {
+	if err := rpc.CheckPoliciesAt(c.Level(), in.Policies, c.init.Placements); err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
 	c.table = &rpc.Policies{Version: c.table.Version + 1, Policies: in.Policies}

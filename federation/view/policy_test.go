@@ -39,7 +39,7 @@ func TestEveryFieldOfAPolicyIsShown(t *testing.T) {
 		}
 	})
 	if back := shown.Wire(); !proto.Equal(p, back) {
-		t.Errorf("view.Policy lacks a field: %v became %v", p, back)
+		t.Errorf("view.Policy lacks a field; run make gen: %v became %v", p, back)
 	}
 	if none := view.OfPolicy(&rpc.Policy{}); none.Verbs == nil || !proto.Equal(none.Wire(), &rpc.Policy{}) {
 		t.Errorf("an empty policy is shown as %+v", none)

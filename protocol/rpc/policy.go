@@ -42,41 +42,69 @@ func EffectivePolicy(p *Policy) *Policy {
 	if e.Placement == "" {
 		e.Placement = DefaultPlacement
 	}
-	for _, n := range policyNumbers {
-		if m, f, value := n.of(e); n.zero > 0 {
-			setNumber(m, f, min(cmp.Or(value, n.zero), n.most))
+	m := e.ProtoReflect()
+	for _, r := range policyRules {
+		if r.zero > 0 {
+			f := r.field(m)
+			setNumber(m, f, min(cmp.Or(m.Get(f).Uint(), r.zero), r.most))
 		}
 	}
 	return e
 }
 
-// A policyNumber is a number in a policy, by its name in the schema.
-type policyNumber struct {
-	name protoreflect.Name
-	zero uint64 // the built-in default, which 0 stands for; 0: there is none
-	most uint64
+// A policyRule has the default and the allowed values of one field of a policy.
+type policyRule struct {
+	name protoreflect.Name // in the schema
+	// level is the level of the cluster from which bad values are refused; 0: always. A new
+	// field needs a new level, because older nodes accept every value and replicas must agree.
+	level uint32
+	zero  uint64              // the default of a number, which 0 stands for; requires most
+	most  uint64              // the limit of a number
+	oneOf []string            // the values of a text, besides ""
+	check func(*Policy) error // for all other fields
 }
 
-// policyNumbers are the numbers in a policy that have a range; docs/policies.md explains them.
-var policyNumbers = []policyNumber{
-	{"retain_messages", 1000, MaxRetainMessages},
-	{"retain_bytes", 1 << 20, MaxRetainBytes},
-	{"retain_age_ms", millis(24 * time.Hour), millis(MaxRetainAge)},
-	{"roster_limit", 500, MaxRosterLimit},
-	{"message_bytes", 4 << 10, protocol.MaxMessage},
-	{"publish_rate", 500, MaxPublishRate},
-	{"publish_burst", 1000, MaxPublishRate},
-	{"user_rate", 10, MaxPublishRate},
-	{"user_burst", 20, MaxPublishRate},
-	{"slow_mode_ms", 0, MaxSlowMode},
-	{"idle_ms", millis(10 * time.Minute), millis(MaxIdle)},
-	{"filter_severity", 0, maxSeverity},
+// policyRules has a row for each field with a default or with values that are refused.
+// docs/policies.md explains the fields.
+var policyRules = []policyRule{
+	{name: "retain_messages", zero: 1000, most: MaxRetainMessages},
+	{name: "retain_bytes", zero: 1 << 20, most: MaxRetainBytes},
+	{name: "retain_age_ms", zero: millis(24 * time.Hour), most: millis(MaxRetainAge)},
+	{name: "roster_limit", zero: 500, most: MaxRosterLimit},
+	{name: "message_bytes", zero: 4 << 10, most: protocol.MaxMessage},
+	{name: "publish_rate", zero: 500, most: MaxPublishRate},
+	{name: "publish_burst", zero: 1000, most: MaxPublishRate},
+	{name: "user_rate", zero: 10, most: MaxPublishRate},
+	{name: "user_burst", zero: 20, most: MaxPublishRate},
+	{name: "slow_mode_ms", most: MaxSlowMode},
+	{name: "idle_ms", zero: millis(10 * time.Minute), most: millis(MaxIdle)},
+	{name: "filter_severity", most: maxSeverity},
+	{name: "verbs", check: checkVerbs},
+	{name: "owners", check: func(p *Policy) error { return checkUsers("owners", p.Owners) }},
+	{name: "moderators", check: func(p *Policy) error { return checkUsers("moderators", p.Moderators) }},
+	{name: "role", oneOf: []string{"member", "muted"}},
+	{name: "filter", oneOf: []string{"enforce", "report", "off"}},
+	{name: "hook", oneOf: []string{"off", "open", "closed"}},
+	{name: "admission", level: 2, oneOf: []string{"off", "open", "closed"}}, // edges treat other values as closed
+	{name: "reactions", level: LevelReactions, check: checkReactions},
+	{name: "deliver_rate", level: LevelSamples, check: checkDeliverRate},
 }
 
-func (n policyNumber) of(p *Policy) (m protoreflect.Message, f protoreflect.FieldDescriptor, value uint64) {
-	m = p.ProtoReflect()
-	f = m.Descriptor().Fields().ByName(n.name)
-	return m, f, m.Get(f).Uint()
+func (r policyRule) field(m protoreflect.Message) protoreflect.FieldDescriptor {
+	return m.Descriptor().Fields().ByName(r.name)
+}
+
+func (r policyRule) validate(p *Policy) error {
+	m := p.ProtoReflect()
+	switch v := m.Get(r.field(m)); {
+	case r.most > 0 && v.Uint() > r.most:
+		return fmt.Errorf("%s is %d; the limit is %d", r.name, v.Uint(), r.most)
+	case r.oneOf != nil && v.String() != "" && !slices.Contains(r.oneOf, v.String()):
+		return fmt.Errorf("%s %.80q: use one of %v", r.name, v.String(), r.oneOf)
+	case r.check != nil:
+		return r.check(p)
+	}
+	return nil
 }
 
 func setNumber(m protoreflect.Message, f protoreflect.FieldDescriptor, value uint64) {
@@ -93,7 +121,7 @@ func millis(d time.Duration) uint64 { return uint64(d.Milliseconds()) }
 var Verbs = []string{"join", "publish", "history", "members"}
 
 // CheckPolicies checks a policy table that an operator wants to set. placements are those
-// that exist.
+// that exist. It makes only the checks that apply at every level; see CheckPoliciesAt.
 func CheckPolicies(policies []*Policy, placements []*Placement) error {
 	if len(policies) > MaxPolicies {
 		return fmt.Errorf("%d policies; the limit is %d", len(policies), MaxPolicies)
@@ -116,38 +144,35 @@ func CheckPolicies(policies []*Policy, placements []*Placement) error {
 	return nil
 }
 
-// CheckPoliciesOfLevel1 returns an error for policies that CheckPolicies accepts but the
-// first release refuses. Control uses it until every node is newer; otherwise replicas
+// CheckPoliciesAt is CheckPolicies plus the checks that depend on the cluster's level.
+func CheckPoliciesAt(level uint32, policies []*Policy, placements []*Placement) error {
+	if err := CheckPolicies(policies, placements); err != nil {
+		return err
+	}
+	for _, r := range policyRules {
+		if r.level == 0 || r.level > level {
+			continue
+		}
+		for _, p := range policies {
+			if err := r.validate(p); err != nil {
+				return fmt.Errorf("policy of pattern %.80q: %w", p.Pattern, err)
+			}
+		}
+	}
+	if level < LevelUserIDs {
+		return checkUsersOfLevel1(policies)
+	}
+	return nil
+}
+
+// checkUsersOfLevel1 refuses the user ids that the first release refuses. Otherwise replicas
 // would disagree about the policies.
-func CheckPoliciesOfLevel1(policies []*Policy) error {
+func checkUsersOfLevel1(policies []*Policy) error {
 	for _, p := range policies {
 		for _, user := range slices.Concat(p.Owners, p.Moderators) {
 			if strings.ContainsAny(user[:1], "_-+@") || strings.ContainsAny(user, `'/\!#`) {
 				return fmt.Errorf("policy of pattern %.80q: %q: user ids of this kind need level 2 of the cluster; see barrage core level", p.Pattern, user)
 			}
-		}
-	}
-	return nil
-}
-
-// CheckAdmission returns an error for a bad value of admission. The first release does
-// not know the field and accepts every value, so control may only call this when all
-// nodes are newer. Until then edges treat unknown values as closed.
-func CheckAdmission(policies []*Policy) error {
-	for _, p := range policies {
-		if all := []string{"off", "open", "closed"}; p.Admission != "" && !slices.Contains(all, p.Admission) {
-			return fmt.Errorf("policy of pattern %.80q: admission %.80q: use one of %v", p.Pattern, p.Admission, all)
-		}
-	}
-	return nil
-}
-
-// CheckDeliverRates returns an error for a bad deliver_rate. The first release accepts every
-// value, so control may only call this from LevelSamples on.
-func CheckDeliverRates(policies []*Policy) error {
-	for _, p := range policies {
-		if protocol.CheckDeliverRate(p.GetDeliverRate()) != nil {
-			return fmt.Errorf("policy of pattern %.80q: deliver_rate %d: use one of %v, or 0 for all messages", p.GetPattern(), p.GetDeliverRate(), protocol.DeliverRates())
 		}
 	}
 	return nil
@@ -164,48 +189,44 @@ func checkPolicy(p *Policy, placements []*Placement) error {
 	case p.Placement != "" && !slices.ContainsFunc(placements, func(q *Placement) bool { return q.Name == p.Placement }):
 		return fmt.Errorf("placement %.80q does not exist", p.Placement)
 	}
-	for _, n := range policyNumbers {
-		if _, _, value := n.of(p); value > n.most {
-			return fmt.Errorf("%s is %d; the limit is %d", n.name, value, n.most)
+	for _, r := range policyRules {
+		if r.level > 0 {
+			continue
+		}
+		if err := r.validate(p); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+func checkVerbs(p *Policy) error {
 	for _, v := range p.Verbs {
 		if !slices.Contains(Verbs, v) {
 			return fmt.Errorf("verb %.80q: use one of %v", v, Verbs)
 		}
 	}
-	return checkModeration(p)
+	return nil
 }
 
-// checkModeration checks the moderators and the settings of the filter.
-func checkModeration(p *Policy) error {
-	for _, list := range []struct {
-		name  string
-		users []string
-	}{{"owners", p.Owners}, {"moderators", p.Moderators}} {
-		if len(list.users) > MaxModerators {
-			return fmt.Errorf("%d %s; the limit is %d: give the others the role in their token", len(list.users), list.name, MaxModerators)
+func checkUsers(field string, users []string) error {
+	if len(users) > MaxModerators {
+		return fmt.Errorf("%d %s; the limit is %d: give the others the role in their token", len(users), field, MaxModerators)
+	}
+	for i, user := range users {
+		if err := protocol.CheckUser(user); err != nil {
+			return fmt.Errorf("%s: %.80q: %s", field, user, message(err))
 		}
-		for i, user := range list.users {
-			if err := protocol.CheckUser(user); err != nil {
-				return fmt.Errorf("%s: %.80q: %s", list.name, user, message(err))
-			}
-			if slices.Contains(list.users[:i], user) {
-				return fmt.Errorf("%s: %q is listed twice", list.name, user)
-			}
+		if slices.Contains(users[:i], user) {
+			return fmt.Errorf("%s: %q is listed twice", field, user)
 		}
 	}
-	for _, choice := range []struct {
-		name, value string
-		from        []string
-	}{
-		{"role", p.Role, []string{"member", "muted"}},
-		{"filter", p.Filter, []string{"enforce", "report", "off"}},
-		{"hook", p.Hook, []string{"off", "open", "closed"}},
-	} {
-		if choice.value != "" && !slices.Contains(choice.from, choice.value) {
-			return fmt.Errorf("%s %.80q: use one of %v", choice.name, choice.value, choice.from)
-		}
+	return nil
+}
+
+func checkDeliverRate(p *Policy) error {
+	if protocol.CheckDeliverRate(p.DeliverRate) != nil {
+		return fmt.Errorf("deliver_rate %d: use one of %v, or 0 for all messages", p.DeliverRate, protocol.DeliverRates())
 	}
 	return nil
 }

@@ -25,13 +25,9 @@ func ReactionKinds(p *Policy) []string {
 	return kinds
 }
 
-// CheckReactions returns an error for a bad list of kinds. The first release accepts every
-// list, so control may only call this from LevelReactions on.
-func CheckReactions(policies []*Policy) error {
-	for _, p := range policies {
-		if err := checkReactionKinds(p.GetReactions()); err != nil {
-			return fmt.Errorf("policy of pattern %.80q: reactions: %w", p.GetPattern(), err)
-		}
+func checkReactions(p *Policy) error {
+	if err := checkReactionKinds(p.Reactions); err != nil {
+		return fmt.Errorf("reactions: %w", err)
 	}
 	return nil
 }

@@ -14,8 +14,8 @@ func TestBadKindsOfReactionsAreRefusedAndAllowNone(t *testing.T) {
 		"heart,off":              "cannot be combined",
 		strings.Repeat("x,", 16): "the limit is 16",
 	} {
-		p := &Policy{Reactions: strings.Split(kinds, ",")}
-		if err := CheckReactions([]*Policy{p}); err == nil || !strings.Contains(err.Error(), says) || ReactionKinds(p) != nil {
+		p := &Policy{Pattern: "*", Reactions: strings.Split(kinds, ",")}
+		if err := CheckPoliciesAt(LevelReactions, []*Policy{p}, nil); err == nil || !strings.Contains(err.Error(), says) || ReactionKinds(p) != nil {
 			t.Errorf("%q: %v, kinds %v", kinds, err, ReactionKinds(p))
 		}
 	}

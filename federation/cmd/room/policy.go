@@ -98,7 +98,7 @@ func writePolicies(w io.Writer, table *rpc.Policies) error {
 	for _, p := range table.GetPolicies() {
 		bullet := "-"
 		view.OfPolicy(p).Each(func(name string, v reflect.Value) {
-			if v.IsZero() && name != "pattern" || v.Kind() == reflect.Slice && v.Len() == 0 {
+			if !isSet(v) && name != "pattern" {
 				return
 			}
 			text := fmt.Sprint(v.Interface())
@@ -118,6 +118,11 @@ func writePolicies(w io.Writer, table *rpc.Policies) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// isSet reports whether a field of a policy is neither zero nor an empty list.
+func isSet(v reflect.Value) bool {
+	return !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0)
 }
 
 // quoted returns s as a quoted YAML scalar, because '*' and ':' have a meaning in

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -62,15 +63,13 @@ func writeRoom(w io.Writer, r view.Room) error {
 			row("  everybody else is", "%s", p.Role)
 		}
 		row("  filter", "%s, from severity %d; external check %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
-		if p.DeliverRate != 0 {
-			row("  viewers get", "a sample of %d messages a second", p.DeliverRate)
-		}
-		if len(p.Reactions) > 0 {
-			row("  reactions", "%s", strings.Join(p.Reactions, ", "))
-		}
-		if p.Admission != "" {
-			row("  admission check", "%s", p.Admission)
-		}
+		later := false // the rows above cover the fields up to hook
+		p.Each(func(name string, v reflect.Value) {
+			if later && isSet(v) {
+				row("  "+name, "%s", operator.Printable(fmt.Sprint(v)))
+			}
+			later = later || name == "hook"
+		})
 		row("  dropped", "after %s idle and empty", milliseconds(p.IdleMS))
 	}
 	return t.Flush()
