@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -226,10 +228,7 @@ func (s *Server) edge(incarnation uint64) *edge {
 // eachEdge calls visit for all attached edges.
 func (s *Server) eachEdge(visit func(*edge)) {
 	s.mu.Lock()
-	all := make([]*edge, 0, len(s.edges))
-	for _, e := range s.edges {
-		all = append(all, e)
-	}
+	all := slices.Collect(maps.Values(s.edges))
 	s.mu.Unlock()
 	for _, e := range all {
 		visit(e)

@@ -31,7 +31,7 @@ func NewMachine(shard uint32) machine.Machine {
 func NewCodec(shard uint32) replica.Codec {
 	if shard == ControlShard {
 		return replica.Codec{
-			Frame: frameControl, Day: appendDay, Time: entryTime,
+			Frame: room.AppendEntry, Day: appendDay, Time: entryTime, // all shards frame their entries in the same way
 			Tick: func() []byte {
 				return controlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_Tick{Tick: &rpc.ControlTick{}}})
 			},
@@ -64,14 +64,6 @@ func leaderSection(cmd *rpc.Command) []byte {
 // controlSection encodes one command of the control shard with its field tag in rpc.ControlEntry.
 func controlSection(cmd *rpc.ControlCommand) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), encode(cmd))
-}
-
-func frameControl(dst []byte, timeMS int64, sections []byte) []byte {
-	start := len(dst)
-	dst = machine.BeginEntry(dst)
-	dst = protowire.AppendTag(dst, 1, protowire.VarintType)
-	dst = protowire.AppendVarint(dst, uint64(timeMS))
-	return machine.EndEntry(append(dst, sections...), start)
 }
 
 // appendDay appends the leader's time of day to an entry of any shard: field 3 of rpc.Entry and of rpc.ControlEntry.

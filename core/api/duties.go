@@ -23,10 +23,8 @@ func (s *Server) followShard(shard *replica.Shard) {
 			s.reportLevel()
 		} else {
 			s.resetStale(shard)
-			s.syncPolicies(shard)
-			s.syncSanctions(shard)
+			s.syncTables(shard)
 			s.bringLevel(shard)
-			s.syncWebhooks(shard)
 			s.logDelivered(shard)
 		}
 		select {
@@ -51,26 +49,60 @@ func (s *Server) resetStale(shard *replica.Shard) {
 	})
 }
 
-// syncPolicies writes control's policies to the log of a shard that this node leads, if the shard has older ones.
-func (s *Server) syncPolicies(shard *replica.Shard) {
-	policies := s.state.now().GetPolicies()
-	if !shard.IsLeader() || policies.GetVersion() == 0 {
+// A controlTable is a part of the control state that each room shard has a copy of.
+type controlTable struct {
+	name    string
+	level   uint32                   // from which a shard's log may contain it
+	version uint64                   // in control
+	copied  func(*room.Shard) uint64 // returns the version in a shard
+	command *rpc.Command             // replaces the shard's copy
+}
+
+// A tableCopy identifies one shard's copy of a controlTable.
+type tableCopy struct {
+	shard uint32
+	name  string
+}
+
+// syncTables writes control's tables to the log of a shard that this node leads, if the shard has older ones.
+func (s *Server) syncTables(shard *replica.Shard) {
+	if !shard.IsLeader() {
+		return
+	}
+	state := s.state.now()
+	policies, sanctions, hooks := state.GetPolicies(), state.GetSanctions(), state.GetWebhooks()
+	s.syncTable(shard, controlTable{
+		name: "policies", level: 1, version: policies.GetVersion(), copied: (*room.Shard).PoliciesVersion,
+		command: &rpc.Command{Op: &rpc.Command_Policies{Policies: policies}},
+	})
+	s.syncTable(shard, controlTable{
+		name: "sanctions of patterns", level: rpc.LevelPattern, version: sanctions.GetVersion(), copied: (*room.Shard).PatternsVersion,
+		command: &rpc.Command{Op: &rpc.Command_PatternSanctions{PatternSanctions: sanctions}},
+	})
+	s.syncTable(shard, controlTable{
+		name: "webhooks", level: rpc.LevelWebhooks, version: hooks.GetVersion(), copied: (*room.Shard).WebhooksVersion,
+		command: &rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: hooks}},
+	})
+}
+
+func (s *Server) syncTable(shard *replica.Shard, t controlTable) {
+	if t.version == 0 || !shard.Allows(t.level) {
 		return
 	}
 	var have uint64
-	shard.View(func(m machine.Machine, _ machine.Reader) { have = m.(*room.Shard).PoliciesVersion() })
-	if have >= policies.GetVersion() {
+	shard.View(func(m machine.Machine, _ machine.Reader) { have = t.copied(m.(*room.Shard)) })
+	if have >= t.version {
 		return
 	}
-	if asked, ok := s.policiesAsked.Load(shard.ID()); ok && asked.(uint64) >= policies.GetVersion() {
+	key := tableCopy{shard.ID(), t.name}
+	if asked, ok := s.tablesAsked.Load(key); ok && asked.(uint64) >= t.version {
 		return
 	}
-	s.policiesAsked.Store(shard.ID(), policies.GetVersion())
-	section := leaderSection(&rpc.Command{Op: &rpc.Command_Policies{Policies: policies}})
-	shard.Submit(section, func(_ int, _ any, err error) {
-		s.policiesAsked.Delete(shard.ID()) // applied, or to be retried
+	s.tablesAsked.Store(key, t.version)
+	shard.Submit(leaderSection(t.command), func(_ int, _ any, err error) {
+		s.tablesAsked.Delete(key) // applied, or to be retried
 		if err != nil {
-			s.log.Warn("could not write the policies to the shard's log", "shard", shard.ID(), "version", policies.GetVersion(), "error", err)
+			s.log.Warn("could not write a table to the shard's log", "table", t.name, "shard", shard.ID(), "version", t.version, "error", err)
 		}
 	})
 }

@@ -118,10 +118,7 @@ func (e *eventReaders) notify(shard uint32, queues uint16) {
 			continue
 		}
 		for _, r := range e.active[eventQueue{shard, q}] {
-			select {
-			case r.wake <- struct{}{}:
-			default:
-			}
+			signal(r.wake)
 		}
 	}
 }
@@ -208,28 +205,4 @@ func (s *Server) logDelivered(shard *replica.Shard) {
 	}
 	section := leaderSection(&rpc.Command{Op: &rpc.Command_EventsDelivered{EventsDelivered: &rpc.EventsDelivered{Cursors: cursors}}})
 	shard.Submit(section, func(int, any, error) {}) // repeated until the log has them
-}
-
-// syncWebhooks writes control's webhooks to the log of a shard that this node leads, if the shard has older ones.
-func (s *Server) syncWebhooks(shard *replica.Shard) {
-	hooks := s.state.now().GetWebhooks()
-	if !shard.IsLeader() || hooks.GetVersion() == 0 || !shard.Allows(rpc.LevelWebhooks) {
-		return
-	}
-	var have uint64
-	shard.View(func(m machine.Machine, _ machine.Reader) { have = m.(*room.Shard).WebhooksVersion() })
-	if have >= hooks.GetVersion() {
-		return
-	}
-	if asked, ok := s.webhooksAsked.Load(shard.ID()); ok && asked.(uint64) >= hooks.GetVersion() {
-		return
-	}
-	s.webhooksAsked.Store(shard.ID(), hooks.GetVersion())
-	section := leaderSection(&rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: hooks}})
-	shard.Submit(section, func(_ int, _ any, err error) {
-		s.webhooksAsked.Delete(shard.ID()) // applied, or to be retried
-		if err != nil {
-			s.log.Warn("could not write the webhooks to the shard's log", "shard", shard.ID(), "version", hooks.GetVersion(), "error", err)
-		}
-	})
 }

@@ -65,10 +65,7 @@ func (f *feed) mark(c *cursor) {
 	}
 	f.mu.Unlock()
 	if fresh {
-		select {
-		case f.wake <- struct{}{}:
-		default:
-		}
+		signal(f.wake)
 	}
 }
 

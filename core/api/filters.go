@@ -150,14 +150,10 @@ func (o operatorService) DropFilter(ctx context.Context, req *rpc.RemoveFilter) 
 // complete bundle (yet).
 func (c coreService) FetchFilter(req *rpc.FetchFilterRequest, stream rpc.Core_FetchFilterServer) error {
 	s := c.s
-	select {
-	case s.fetches <- struct{}{}:
-		defer func() { <-s.fetches }()
-	case <-stream.Context().Done():
-		return status.FromContextError(stream.Context().Err()).Err()
-	case <-s.ctx.Done():
-		return errClosing
+	if err := s.acquire(stream.Context(), s.fetches); err != nil {
+		return err
 	}
+	defer func() { <-s.fetches }()
 	var size uint32
 	complete := false
 	s.viewControl(func(c *control.Control) { size, complete, _ = c.Bundle(req.GetDigest()) })

@@ -65,14 +65,10 @@ func (s *Server) findKeysHere(ctx context.Context, shard *replica.Shard, req *rp
 	if code != protocol.OK {
 		return &rpc.FindKeysResponse{Code: uint32(code)}, nil
 	}
-	select { // a search costs as much as a page of history, or more
-	case s.historyReads <- struct{}{}:
-		defer func() { <-s.historyReads }()
-	case <-ctx.Done():
-		return nil, status.FromContextError(ctx.Err()).Err()
-	case <-s.ctx.Done():
-		return nil, errClosing
+	if err := s.acquire(ctx, s.historyReads); err != nil { // a search costs as much as a page of history, or more
+		return nil, err
 	}
+	defer func() { <-s.historyReads }()
 	sought := make([]room.SoughtKey, len(req.GetKeys()))
 	for i, k := range req.GetKeys() {
 		sought[i] = room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs()}

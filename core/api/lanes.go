@@ -180,10 +180,7 @@ func (l *lanes) release(cost int) {
 	l.mu.Lock()
 	l.bytes -= cost
 	l.mu.Unlock()
-	select {
-	case l.freed <- struct{}{}:
-	default:
-	}
+	signal(l.freed)
 }
 
 func (l *lanes) laneLocked(key laneKey) *lane {
@@ -295,10 +292,7 @@ func (l *lanes) leaveLocked(ln *lane, generation uint64) {
 	}
 	ln.pending = drop(ln.pending, n)
 	ln.closedGeneration = generation
-	select {
-	case l.freed <- struct{}{}:
-	default:
-	}
+	signal(l.freed)
 }
 
 // resetVia resets every lane whose pending proposals went over a lost relay. shard, if not 0, restricts it to one

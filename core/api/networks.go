@@ -177,22 +177,7 @@ func (s *Server) spreadNetworks() {
 // sendNetworks sends a report to all other nodes at once. It does not retry nodes that are down or do not support the
 // call.
 func (s *Server) sendNetworks(share *rpc.HeartbeatShare) {
-	ctx, cancel := context.WithTimeout(s.ctx, statusTimeout)
-	defer cancel()
-	var wg sync.WaitGroup
-	for _, n := range s.state.now().GetNodes() {
-		if n.GetRemoved() || n.GetId() == s.cfg.Self.GetId() {
-			continue
-		}
-		wg.Go(func() {
-			conn, err := s.peers.conn(n.GetAddress())
-			if err == nil {
-				_, err = rpc.NewPeerClient(conn).ShareHeartbeats(ctx, share)
-			}
-			if err != nil {
-				s.log.Debug("could not send a report about clients' networks to a node", "node", n.GetId(), "error", err)
-			}
-		})
-	}
-	wg.Wait()
+	askOthers(s.ctx, s, func(ctx context.Context, peer rpc.PeerClient) (*rpc.HeartbeatShare, error) {
+		return peer.ShareHeartbeats(ctx, share)
+	})
 }

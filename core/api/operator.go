@@ -95,38 +95,13 @@ func (o operatorService) ClusterStatus(ctx context.Context, _ *rpc.StatusRequest
 
 // askAll asks all nodes for their status at the same time, and waits at most statusTimeout.
 func (s *Server) askAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreachable []string) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	var mu sync.Mutex // guards the results
-	var wg sync.WaitGroup
-	nodes = append(nodes, s.status())
-	for _, n := range s.state.now().GetNodes() {
-		if n.GetRemoved() || n.GetId() == s.cfg.Self.GetId() {
-			continue
-		}
-		wg.Go(func() {
-			st, err := s.askNode(ctx, n)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				unreachable = append(unreachable, n.GetId())
-				return
-			}
-			nodes = append(nodes, st)
-		})
-	}
-	wg.Wait()
+	own := s.status()
+	nodes, unreachable = askOthers(ctx, s, func(ctx context.Context, peer rpc.PeerClient) (*rpc.NodeStatus, error) {
+		return peer.Status(ctx, &rpc.StatusRequest{})
+	})
+	nodes = append(nodes, own)
 	slices.SortFunc(nodes, func(a, b *rpc.NodeStatus) int { return cmp.Compare(a.GetNode().GetId(), b.GetNode().GetId()) })
-	slices.Sort(unreachable)
 	return nodes, unreachable
-}
-
-func (s *Server) askNode(ctx context.Context, n *rpc.Node) (*rpc.NodeStatus, error) {
-	conn, err := s.peers.conn(n.GetAddress())
-	if err != nil {
-		return nil, err
-	}
-	return rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
 }
 
 // ListRooms lists the rooms of all shards by name, from this node's replicas.

@@ -34,10 +34,7 @@ func (o *outbox) put(a answer) {
 		o.answers = append(o.answers, a)
 	}
 	o.mu.Unlock()
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	signal(o.wake)
 }
 
 // mergeLocked appends results to the last queued answer, if they continue it.
@@ -66,4 +63,12 @@ func (o *outbox) take(empty []answer) []answer {
 	taken := o.answers
 	o.answers = empty[:0]
 	return taken
+}
+
+// signal wakes the goroutine that waits on c, which has capacity 1. It never blocks.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -52,29 +49,4 @@ func sanctionsOfPatterns(p *rpc.PatternSanctions, pattern string) *rpc.Moderatio
 		}
 	}
 	return out
-}
-
-// syncSanctions writes control's sanctions of patterns to the log of a shard that this node leads, if the shard has
-// older ones.
-func (s *Server) syncSanctions(shard *replica.Shard) {
-	sanctions := s.state.now().GetSanctions()
-	if !shard.IsLeader() || sanctions.GetVersion() == 0 || !shard.Allows(rpc.LevelPattern) {
-		return
-	}
-	var have uint64
-	shard.View(func(m machine.Machine, _ machine.Reader) { have = m.(*room.Shard).PatternsVersion() })
-	if have >= sanctions.GetVersion() {
-		return
-	}
-	if asked, ok := s.sanctionsAsked.Load(shard.ID()); ok && asked.(uint64) >= sanctions.GetVersion() {
-		return
-	}
-	s.sanctionsAsked.Store(shard.ID(), sanctions.GetVersion())
-	section := leaderSection(&rpc.Command{Op: &rpc.Command_PatternSanctions{PatternSanctions: sanctions}})
-	shard.Submit(section, func(_ int, _ any, err error) {
-		s.sanctionsAsked.Delete(shard.ID()) // applied, or to be retried
-		if err != nil {
-			s.log.Warn("could not write the sanctions of patterns to the shard's log", "shard", shard.ID(), "version", sanctions.GetVersion(), "error", err)
-		}
-	})
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/peer/alive"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // peers holds the gRPC connections to other nodes. They are made when they are first needed.
@@ -97,4 +99,36 @@ func (s *Server) DialRaft(ctx context.Context, address string) (net.Conn, error)
 		return nil, fmt.Errorf("%s does not support %s", address, ALPNRaft)
 	}
 	return conn, nil
+}
+
+// askOthers calls ask for all other nodes at the same time, and waits at most statusTimeout. It returns the answers,
+// and the sorted ids of the nodes that gave none.
+func askOthers[T any](ctx context.Context, s *Server, ask func(context.Context, rpc.PeerClient) (T, error)) (answers []T, unreachable []string) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards the results
+	var wg sync.WaitGroup
+	for _, n := range s.state.now().GetNodes() {
+		if n.GetRemoved() || n.GetId() == s.cfg.Self.GetId() {
+			continue
+		}
+		wg.Go(func() {
+			var answer T
+			conn, err := s.peers.conn(n.GetAddress())
+			if err == nil {
+				answer, err = ask(ctx, rpc.NewPeerClient(conn))
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				s.log.Debug("a call to another node failed", "node", n.GetId(), "error", err)
+				unreachable = append(unreachable, n.GetId())
+				return
+			}
+			answers = append(answers, answer)
+		})
+	}
+	wg.Wait()
+	slices.Sort(unreachable)
+	return answers, unreachable
 }

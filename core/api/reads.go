@@ -31,16 +31,24 @@ func (s *Server) info(name string) (shard *replica.Shard, info room.Info, code p
 	return shard, info, protocol.OK
 }
 
-// readHistory reads a page from a snapshot of the store. It waits until one of tokens is free.
-func (s *Server) readHistory(ctx context.Context, tokens chan struct{}, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (room.Page, *protocol.Error, error) {
+// acquire waits until one of tokens is free. The caller releases it by receiving from tokens.
+func (s *Server) acquire(ctx context.Context, tokens chan<- struct{}) error {
 	select {
 	case tokens <- struct{}{}:
-		defer func() { <-tokens }()
+		return nil
 	case <-ctx.Done():
-		return room.Page{}, nil, status.FromContextError(ctx.Err()).Err()
+		return status.FromContextError(ctx.Err()).Err()
 	case <-s.ctx.Done():
-		return room.Page{}, nil, errClosing
+		return errClosing
 	}
+}
+
+// readHistory reads a page from a snapshot of the store. It waits until one of tokens is free.
+func (s *Server) readHistory(ctx context.Context, tokens chan struct{}, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (room.Page, *protocol.Error, error) {
+	if err := s.acquire(ctx, tokens); err != nil {
+		return room.Page{}, nil, err
+	}
+	defer func() { <-tokens }()
 	reader, closer := shard.Reader()
 	page, perr := room.History(reader, info, from, limit, maxBytes, reverse)
 	if err := closer.Close(); err != nil {

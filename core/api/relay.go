@@ -76,10 +76,7 @@ func (l *relay) send(ctx context.Context, r relayed) bool {
 		l.queue = append(l.queue, r)
 	}
 	l.mu.Unlock()
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	signal(l.wake)
 	return true
 }
 
@@ -119,10 +116,7 @@ func (l *relay) run(ctx context.Context) {
 		l.queue, l.queued = nil, 0
 		l.down = time.Now().Add(resetWaitMin)
 		l.mu.Unlock()
-		select {
-		case l.freed <- struct{}{}:
-		default:
-		}
+		signal(l.freed)
 		l.s.eachEdge(func(e *edge) { e.lanes.resetVia(func(via *relay) bool { return via == l }, 0) })
 	}
 }
@@ -155,10 +149,7 @@ func (l *relay) stream(ctx context.Context) error {
 			l.mu.Lock()
 			l.queued -= r.bytes
 			l.mu.Unlock()
-			select {
-			case l.freed <- struct{}{}:
-			default:
-			}
+			signal(l.freed)
 		}
 		if len(batch) > 0 {
 			continue

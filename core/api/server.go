@@ -63,23 +63,21 @@ type Server struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	state          *state
-	controlMoved   chan struct{} // capacity 1: control has applied an entry
-	historyReads   chan struct{} // tokens
-	feedReads      chan struct{} // tokens
-	eventReads     chan struct{} // tokens
-	fetches        chan struct{} // tokens
-	pushes         chan struct{} // tokens
-	nodeChanges    sync.Mutex    // held while a node is added or removed: one change at a time
-	policiesAsked  sync.Map      // shard → policy version that is being written to its log
-	webhooksAsked  sync.Map      // the same for the version of the webhooks
-	sanctionsAsked sync.Map      // the same for the version of the patterns' sanctions
-	disconnects    disconnectSignal
-	events         *eventReaders
-	levels         levels
-	frontiers      frontiers
-	networks       *networks
-	tracing        tracing
+	state        *state
+	controlMoved chan struct{} // capacity 1: control has applied an entry
+	historyReads chan struct{} // tokens
+	feedReads    chan struct{} // tokens
+	eventReads   chan struct{} // tokens
+	fetches      chan struct{} // tokens
+	pushes       chan struct{} // tokens
+	nodeChanges  sync.Mutex    // held while a node is added or removed: one change at a time
+	tablesAsked  sync.Map      // tableCopy → the version that is being written to the shard's log
+	disconnects  disconnectSignal
+	events       *eventReaders
+	levels       levels
+	frontiers    frontiers
+	networks     *networks
+	tracing      tracing
 
 	clockAhead atomic.Pointer[time.Duration] // see followClocks; nil: unknown
 
@@ -183,10 +181,7 @@ func (s *Server) Restored(shard uint32) {
 }
 
 func (s *Server) controlChanged() {
-	select {
-	case s.controlMoved <- struct{}{}:
-	default:
-	}
+	signal(s.controlMoved)
 }
 
 // Start begins the duties of this node, with the opened replicas.

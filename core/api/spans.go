@@ -94,31 +94,13 @@ func (o operatorService) TraceMessage(ctx context.Context, q *rpc.TraceRequest) 
 
 // findAll asks all nodes at the same time, and waits at most statusTimeout.
 func (s *Server) findAll(ctx context.Context, q *rpc.TraceRequest) *rpc.Spans {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
 	out := s.tracing.kept.find(q)
-	var mu sync.Mutex // guards out
-	var wg sync.WaitGroup
-	for _, n := range s.state.now().GetNodes() {
-		if n.GetRemoved() || n.GetId() == s.cfg.Self.GetId() {
-			continue
-		}
-		wg.Go(func() {
-			conn, err := s.peers.conn(n.GetAddress())
-			var found *rpc.Spans
-			if err == nil {
-				found, err = rpc.NewPeerClient(conn).FindSpans(ctx, q)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				out.Unreachable = append(out.Unreachable, n.GetId())
-				return
-			}
-			out.Spans = append(out.Spans, found.GetSpans()...)
-		})
+	answers, unreachable := askOthers(ctx, s, func(ctx context.Context, peer rpc.PeerClient) (*rpc.Spans, error) {
+		return peer.FindSpans(ctx, q)
+	})
+	for _, found := range answers {
+		out.Spans = append(out.Spans, found.GetSpans()...)
 	}
-	wg.Wait()
-	slices.Sort(out.Unreachable)
+	out.Unreachable = unreachable
 	return out
 }

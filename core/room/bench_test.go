@@ -80,5 +80,5 @@ func BenchmarkApply(b *testing.B) {
 }
 
 func bigRate() *rpc.Policy {
-	return &rpc.Policy{Pattern: "*", PublishRate: room.EffectivePolicy(&rpc.Policy{PublishRate: 1 << 31}).PublishRate, PublishBurst: 1 << 31}
+	return &rpc.Policy{Pattern: "*", PublishRate: rpc.EffectivePolicy(&rpc.Policy{PublishRate: 1 << 31}).PublishRate, PublishBurst: 1 << 31}
 }

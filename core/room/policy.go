@@ -5,10 +5,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// EffectivePolicy returns a copy of p with defaults filled in and values above the limits reduced. nil means the
-// built-in default.
-func EffectivePolicy(p *rpc.Policy) *rpc.Policy { return rpc.EffectivePolicy(p) }
-
 // table is the shard's copy of the policies, together with the effective ones.
 type table struct {
 	version   uint64
@@ -42,7 +38,7 @@ func (t *table) match(room string) *effective {
 }
 
 func newEffective(p *rpc.Policy) *effective {
-	e := EffectivePolicy(p)
+	e := rpc.EffectivePolicy(p)
 	return &effective{e, fingerprint(e)}
 }
 
