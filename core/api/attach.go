@@ -41,13 +41,11 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	broken := make(chan error, 1)
 	s.wg.Go(func() { broken <- e.read(ctx, stream.Recv) })
 	var hello *rpc.Edge
-	timer := time.NewTimer(helloTimeout)
-	defer timer.Stop()
 	select {
 	case hello = <-e.hellos:
 	case err := <-broken:
 		return streamStatus(err)
-	case <-timer.C:
+	case <-time.After(helloTimeout):
 		return status.Error(codes.DeadlineExceeded, "no hello")
 	case <-s.ctx.Done():
 		return errClosing

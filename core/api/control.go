@@ -151,18 +151,15 @@ func (s *Server) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Con
 		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader:
 			return res, &protocol.Error{Code: code, Message: res.GetMessage()}
 		}
-		pause := time.NewTimer(retryPause)
 		select {
 		case <-moved:
-		case <-pause.C:
+		case <-time.After(retryPause):
 		case <-ctx.Done():
-			pause.Stop()
 			if err == nil {
 				err = errors.New("control has no leader")
 			}
 			return nil, fmt.Errorf("propose to control: %w", err)
 		}
-		pause.Stop()
 		if err != nil && status.Code(err) != codes.Unavailable {
 			return nil, fmt.Errorf("propose to control: %w", err)
 		}

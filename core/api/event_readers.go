@@ -52,18 +52,14 @@ func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string,
 		if r != nil {
 			return r, nil
 		}
-		timer := time.NewTimer(wait)
 		select {
 		case <-other.ended:
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-given:
-			timer.Stop()
 			return nil, nil
 		case <-ctx.Done():
-			timer.Stop()
 			return nil, ctx.Err()
 		}
-		timer.Stop()
 	}
 }
 

@@ -155,11 +155,9 @@ func (f *follower) awaitWebhook(ctx context.Context) error {
 		if !known {
 			return f.gone()
 		}
-		pause := time.NewTimer(retryPause)
 		select {
-		case <-pause.C:
+		case <-time.After(retryPause):
 		case <-ctx.Done():
-			pause.Stop()
 			return status.Errorf(codes.Unavailable, "shard %d does not have webhook %.80q yet: try again", f.at.shard, f.webhook)
 		}
 	}

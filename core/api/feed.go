@@ -81,13 +81,11 @@ func (c coreService) Feed(stream rpc.Core_FeedServer) error {
 		broken <- f.read(stream.Recv, greeted)
 		f.close()
 	})
-	timer := time.NewTimer(helloTimeout)
-	defer timer.Stop()
 	select {
 	case <-greeted:
 	case err := <-broken:
 		return streamStatus(err)
-	case <-timer.C:
+	case <-time.After(helloTimeout):
 		return status.Error(codes.DeadlineExceeded, "no hello")
 	case <-s.ctx.Done():
 		return errClosing

@@ -128,14 +128,11 @@ func (s *Server) proposeUntilKnown(ctx context.Context, cmd *rpc.ControlCommand)
 		if err == nil || errors.As(err, &refused) {
 			return res
 		}
-		timer := time.NewTimer(retryPause)
 		select {
-		case <-timer.C:
+		case <-time.After(retryPause):
 		case <-ctx.Done():
-			timer.Stop()
 			return refusal(protocol.Unavailable, fmt.Sprintf("%v; it is safe to push again", err))
 		case <-s.ctx.Done():
-			timer.Stop()
 			return refusal(protocol.Unavailable, "this node is closing; push through another one")
 		}
 	}

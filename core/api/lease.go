@@ -51,14 +51,11 @@ func (l *lease) keep(ctx context.Context) {
 			l.s.log.Warn("could not renew the edge's lease", "edge", hello.GetName(), "error", err)
 			pause = retryPause
 		}
-		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		case hello = <-l.news:
-			timer.Stop()
-		case <-timer.C:
+		case <-time.After(pause):
 		}
 	}
 }

@@ -66,13 +66,11 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 		case err != nil && status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error()), nil
 		}
-		pause := time.NewTimer(retryPause)
 		select {
 		case <-moved:
-		case <-pause.C:
+		case <-time.After(retryPause):
 		case <-ctx.Done():
 		}
-		pause.Stop()
 		if ctx.Err() != nil {
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again"), nil
 		}

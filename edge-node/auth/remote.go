@@ -104,18 +104,16 @@ func (r *remoteSet) run(ctx context.Context) {
 			r.log.Warn("could not fetch the key set; still using the previous keys", "error", err)
 			wait = min(minFetchGap, r.refresh)
 		}
-		timer := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():
 		case <-r.wanted:
-		case <-timer.C:
+		case <-time.After(wait):
 			r.begin()
 			select { // the next fetch also serves a request that arrived in the meantime
 			case <-r.wanted:
 			default:
 			}
 		}
-		timer.Stop()
 	}
 }
 
@@ -147,11 +145,9 @@ func (r *remoteSet) find(ctx context.Context, algorithm, id string) ([]jwt.Verif
 	if round == nil {
 		return found, err
 	}
-	timer := time.NewTimer(keys.FetchTimeout)
-	defer timer.Stop()
 	select {
 	case <-round:
-	case <-timer.C:
+	case <-time.After(keys.FetchTimeout):
 		return nil, unavailable(minFetchGap)
 	case <-r.done:
 		return nil, unavailable(minFetchGap)

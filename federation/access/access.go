@@ -195,14 +195,11 @@ func refusal(err error, parsed *jwt.Token, raw string) *Refusal {
 // Run fetches the keys at jwks_url, if it is set, until ctx ends.
 func (v *Verifier) Run(ctx context.Context) error {
 	for wait := time.Duration(0); ; {
-		timer := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():
-			timer.Stop()
 			return nil
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-v.again:
-			timer.Stop()
 		}
 		if v.cfg.JWKSURL == "" {
 			<-ctx.Done()

@@ -261,15 +261,12 @@ func (c *fakeCore) admit(s *fakeStream, key queueKey) (uint64, error) {
 		}
 		changed := q.changed
 		c.mu.Unlock()
-		timer := time.NewTimer(time.Second)
 		select {
 		case <-changed:
-		case <-timer.C:
+		case <-time.After(time.Second):
 		case <-s.ctx.Done():
-			timer.Stop()
 			return 0, s.ctx.Err()
 		}
-		timer.Stop()
 	}
 }
 

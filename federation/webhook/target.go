@@ -71,14 +71,12 @@ func (t *target) turn(ctx context.Context, s *sender) error {
 		if left <= 0 {
 			break
 		}
-		timer := time.NewTimer(left)
 		select {
-		case <-timer.C:
+		case <-time.After(left):
 		case <-retry:
 			s.notBefore = time.Time{}
 		case <-ctx.Done():
 		}
-		timer.Stop()
 	}
 	select {
 	case t.slots <- struct{}{}:
