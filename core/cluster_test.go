@@ -208,3 +208,10 @@ func (n *node) kill(t testing.TB) {
 }
 
 var eventually = await.True
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("several nodes, several elections")
+	}
+}

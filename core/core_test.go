@@ -213,9 +213,7 @@ func TestDeadlinesByATimeOfDayDecideNothing(t *testing.T) {
 
 func TestNothingAcknowledgedIsLostWhenAllNodesDieAtOnce(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("several nodes, several elections")
-	}
+	skipIfShort(t)
 	c := startCluster(t, 3)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")

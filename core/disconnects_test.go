@@ -32,9 +32,7 @@ func (e *testEdge) disconnected() map[string]*rpc.Disconnect {
 
 func TestEveryEdgeHearsOfADisconnect(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("three nodes and their elections")
-	}
+	skipIfShort(t)
 	c := startCluster(t, 3)
 	here, there := c.attach(c.nodes[0], 7, 1), c.attach(c.nodes[1], 8, 1)
 	core := rpc.NewCoreClient(c.dial(c.follows(0), pki.Edge, "e"))

@@ -19,9 +19,7 @@ import (
 
 func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("several nodes, several elections")
-	}
+	skipIfShort(t)
 	c := startCluster(t, 3)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
@@ -68,9 +66,7 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 
 func TestRemovingANodeKeepsAMajority(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("several nodes, several elections")
-	}
+	skipIfShort(t)
 	c := startCluster(t, 3)
 	op := c.operator(c.nodes[0])
 	drop := func(id string) protocol.Code {
@@ -119,9 +115,7 @@ func TestRemovingANodeKeepsAMajority(t *testing.T) {
 }
 
 func TestDataOfAnotherClusterIsRefused(t *testing.T) { // B76
-	if testing.Short() {
-		t.Skip("several nodes, several elections")
-	}
+	skipIfShort(t)
 	c, other := startCluster(t, 1), startCluster(t, 1)
 	stray := &node{cfg: c.config(2)}
 	c.nodes = append(c.nodes, stray)

@@ -25,9 +25,7 @@ func (c *cluster) setRegion(n *node, name, state, expect string) *rpc.ControlRes
 // the region is active again.
 func TestLeadersLeaveARegion(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("three nodes and their elections")
-	}
+	skipIfShort(t)
 	c := startCluster(t, 3)
 	all := []uint32{api.ControlShard, 1, 2}
 	leader := c.leads(1)

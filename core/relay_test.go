@@ -32,9 +32,7 @@ func (s *stallable) Write(b []byte) (int, error) {
 // break.
 func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("several nodes, several elections")
-	}
+	skipIfShort(t)
 	c := startCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
 	var stalled atomic.Bool

@@ -17,6 +17,7 @@ import (
 	official "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -137,9 +138,9 @@ func TestAClientThatLeavesIsNotAdmitted(t *testing.T) {
 	ann.send(joining("lobby"))
 	<-waits
 	_ = ann.conn.Close()
-	eventually(t, "ann is gone", func() bool { return e.Sessions() == 0 })
+	await.True(t, "ann is gone", func() bool { return e.Sessions() == 0 })
 	close(release)
-	eventually(t, "the back end has admitted ann", func() bool { return count(t, reg, "barrage_admission_answers_total") == 2 })
+	await.True(t, "the back end has admitted ann", func() bool { return count(t, reg, "barrage_admission_answers_total") == 2 })
 	e.Close() // waits until the answer has been used
 	if e.hub.Room("lobby") != nil {
 		t.Error("a client that had disconnected has joined")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -38,7 +39,7 @@ func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
 	refused(t, ann.call(within("third", 3, time.Minute)), protocol.OutOfOrder)
 	core.Headless(false)
 	for i, key := range []string{"second", "third"} {
-		eventually(t, key+" is published", func() bool {
+		await.True(t, key+" is published", func() bool {
 			return ann.call(within(key, uint64(i+2), time.Minute)).GetPublished() != nil
 		})
 	}
@@ -58,7 +59,7 @@ func TestARetryFindsOutWhatHappened(t *testing.T) {
 	core.Silence(false)
 	core.Reset()
 	var published *wire.Published
-	eventually(t, "the retry is answered", func() bool {
+	await.True(t, "the retry is answered", func() bool {
 		published = ann.call(within("k", 1, time.Minute)).GetPublished()
 		return published != nil
 	})

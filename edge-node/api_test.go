@@ -14,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -115,7 +116,7 @@ func TestABackEndPublishes(t *testing.T) {
 	if one["text"] != text || one["kind"] != "gift" || one["data"] != "AP8=" || one["sender"] != "shop" || two["sender"] != "bob" || two["name"] != "Bob" {
 		t.Errorf("history: %v", list)
 	}
-	eventually(t, "core has the member", func() bool { n, _ := core.Members("lobby"); return n == 1 })
+	await.True(t, "core has the member", func() bool { n, _ := core.Members("lobby"); return n == 1 })
 	if members := b.call(http.MethodGet, "/v1/rooms/lobby/members", ""); members.body["total"] != 1.0 || members.body["members"].([]any)[0].(map[string]any)["user"] != "ann" {
 		t.Errorf("members: %v", members)
 	}
@@ -272,9 +273,9 @@ func TestCommandsOfBackEndsAreCheckedLikeThoseOfClients(t *testing.T) {
 	}
 	b.post(path, `{"action":"mute","user":"eve","purge":true}`).want(t, 400, "bad_argument", "purge")
 	core.Sanction(&rpc.Sanction{Rooms: "lob*", User: "eve", Action: protocol.Ban, Rank: uint32(rpc.Rank_OPERATOR)})
-	eventually(t, "the edge knows the operator's ban", func() bool { return b.post(path, `{"action":"unban","user":"eve"}`).status == 403 })
+	await.True(t, "the edge knows the operator's ban", func() bool { return b.post(path, `{"action":"unban","user":"eve"}`).status == 403 })
 	core.Level(1)
-	eventually(t, "the edge knows the level", func() bool { return b.post(path, `{"action":"purge","user":"eve"}`).status == 405 })
+	await.True(t, "the edge knows the level", func() bool { return b.post(path, `{"action":"purge","user":"eve"}`).status == 405 })
 }
 
 // Tokens for servers do not open client connections, so that one that gets into a page is

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -76,7 +77,7 @@ func TestTokensWithoutADateAreRevokedToo(t *testing.T) {
 	if a := b.post("/v1/users/shop/disconnect", `{"revoke":true}`); a.status != 200 { // its own token has no iat
 		t.Fatalf("revoke: %v", a)
 	}
-	eventually(t, "the token is refused", func() bool { return b.call(http.MethodGet, "/v1/rooms?name=lobby", "").status == 401 })
+	await.True(t, "the token is refused", func() bool { return b.call(http.MethodGet, "/v1/rooms?name=lobby", "").status == 401 })
 	b.call(http.MethodGet, "/v1/rooms?name=lobby", "").want(t, 401, "token_invalid", "iat")
 }
 

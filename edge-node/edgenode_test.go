@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -184,7 +185,7 @@ func TestStuckReaderIsClosed(t *testing.T) {
 	stuck.join("lobby")
 	stuck.pause()
 	long := strings.Repeat("x", 4000)
-	eventually(t, "the stuck reader is disconnected", func() bool {
+	await.True(t, "the stuck reader is disconnected", func() bool {
 		core.Append("lobby", many(long, 200)...)
 		return e.Sessions() == 0
 	})
@@ -234,7 +235,7 @@ func TestOrderHoldsBackWhatFollowsARefusal(t *testing.T) {
 	}
 	core.Refuse(nil)
 	for n := 3; n <= 6; n++ {
-		eventually(t, fmt.Sprint("publish ", n, " is accepted"), func() bool { return c.call(ordered(n)).GetPublished() != nil })
+		await.True(t, fmt.Sprint("publish ", n, " is accepted"), func() bool { return c.call(ordered(n)).GetPublished() != nil })
 	}
 	if got := strings.Join(core.Texts("lobby"), " "); got != "m1 m2 m3 m4 m5 m6" {
 		t.Errorf("log: %s", got)
@@ -268,7 +269,7 @@ func TestLaneResetRepeatsInOrderAndLosesNothing(t *testing.T) {
 	for n := range 50 {
 		ids = append(ids, c.send(publish("lobby", fmt.Sprint("k", n), fmt.Sprint("m", n))))
 	}
-	eventually(t, "core applies publishes without answering", func() bool { return len(core.Texts("lobby")) > 0 })
+	await.True(t, "core applies publishes without answering", func() bool { return len(core.Texts("lobby")) > 0 })
 	core.Silence(false)
 	core.Reset()
 	for n := 50; n < 100; n++ {
@@ -289,9 +290,9 @@ func TestLostLeaseRestatesMembers(t *testing.T) {
 	for i := range 3 {
 		enter(t, e, "tcp", fmt.Sprint("user-", i)).join("lobby")
 	}
-	eventually(t, "three members", func() bool { n, _ := core.Members("lobby"); return n == 3 })
+	await.True(t, "three members", func() bool { n, _ := core.Members("lobby"); return n == 3 })
 	core.Forget()
-	eventually(t, "three members again", func() bool { n, _ := core.Members("lobby"); return n == 3 })
+	await.True(t, "three members again", func() bool { n, _ := core.Members("lobby"); return n == 3 })
 	c := enter(t, e, "tcp", "reader")
 	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby"}}})
 	if m := f.GetMembers(); len(m.GetMembers()) != 3 || m.GetMembers()[0].GetUser() != "user-0" {
@@ -308,8 +309,8 @@ func TestCoreGoesAndComesBack(t *testing.T) {
 	epoch := c.join("lobby").GetEpoch()
 	c.call(publish("lobby", "k0", "before"))
 	core.Stop()
-	eventually(t, "the edge is not ready", func() bool { return e.Ready() != nil })
-	eventually(t, "publishes are refused temporarily", func() bool {
+	await.True(t, "the edge is not ready", func() bool { return e.Ready() != nil })
+	await.True(t, "publishes are refused temporarily", func() bool {
 		err := c.call(publish("lobby", "k1", "during")).GetError()
 		return protocol.Code(err.GetCode()) == protocol.Unavailable && err.GetTemporary() && err.GetRetryAfterMs() > 0
 	})
@@ -323,7 +324,7 @@ func TestCoreGoesAndComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.expect("lobby", 1, 2)
-	eventually(t, "publishes are accepted again", func() bool { return c.call(publish("lobby", "k1", "during")).GetPublished() != nil })
+	await.True(t, "publishes are accepted again", func() bool { return c.call(publish("lobby", "k1", "during")).GetPublished() != nil })
 	back.expect("lobby", 1, 3)
 	faults(t, core)
 }
@@ -334,9 +335,9 @@ func TestAnEndingEdgeSaysGoodbye(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	incarnation := e.core.Incarnation()
-	eventually(t, "core knows the edge", func() bool { return core.Edge(incarnation) != nil })
+	await.True(t, "core knows the edge", func() bool { return core.Edge(incarnation) != nil })
 	e.Close()
-	eventually(t, "core has removed the edge", func() bool { return core.Edge(incarnation) == nil })
+	await.True(t, "core has removed the edge", func() bool { return core.Edge(incarnation) == nil })
 }
 
 func TestPresenceIsCoalescedAndPushed(t *testing.T) {
@@ -379,7 +380,7 @@ func TestLeaveEndsDelivery(t *testing.T) {
 	if seqs, _, _ := leaves.log("lobby"); len(seqs) > 0 {
 		t.Errorf("received messages %v after leaving", seqs)
 	}
-	eventually(t, "core knows that one member has left", func() bool { n, _ := core.Members("lobby"); return n == 1 })
+	await.True(t, "core knows that one member has left", func() bool { n, _ := core.Members("lobby"); return n == 1 })
 }
 
 func faults(t *testing.T, core interface{ Faults() []string }) {

@@ -10,12 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -83,7 +84,7 @@ func fanout(b *testing.B, members, rate int) {
 	defer stop()
 	payload := strings.Repeat("x", 100)
 	sent := 0
-	began, busy := time.Now(), cpu()
+	began, busy := time.Now(), proc.CPUTime()
 	b.ResetTimer()
 	for b.Loop() {
 		sent++
@@ -94,7 +95,7 @@ func fanout(b *testing.B, members, rate int) {
 	}
 	b.StopTimer()
 	drained(b, e, core)
-	used := cpu() - busy
+	used := proc.CPUTime() - busy
 	b.ReportMetric(float64(used.Microseconds())/float64(sent*members), "cpu-µs/delivery")
 	b.ReportMetric(0, "ns/op")
 }
@@ -102,17 +103,11 @@ func fanout(b *testing.B, members, rate int) {
 // drained waits until all messages have been sent to the room's members.
 func drained(b *testing.B, e *Edge, core *coretest.Core) {
 	head := core.Append("lobby")
-	eventually(b, "all messages have been sent", func() bool {
+	await.True(b, "all messages have been sent", func() bool {
 		epoch, at, _ := e.hub.Room("lobby").Position()
 		return epoch > 0 && at == head
 	})
 	time.Sleep(2 * 50 * time.Millisecond) // the last flush window
-}
-
-func cpu() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // audience starts the client process and waits until its members have joined.

@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -52,7 +53,7 @@ func putRules(t *testing.T, core *coretest.Core, e *Edge, stage *rpc.FilterStage
 	}
 	stage.Digest, stage.Size = core.PutBundle(b), uint32(len(b))
 	core.PutFilters(&rpc.FilterSet{Name: "words", Rooms: "*", Stages: []*rpc.FilterStage{stage}})
-	eventually(t, "the edge reports the version", func() bool {
+	await.True(t, "the edge reports the version", func() bool {
 		r := reportOf(core, e)
 		return r.GetVersion() == stage.GetVersion() && r.GetMode() == stage.GetMode() || r.GetRefused() == stage.GetVersion()
 	})
@@ -70,7 +71,7 @@ func setPolicy(t *testing.T, core *coretest.Core, e *Edge, change func(*rpc.Poli
 	t.Helper()
 	before := e.core.State().GetPolicies().GetVersion()
 	core.Policy(change)
-	eventually(t, "the edge has received the policy", func() bool { return e.core.State().GetPolicies().GetVersion() != before })
+	await.True(t, "the edge has received the policy", func() bool { return e.core.State().GetPolicies().GetVersion() != before })
 }
 
 func ordered(room, key, text string, n uint64) *wire.ClientFrame {
@@ -84,7 +85,7 @@ func code(f *wire.ServerFrame) protocol.Code { return protocol.Code(f.GetError()
 // item returns the n-th message of a feed. It waits until the message is there.
 func item(t *testing.T, core *coretest.Core, feed string, n int) (m *wire.Message, data map[string]any) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("item %d of %s", n, feed), func() bool { return len(core.Messages(feed)) > n })
+	await.True(t, fmt.Sprintf("item %d of %s", n, feed), func() bool { return len(core.Messages(feed)) > n })
 	m = core.Messages(feed)[n]
 	if err := json.Unmarshal(m.GetData(), &data); err != nil {
 		t.Fatalf("%s: %v", m.GetData(), err)
@@ -240,7 +241,7 @@ func TestBlockedFloodsDoNotFloodModerators(t *testing.T) {
 		t.Fatal(f)
 	}
 	feed := protocol.FeedRoom("lobby")
-	eventually(t, "the flagged message is in the feed", func() bool {
+	await.True(t, "the flagged message is in the feed", func() bool {
 		list := core.Messages(feed)
 		return len(list) > 0 && list[len(list)-1].GetKind() == "flagged"
 	})
@@ -306,7 +307,7 @@ func TestReportModeAndPolicies(t *testing.T) {
 		t.Errorf("a stage in report mode: %v", f)
 	}
 	core.PutFilters()
-	eventually(t, "the set is removed", func() bool { return reportOf(core, e) == nil })
+	await.True(t, "the set is removed", func() bool { return reportOf(core, e) == nil })
 	if f := ann.call(publish("lobby", "k6", "newword")); f.GetPublished().GetSeq() != 5 {
 		t.Errorf("after the set was removed: %v", f)
 	}
@@ -334,5 +335,5 @@ func TestRulesComeFromTheNodeThatHasThem(t *testing.T) {
 		c.Name, c.Core, c.Filter.Keys = "edge-2", []string{empty.Address(), full.Address()}, e.cfg.Filter.Keys
 	})
 	empty.PutFilters(stages...)
-	eventually(t, "the rules are in force", func() bool { return reportOf(empty, other).GetVersion() == 7 })
+	await.True(t, "the rules are in force", func() bool { return reportOf(empty, other).GetVersion() == 7 })
 }

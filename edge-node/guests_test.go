@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -78,7 +79,7 @@ func TestTheSDKKeepsAGuest(t *testing.T) {
 		from, to = two, one
 	}
 	from.Drain(t.Context())
-	eventually(t, "the client has moved", func() bool {
+	await.True(t, "the client has moved", func() bool {
 		now := c.Session().Edge // empty while the client reconnects
 		return to.Sessions() == 1 && now != "" && now != first.Edge
 	})

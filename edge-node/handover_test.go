@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	_ "github.com/barrage-im/barrage/protocol/peer/mesh/xds" // targets of a control plane
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -52,11 +53,11 @@ func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 			return publish(room(n), fmt.Sprint("k", id), fmt.Sprint(n, " ", id))
 		})
 	}
-	eventually(t, "the room has messages", func() bool { return len(core.Texts(room(0))) > 0 })
+	await.True(t, "the room has messages", func() bool { return len(core.Texts(room(0))) > 0 })
 	work(publishers, func(uint64) *wire.ClientFrame {
 		return &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: room(0), Limit: 10}}}
 	})
-	eventually(t, fmt.Sprint(handovers, " hand-overs"), func() bool {
+	await.True(t, fmt.Sprint(handovers, " hand-overs"), func() bool {
 		if !e.core.Connected() {
 			t.Error("the edge was disconnected from core")
 		}
@@ -117,7 +118,7 @@ func TestALostCoreNodeIsTriedLast(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer e.Close()
-	eventually(t, "the edge connects to the second node", func() bool { return e.Ready() == nil })
+	await.True(t, "the edge connects to the second node", func() bool { return e.Ready() == nil })
 	mu.Lock()
 	gone["second:1"], tried = true, nil
 	mu.Unlock()
@@ -125,8 +126,8 @@ func TestALostCoreNodeIsTriedLast(t *testing.T) {
 	if err := core.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the edge tries the third node", func() bool { mu.Lock(); defer mu.Unlock(); return slices.Contains(tried, "third:1") })
-	eventually(t, "the edge is connected again", func() bool { return e.Ready() == nil })
+	await.True(t, "the edge tries the third node", func() bool { mu.Lock(); defer mu.Unlock(); return slices.Contains(tried, "third:1") })
+	await.True(t, "the edge is connected again", func() bool { return e.Ready() == nil })
 	mu.Lock()
 	defer mu.Unlock()
 	if slices.Contains(tried, "second:1") {
@@ -143,9 +144,9 @@ func TestAnIdleEdgeNoticesThatItsCoreNodeIsGone(t *testing.T) {
 		c.Core = []string{first.Address(), second.Address()}
 		c.Lease = time.Minute // otherwise the renewal would be an unanswered command
 	})
-	eventually(t, "the edge connects to the first node", func() bool { return first.Edge(e.core.Incarnation()) != nil })
+	await.True(t, "the edge connects to the first node", func() bool { return first.Edge(e.core.Incarnation()) != nil })
 	first.Vanish(true)
-	eventually(t, "the edge connects to the second node", func() bool { return second.Edge(e.core.Incarnation()) != nil })
+	await.True(t, "the edge connects to the second node", func() bool { return second.Edge(e.core.Incarnation()) != nil })
 }
 
 // steady sends one command after the other, each when the previous one has been answered,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -57,17 +58,8 @@ func startEdgeWith(t testing.TB, core *coretest.Core, reg *prometheus.Registry, 
 		t.Fatal(err)
 	}
 	t.Cleanup(e.Close)
-	eventually(t, "edge connects to core", func() bool { return e.Ready() == nil })
+	await.True(t, "edge connects to core", func() bool { return e.Ready() == nil })
 	return e
-}
-
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("did not happen within %v: %s", patience, what)
-		}
-	}
 }
 
 // A peer is a client connection that stores all frames it receives.
@@ -222,7 +214,7 @@ func (c *peer) wait(what string, match func(*wire.ServerFrame) bool) *wire.Serve
 // closed waits until the connection has ended, and returns its close frame.
 func (c *peer) closed() *wire.Close {
 	c.t.Helper()
-	eventually(c.t, "connection ends", func() bool {
+	await.True(c.t, "connection ends", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.err != nil

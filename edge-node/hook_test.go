@@ -14,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -225,7 +226,7 @@ func TestARefusalByCoreReachesWhatWaits(t *testing.T) {
 	})
 	ann := enter(t, e, "tcp", "ann")
 	first := ann.send(ordered("lobby", "k1", "first", 1))
-	eventually(t, "core has the first", func() bool { return e.core.Unanswered() == 1 })
+	await.True(t, "core has the first", func() bool { return e.core.Unanswered() == 1 })
 	slow := ann.send(ordered("lobby", "k2", "slow", 2))
 	<-waits
 	close(refused)
@@ -326,7 +327,7 @@ func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
 	if took := time.Since(began); took > 3*time.Second { // the deadline is 4 s
 		t.Errorf("the calls ended only after %v", took)
 	}
-	eventually(t, "no client is connected", func() bool { return e.Sessions() == 0 })
+	await.True(t, "no client is connected", func() bool { return e.Sessions() == 0 })
 	e.Close()
 	if n := len(core.Texts("lobby")); n != 0 {
 		t.Errorf("%d unchecked messages were sent", n)

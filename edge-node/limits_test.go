@@ -17,6 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -260,7 +261,7 @@ func TestFullEdgeNamesOthers(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Limits.MaxConnections = 1 })
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"ws://other.example"}})
-	eventually(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
+	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
 	enter(t, e, "tcp", "ann")
 	late := dial(t, e, "ws-json")
 	got := late.closed()
@@ -279,7 +280,7 @@ func TestUserConnectionsAreLimited(t *testing.T) {
 		t.Errorf("closed with %v", got)
 	}
 	_ = first.conn.Close()
-	eventually(t, "the first connection is removed", func() bool { return e.Sessions() == 0 })
+	await.True(t, "the first connection is removed", func() bool { return e.Sessions() == 0 })
 	enter(t, e, "tcp", "ann")
 }
 
@@ -302,7 +303,7 @@ func TestDrainAsksThenCloses(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Drain = 300 * time.Millisecond })
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"ws://other.example"}})
-	eventually(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
+	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
 	var all []*peer
 	for i := range 10 {
 		all = append(all, enter(t, e, "ws-proto", fmt.Sprint("user-", i)))
@@ -330,7 +331,7 @@ func TestDrainAsksThenCloses(t *testing.T) {
 	if e.Sessions() != 0 {
 		t.Errorf("%d sessions after the drain", e.Sessions())
 	}
-	eventually(t, "core knows that the edge drains", func() bool { return core.Edge(e.core.Incarnation()).GetDraining() })
+	await.True(t, "core knows that the edge drains", func() bool { return core.Edge(e.core.Incarnation()).GetDraining() })
 }
 
 func TestHurriedDrainEndsAtOnce(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -132,7 +133,7 @@ func TestRolesOfTokensAndPolicies(t *testing.T) {
 	core.Policy(func(p *rpc.Policy) { p.Role = protocol.RoleMuted })
 	d := dial(t, e, "tcp")
 	d.call(connect(sign("ann", time.Hour, token.Grant{Pattern: "*", Role: "member"})))
-	eventually(t, "the policy mutes members", func() bool {
+	await.True(t, "the policy mutes members", func() bool {
 		return protocol.Code(d.call(publish("lobby", "k2", "hi")).GetError().GetCode()) == protocol.Muted
 	})
 	f := dial(t, e, "tcp") // a grant with an unknown role allows nothing
@@ -190,7 +191,7 @@ func TestModerationIsSentAgainAfterAReset(t *testing.T) {
 	core.Silence(true)
 	pub := c.send(publish("lobby", "k2", "two"))
 	mod := c.send(moderate(protocol.Retract, seq(2), func(m *wire.Moderate) { m.Reason = "oops" }))
-	eventually(t, "core applies them", func() bool { return len(core.Moderated()) == 1 })
+	await.True(t, "core applies them", func() bool { return len(core.Moderated()) == 1 })
 	core.Silence(false)
 	core.Reset()
 	if f := c.reply(pub); f.GetPublished().GetSeq() != 2 {
@@ -309,7 +310,7 @@ func TestABanInAllRoomsOfAPattern(t *testing.T) {
 	ann.sanction(protocol.Mute)
 	refused(t, eve.call(joining("lobby")), protocol.Banned)
 	core.Sanction()
-	eventually(t, "eve may join again", func() bool { return eve.call(joining("lobby")).GetJoined() != nil })
+	await.True(t, "eve may join again", func() bool { return eve.call(joining("lobby")).GetJoined() != nil })
 	refused(t, ann.call(publish("lobby", "k1", "hi")), protocol.Muted)
 }
 
@@ -394,9 +395,9 @@ func TestBannedUsersAreTakenOut(t *testing.T) {
 	}
 	refused(t, eve.call(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "lobby"}}}), protocol.NotJoined)
 	eve.expectHeld("1 core before")
-	eventually(t, "core learns that eve left", func() bool { n, _ := core.Members("lobby"); return n == 2 })
+	await.True(t, "core learns that eve left", func() bool { n, _ := core.Members("lobby"); return n == 2 })
 	mia.call(moderate(protocol.Unban, user("eve")))
-	eventually(t, "eve can join again", func() bool { return eve.call(joining("lobby")).GetJoined() != nil })
+	await.True(t, "eve can join again", func() bool { return eve.call(joining("lobby")).GetJoined() != nil })
 
 	// A sanction applies only to lower ranks.
 	olga := enter(t, e, "tcp", "olga")
@@ -554,7 +555,7 @@ func TestLosingTheRoleLosesTheView(t *testing.T) {
 		t.Errorf("the feed still delivers %q", texts)
 	}
 	core.Policy(func(p *rpc.Policy) { p.Moderators = []string{"mia"} })
-	eventually(t, "the policy makes a moderator", func() bool {
+	await.True(t, "the policy makes a moderator", func() bool {
 		core.Put("lobby", protocol.RecordMark{Shadow: true}, "eve", "", "three", nil)
 		time.Sleep(20 * time.Millisecond)
 		list := c.holds()

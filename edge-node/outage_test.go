@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -24,11 +25,11 @@ func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
 	now := time.Now()
 	core.PutDrill(&rpc.Drill{Part: rpc.PartRegion, Name: "us", ForMs: 1500, BeginsMs: now.UnixMilli()}) // a drill for another region
 	core.PutDrill(&rpc.Drill{Part: rpc.PartEdge, Name: "edge-1", ForMs: 1500, BeginsMs: now.UnixMilli()})
-	eventually(t, "the outage starts", func() bool { return e.outage.Active() })
+	await.True(t, "the outage starts", func() bool { return e.outage.Active() })
 	id := ann.send(publish("lobby", "k2", "during the outage"))
 	late := dial(t, e, "tcp")
 	late.send(&wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: "anonymous:late"}}})
-	eventually(t, "the outage ends", func() bool { return !e.outage.Active() })
+	await.True(t, "the outage ends", func() bool { return !e.outage.Active() })
 	if took := time.Since(now); took < time.Second {
 		t.Errorf("the outage ended after %v", took)
 	}
@@ -45,7 +46,7 @@ func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
 	if texts := core.Texts("lobby"); len(texts) != 1 {
 		t.Errorf("the room has %q", texts)
 	}
-	eventually(t, "core is reached again", func() bool { return e.Ready() == nil })
+	await.True(t, "core is reached again", func() bool { return e.Ready() == nil })
 	again := enter(t, e, "tcp", "ann")
 	again.join("lobby")
 	if again.call(publish("lobby", "k2", "during the outage")).GetPublished() == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -39,7 +40,7 @@ func BenchmarkPublish(b *testing.B) {
 	var out []byte
 	sent, got := 0, 0
 	b.ResetTimer()
-	busy := cpu()
+	busy := proc.CPUTime()
 	for got < b.N {
 		out = out[:0]
 		for sent < b.N && sent-got < window {
@@ -64,7 +65,7 @@ func BenchmarkPublish(b *testing.B) {
 		}
 	}
 	b.StopTimer()
-	b.ReportMetric(float64((cpu()-busy).Nanoseconds())/1e3/float64(b.N), "cpu-µs/publish")
+	b.ReportMetric(float64((proc.CPUTime()-busy).Nanoseconds())/1e3/float64(b.N), "cpu-µs/publish")
 }
 
 func connectAs(name string) *wire.ClientFrame {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -71,7 +72,7 @@ func TestReactionsAreRefused(t *testing.T) {
 	eve, mia := enter(t, e, "ws-proto", "eve"), enter(t, e, "tcp", "mia")
 	becomes := func(c *peer, want protocol.Code) {
 		t.Helper()
-		eventually(t, "a reaction is refused with "+want.Name(), func() bool { return c.react("heart", protocol.MaxReactionCount) == want })
+		await.True(t, "a reaction is refused with "+want.Name(), func() bool { return c.react("heart", protocol.MaxReactionCount) == want })
 	}
 	eve.wantReaction("heart", 1, protocol.NotJoined)
 	eve.join("lobby")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -27,14 +28,14 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 
 	// There is no other region with an edge yet: the clients stay, and more may connect.
 	core.PutRegions(inState("eu", rpc.RegionDraining))
-	eventually(t, "the edge has received the region's state", func() bool { return len(e.core.State().GetRegions()) == 1 })
+	await.True(t, "the edge has received the region's state", func() bool { return len(e.core.State().GetRegions()) == 1 })
 	all = append(all, enter(t, e, "tcp", "late"))
 	if err := e.RedirectsClients(); err != nil {
 		t.Errorf("the only region redirects its clients: %v", err)
 	}
 
 	core.PutEdge(&rpc.Edge{Incarnation: 8, Name: "edge-3", Region: "us", Endpoints: []string{"ws://us.example"}})
-	eventually(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
+	await.True(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
 	if e.Ready() != nil {
 		t.Error("the edge is not ready because its region is being drained")
 	}
@@ -56,10 +57,10 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 		t.Errorf("the client that stayed was closed with %v", got)
 	}
 	said := func() *rpc.Edge { return core.Edge(e.core.Incarnation()) }
-	eventually(t, "core knows that no client is left", func() bool { return said().GetDraining() && said().GetSessions() == 0 })
+	await.True(t, "core knows that no client is left", func() bool { return said().GetDraining() && said().GetSessions() == 0 })
 
 	core.PutRegions()
-	eventually(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil && !said().GetDraining() })
+	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil && !said().GetDraining() })
 	back := enter(t, e, "ws-json", "ann")
 	back.join("lobby")
 	if back.call(publish("lobby", "k2", "back")).GetPublished() == nil {
@@ -94,8 +95,8 @@ func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
 	core.PutEdge(&rpc.Edge{Incarnation: 8, Name: "edge-3", Region: "us", Endpoints: []string{"ws://us.example"}})
 	first, second := enter(t, e, "tcp", "ann"), enter(t, e, "tcp", "bob")
 	core.PutRegions(inState("eu", rpc.RegionDraining))
-	eventually(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
-	eventually(t, "a client is asked to move", func() bool {
+	await.True(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
+	await.True(t, "a client is asked to move", func() bool {
 		first.mu.Lock()
 		defer first.mu.Unlock()
 		second.mu.Lock()
@@ -103,7 +104,7 @@ func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
 		return len(first.frames)+len(second.frames) > 2
 	})
 	core.PutRegions(inState("eu", rpc.RegionActive))
-	eventually(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil })
+	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil })
 	for range 2 { // the second time during another drain
 		for _, c := range []*peer{first, second} {
 			if c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}).GetPong() == nil {
@@ -111,6 +112,6 @@ func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
 			}
 		}
 		core.PutRegions(inState("eu", rpc.RegionLost))
-		eventually(t, "the region is lost", func() bool { return e.RedirectsClients() != nil })
+		await.True(t, "the region is lost", func() bool { return e.RedirectsClients() != nil })
 	}
 }

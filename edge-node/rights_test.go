@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -39,7 +40,7 @@ func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
 		c.call(connect(sign("ann", time.Hour, in("secret", "lobby")...)))
 		c.join("secret")
 		c.join("lobby")
-		eventually(t, "core has the member", func() bool { n, _ := core.Members("secret"); return n == 1 })
+		await.True(t, "core has the member", func() bool { n, _ := core.Members("secret"); return n == 1 })
 		f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: sign("ann", time.Hour, in("lobby")...)}}})
 		if f.GetRefreshed() == nil {
 			t.Fatalf("refresh: %v", f)
@@ -59,7 +60,7 @@ func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
 		if _, texts, _ := c.log("secret"); len(texts) > 0 {
 			t.Errorf("%s: got %q", format, texts)
 		}
-		eventually(t, "core knows that the member has left", func() bool { n, _ := core.Members("secret"); return n == 0 })
+		await.True(t, "core knows that the member has left", func() bool { n, _ := core.Members("secret"); return n == 0 })
 	}
 }
 

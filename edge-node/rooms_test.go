@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -41,7 +42,7 @@ func TestWhatHistoryLostWhileCoreWasAwayIsAGap(t *testing.T) {
 	if g.GetFirst() != 4 || g.GetLast() != 89 || g.GetReason() != "trimmed" {
 		t.Errorf("gap %v", g)
 	}
-	eventually(t, "the remaining messages arrive", func() bool { seqs, _, _ := c.log("lobby"); return seqs[len(seqs)-1] == 100 })
+	await.True(t, "the remaining messages arrive", func() bool { seqs, _, _ := c.log("lobby"); return seqs[len(seqs)-1] == 100 })
 	if seqs, _, _ := c.log("lobby"); len(seqs) != 3+11 || seqs[3] != 90 {
 		t.Errorf("got %v", seqs)
 	}
@@ -54,7 +55,7 @@ func TestEmptyRoomIsLetGoAfterItsLinger(t *testing.T) {
 	c := enter(t, e, "tcp", "ann")
 	c.join("lobby")
 	_ = c.conn.Close()
-	eventually(t, "room is dropped", func() bool { return e.hub.Room("lobby") == nil })
+	await.True(t, "room is dropped", func() bool { return e.hub.Room("lobby") == nil })
 	core.Append("lobby", "unheard")
 	d := enter(t, e, "tcp", "ben")
 	if j := d.join("lobby", func(j *wire.Join) { j.Recent = 5 }); len(j.GetMessages()) != 1 {
@@ -68,7 +69,7 @@ func TestJoinWithoutCoreIsRefusedForNow(t *testing.T) {
 	e := startEdge(t, core, func(c *Config) { c.Tails.JoinTimeout = 50 * time.Millisecond })
 	c := enter(t, e, "ws-json", "ann")
 	core.Stop()
-	eventually(t, "the edge is not ready", func() bool { return e.Ready() != nil })
+	await.True(t, "the edge is not ready", func() bool { return e.Ready() != nil })
 	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby"}}})
 	refused(t, f, protocol.Unavailable)
 	if !f.GetError().GetTemporary() || f.GetError().GetRetryAfterMs() == 0 {
@@ -77,7 +78,7 @@ func TestJoinWithoutCoreIsRefusedForNow(t *testing.T) {
 	if err := core.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the edge is ready again", func() bool { return e.Ready() == nil })
+	await.True(t, "the edge is ready again", func() bool { return e.Ready() == nil })
 	c.join("lobby")
 }
 
@@ -102,7 +103,7 @@ func TestHistoryAndMembersPages(t *testing.T) {
 	if f.GetError().GetFirst() != 20 || f.GetError().GetHead() != 30 {
 		t.Errorf("trimmed: %v", f)
 	}
-	eventually(t, "core has the member", func() bool { n, _ := core.Members("lobby"); return n == 1 })
+	await.True(t, "core has the member", func() bool { n, _ := core.Members("lobby"); return n == 1 })
 	members := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby"}}}).GetMembers()
 	if members.GetTotal() != 1 || members.GetMembers()[0].GetUser() != "ann" || members.GetMembers()[0].GetName() != "ann" {
 		t.Errorf("members %v", members)

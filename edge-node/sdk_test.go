@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // A listener is a member that uses the SDK, and stores what it receives.
@@ -82,7 +83,7 @@ func nothingIsLost(t *testing.T, scheme string) {
 	}
 	first := startEdge(t, core, func(c *Config) { c.Listen, c.Drain = listen, 500*time.Millisecond })
 	second := startEdge(t, core, func(c *Config) { c.Listen, c.Name = listen, "edge-2" })
-	eventually(t, "the first edge knows the second", func() bool { return len(first.sessions.OtherEndpoints(true)) > 0 })
+	await.True(t, "the first edge knows the second", func() bool { return len(first.sessions.OtherEndpoints(true)) > 0 })
 
 	var listeners []*listener
 	for i := range members {
@@ -101,7 +102,7 @@ func nothingIsLost(t *testing.T, scheme string) {
 	}
 	reached := func(n int) {
 		t.Helper()
-		eventually(t, fmt.Sprint(n, " messages"), func() bool { return len(core.Texts("lobby")) >= n })
+		await.True(t, fmt.Sprint(n, " messages"), func() bool { return len(core.Texts("lobby")) >= n })
 	}
 	reached(50)
 	core.Silence(true)
@@ -131,7 +132,7 @@ func nothingIsLost(t *testing.T, scheme string) {
 		next[name]++
 	}
 	for i, l := range listeners {
-		eventually(t, fmt.Sprint("member ", i, " has all messages"), func() bool { return l.count() >= len(texts) })
+		await.True(t, fmt.Sprint("member ", i, " has all messages"), func() bool { return l.count() >= len(texts) })
 		for at, seq := range l.seqs {
 			if seq != uint64(at+1) {
 				t.Fatalf("member %d: message %d has seq %d (gaps %v)", i, at, seq, l.gaps)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -27,7 +28,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 		c.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0", QUIC: "127.0.0.1:0", Cert: cert, Key: key}
 	})
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"quic://other.example"}})
-	eventually(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
+	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
 	tcp := enter(t, e, "tcp", "ann")
 	var quic *peer
 	for _, url := range e.Endpoints() {
@@ -46,7 +47,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	quic.call(connect("anonymous:bob"))
 
 	core.Stop()
-	eventually(t, "the edge has noticed that core is lost", func() bool { return e.Ready() != nil })
+	await.True(t, "the edge has noticed that core is lost", func() bool { return e.Ready() != nil })
 	if !errors.Is(e.Ready(), ops.ErrDraining) {
 		t.Errorf("the edge was not ready before its clients could move: %v", e.Ready())
 	}
@@ -57,7 +58,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	if asked.GetWaitMinMs() == 0 || len(asked.GetEndpoints()) != 1 {
 		t.Errorf("asked with %v", asked)
 	}
-	eventually(t, "the edge is not ready", func() bool { return !errors.Is(e.Ready(), ops.ErrDraining) })
+	await.True(t, "the edge is not ready", func() bool { return !errors.Is(e.Ready(), ops.ErrDraining) })
 	if f := tcp.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}); f.GetPong() == nil {
 		t.Errorf("ping over TCP: %v", f)
 	}
@@ -98,15 +99,15 @@ func TestADrainingEdgeIsReadyForKubernetes(t *testing.T) {
 		_ = res.Body.Close()
 		return res.StatusCode
 	}
-	eventually(t, "the edge is ready", func() bool { return ask("/readyz") == http.StatusOK })
+	await.True(t, "the edge is ready", func() bool { return ask("/readyz") == http.StatusOK })
 	var urls []string
-	eventually(t, "core has the edge's URLs", func() bool { urls = core.Endpoints(); return len(urls) > 0 })
+	await.True(t, "core has the edge's URLs", func() bool { urls = core.Endpoints(); return len(urls) > 0 })
 	conn, err := transport.Dial(t.Context(), urls[0], transport.DialOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	stop()
-	eventually(t, "the edge drains", func() bool { return ask("/readyz") == http.StatusServiceUnavailable })
+	await.True(t, "the edge drains", func() bool { return ask("/readyz") == http.StatusServiceUnavailable })
 	if code := ask("/readyz?draining=ok"); code != http.StatusOK {
 		t.Errorf("/readyz?draining=ok answered %d", code)
 	}

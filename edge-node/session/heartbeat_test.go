@@ -14,17 +14,8 @@ import (
 // heartbeats removes the frames that were sent, and counts the heartbeats among them.
 func (c *conn) heartbeats(t *testing.T) (n int) {
 	t.Helper()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for len(c.frames) > 0 {
-		payload, rest, err := protocol.NextFrame(c.frames, protocol.MaxServerFrame)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.frames = rest
-		if f, err := protocol.DecodeServer(protocol.Proto, payload); err != nil {
-			t.Fatal(err)
-		} else if f.GetHeartbeat() != nil {
+	for _, f := range c.take(t) {
+		if f.GetHeartbeat() != nil {
 			n++
 		}
 	}
@@ -45,9 +36,7 @@ func (c *conn) stall(busy bool) {
 }
 
 func heartbeatAck() []byte {
-	f := protocol.AppendClient(nil, protocol.Proto, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{}}})
-	payload, _, _ := protocol.NextFrame(f, protocol.MaxClientFrame)
-	return payload
+	return payloadOf(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{}}})
 }
 
 // bubble runs a server in a synctest bubble, where the test controls the time.

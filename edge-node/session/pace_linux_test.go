@@ -3,7 +3,6 @@ package session
 import (
 	"log/slog"
 	"math/rand/v2"
-	"syscall"
 	"testing"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -88,29 +88,18 @@ func BenchmarkPace(b *testing.B) {
 		n.second()
 	}
 	n.beats, n.visits = 0, 0
-	begun := processorTime(b)
+	begun := proc.CPUTime()
 	for b.Loop() {
 		n.second()
 	}
-	all := processorTime(b) - begun
-	begun = processorTime(b)
+	all := proc.CPUTime() - begun
+	begun = proc.CPUTime()
 	for i := range n.beats {
 		n.clients[i%1000].pushBeat()
 	}
-	sending := processorTime(b) - begun
+	sending := proc.CPUTime() - begun
 	b.ReportMetric(float64((all-sending).Microseconds())/float64(b.N)/1000, "timing-ms/op")
 	b.ReportMetric(float64(sending.Microseconds())/float64(b.N)/1000, "sending-ms/op")
 	b.ReportMetric(float64(n.beats)/float64(b.N), "beats/op")
 	b.ReportMetric(float64(n.visits)/float64(b.N), "visits/op")
-}
-
-// processorTime returns the processor time of this process. It is more reliable than the
-// clock on a machine with other work.
-func processorTime(b *testing.B) time.Duration {
-	b.Helper()
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

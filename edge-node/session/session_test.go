@@ -65,16 +65,17 @@ func newServer(t *testing.T, cfg Config, v verifier) *Server {
 	return s
 }
 
-func frame(id uint64, token string) []byte {
-	f := protocol.AppendClient(nil, protocol.Proto, &wire.ClientFrame{Id: id, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: token}}})
-	payload, _, _ := protocol.NextFrame(f, protocol.MaxClientFrame)
+func payloadOf(f *wire.ClientFrame) []byte {
+	payload, _, _ := protocol.NextFrame(protocol.AppendClient(nil, protocol.Proto, f), protocol.MaxClientFrame)
 	return payload
 }
 
+func frame(id uint64, token string) []byte {
+	return payloadOf(&wire.ClientFrame{Id: id, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: token}}})
+}
+
 func ping(id uint64) []byte {
-	f := protocol.AppendClient(nil, protocol.Proto, &wire.ClientFrame{Id: id, Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
-	payload, _, _ := protocol.NextFrame(f, protocol.MaxClientFrame)
-	return payload
+	return payloadOf(&wire.ClientFrame{Id: id, Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
 }
 
 func anybody(token string) (*auth.Claims, error) { return &auth.Claims{User: token}, nil }

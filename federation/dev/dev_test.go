@@ -88,14 +88,10 @@ func (r *running) hosts() (list []string) {
 
 func dial(t *testing.T, host, name string) *client.Client {
 	t.Helper()
-	c, err := client.Dial(t.Context(), client.Config{
-		Endpoints: []string{"ws://" + host + "/v1/ws"},
-		Token:     func(context.Context) (string, error) { return "anonymous:" + name, nil },
-	})
+	c, err := visitor(t, host, "anonymous:"+name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() })
 	return c
 }
 
