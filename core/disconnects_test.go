@@ -19,7 +19,7 @@ func (c *cluster) disconnect(core rpc.CoreClient, d *rpc.DisconnectUser) {
 	}
 }
 
-// disconnected returns what the edge has been told, by user.
+// disconnected returns the disconnects that the edge has received, by user.
 func (e *testEdge) disconnected() map[string]*rpc.Disconnect {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -65,7 +65,7 @@ type testReceiver struct {
 
 	mu     sync.Mutex
 	byID   map[string]*rpc.RoomEvent
-	order  map[string][]*rpc.RoomEvent // by room, without those that came again
+	order  map[string][]*rpc.RoomEvent // by room, without duplicates
 	again  int
 	faults []string
 }

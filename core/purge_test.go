@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// brief returns each message as its sender and its text, or what is said instead of it.
+// brief returns each message as its sender and its text, or its placeholder.
 func brief(messages []*wire.Message) (list []string) {
 	for _, m := range messages {
 		text := m.GetText() + m.GetGone()

@@ -124,7 +124,7 @@ func TestABackEndThatDoesNotSayWhoEnters(t *testing.T) {
 	})
 }
 
-// TestAClientThatLeavesIsNotAdmitted while the back end thinks about it.
+// A client that leaves while the back end is deciding is not admitted.
 func TestAClientThatLeavesIsNotAdmitted(t *testing.T) {
 	waits, release := make(chan struct{}), make(chan struct{})
 	reg, e := gated(t, "closed", func(question string) string {

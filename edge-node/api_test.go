@@ -278,8 +278,8 @@ func TestCommandsOfBackEndsAreCheckedLikeThoseOfClients(t *testing.T) {
 	await.True(t, "the edge knows the level", func() bool { return b.post(path, `{"action":"purge","user":"eve"}`).status == 405 })
 }
 
-// Tokens for servers do not open client connections, so that one that gets into a page is
-// worth little.
+// Tokens for servers do not open client connections, so that one that leaks into a page does
+// less harm.
 func TestTokensOfBackEndsOpenNoConnections(t *testing.T) {
 	b, sign := startAPI(t, startCore(t))
 	for _, verb := range token.ServerVerbs() {
@@ -323,7 +323,7 @@ func TestManyBackEndsAtOnce(t *testing.T) {
 	callers.Wait()
 }
 
-// Messages of a back end take part in the external check, and what waits keeps its order.
+// Messages of a back end go through the external check, and waiting ones keep their order.
 func TestMessagesOfBackEndsAreChecked(t *testing.T) {
 	sign, trust := signer(t)
 	_, e := checked(t, "closed", func(_ context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
@@ -346,7 +346,7 @@ func TestMessagesOfBackEndsAreChecked(t *testing.T) {
 	b.post("/v1/rooms/lobby/messages", `{"text":"block this"}`).want(t, 422, "blocked", "rules")
 }
 
-// Whatever the document describes needs a token, and is served.
+// Every route in the OpenAPI document is served and needs a token.
 func TestTheDocumentOfTheServerAPI(t *testing.T) {
 	b, _ := startAPI(t, startCore(t))
 	stranger := &backend{t, b.edge, ""}

@@ -81,8 +81,8 @@ func TestTokensWithoutADateAreRevokedToo(t *testing.T) {
 	b.call(http.MethodGet, "/v1/rooms?name=lobby", "").want(t, 401, "token_invalid", "iat")
 }
 
-// An edge that had no connection to core learns later whose tokens were revoked. It leaves
-// alone who has connected again with a new token.
+// An edge that had no connection to core learns later whose tokens were revoked. It does not
+// disconnect users who have reconnected with a new token.
 func TestAnEdgeThatWasAwayLearnsOfRevocations(t *testing.T) {
 	core := startCore(t)
 	b, aged := startDated(t, core)

@@ -42,7 +42,7 @@ type Options struct {
 	Plaintext bool
 	// Dial opens connections to core nodes; nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Page answers other HTTP requests than those for WebSocket and the SDK; nil: 404.
+	// Page answers HTTP requests other than those for WebSocket and the SDK; nil: 404.
 	Page http.Handler
 	// PageAPI serves the API for applications' servers beside Page, as well as on
 	// Config.Listen.API.

@@ -12,7 +12,7 @@ import (
 // An eventConn is a transport.Conn whose images are written by an eventStream.
 type eventConn struct {
 	info transport.Info
-	wake chan struct{} // has room for one: there is something to write
+	wake chan struct{} // capacity 1: there is something to write
 
 	mu    sync.Mutex // guards the fields below
 	image []byte     // accepted, and not written yet
@@ -58,14 +58,14 @@ func (c *eventConn) signal() {
 	}
 }
 
-// waiting returns what is to be written; code is set if the connection then ends.
+// waiting returns the pending output; code is set if the connection then ends.
 func (c *eventConn) waiting() (image, last []byte, code protocol.Code) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.image, c.last, c.code
 }
 
-// written lets the next image come.
+// written lets the connection accept the next image.
 func (c *eventConn) written() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

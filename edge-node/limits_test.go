@@ -33,7 +33,7 @@ func signer(t testing.TB) (sign func(user string, life time.Duration, grants ...
 	}, trust
 }
 
-// issuer is signer for tokens that say when they were made.
+// issuer is like signer, for tokens that say when they were made.
 func issuer(t testing.TB) (sign func(user string, made *jwt.NumericDate, life time.Duration, grants ...token.Grant) string, trust func(*Config)) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)

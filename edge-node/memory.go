@@ -9,13 +9,13 @@ import (
 // When memory is returned to the system.
 const (
 	trimCheck = 2 * time.Second // interval between two checks
-	trimPause = time.Minute     // at least this long between two times, because each costs a collection
+	trimPause = time.Minute     // the shortest time between two releases, because each costs a collection
 	trimCrowd = 500             // sessions that must have come or gone, and at least a quarter of all
 	trimQuiet = 1 << 20         // bytes allocated between two checks; a busier edge needs the memory again
 )
 
-// A trimmer returns the garbage of handshakes to the system when a crowd has come or gone
-// and the edge is quiet. Go would keep as much garbage as there are live objects.
+// A trimmer returns the garbage of handshakes to the system when many clients have connected or
+// disconnected and the edge is quiet. Go would keep as much garbage as there are live objects.
 type trimmer struct {
 	allocated uint64    // bytes, at the last check
 	sessions  int       // when memory was last returned

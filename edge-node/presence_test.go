@@ -10,7 +10,7 @@ import (
 )
 
 // watchPresence returns a room that the test feeds in place of core, and a function that waits
-// until its member is told a count.
+// until its member receives a count.
 func watchPresence(t *testing.T) (room *hub.Room, epoch uint64, told func(members uint64) *wire.Presence) {
 	t.Helper()
 	e := startEdge(t, startCore(t))

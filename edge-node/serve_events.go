@@ -28,9 +28,9 @@ const (
 	eventsRecent = 50
 )
 
-// serveEvents makes each request a session that joins one room. The session takes the
-// stream for a connection with JSON frames, so that permissions, limits, moderation and
-// resuming are those of any other client.
+// serveEvents makes each request a session that joins one room. The session treats the stream
+// as a connection with JSON frames, so that permissions, limits, moderation and resuming are
+// those of any other client.
 func serveEvents(o transport.Options, accept transport.Accept) http.Handler {
 	allowed := o.OriginCheck()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -88,8 +88,8 @@ type joinRequest struct {
 	reactions bool // the reader wants their totals too
 }
 
-// eventsJoin reads where the stream begins: after the last event that a client has had,
-// or with recent messages.
+// eventsJoin reads where the stream begins: after the last event that a client has received, or
+// with recent messages.
 func eventsJoin(r *http.Request) (joinRequest, *protocol.Error) {
 	q := r.URL.Query()
 	join := joinRequest{Room: r.PathValue("room"), Recent: eventsRecent}
@@ -302,7 +302,7 @@ func (s *eventStream) frame(b []byte) error {
 	return nil
 }
 
-// numbered reads what an event needs to know of a message.
+// numbered reads the fields of a message that an event needs.
 func numbered(message json.RawMessage) (m struct{ Seq, Retracts uint64 }) {
 	_ = json.Unmarshal(message, &m) // the session has written it
 	return m
@@ -343,7 +343,7 @@ func (s *eventStream) refuse(err *protocol.Error) {
 	s.end(max(err.RetryAfter, 1000))
 }
 
-// end has the client come back within a time, in milliseconds.
+// end asks the client to reconnect within a time, in milliseconds.
 func (s *eventStream) end(within int64) {
 	s.print(fmt.Sprintf("retry: %d\n\n", rand.Int64N(max(within, 1))+1))
 	s.ended = true
@@ -390,7 +390,7 @@ func (s *eventStream) flush() error {
 // newEventConn is the connection that a session sees.
 func newEventConn(r *http.Request) *eventConn {
 	info := transport.Info{Transport: "events", Format: transport.WSText, Origin: r.Header.Get("Origin"), Since: time.Now()}
-	if address, err := net.ResolveTCPAddr("tcp", r.RemoteAddr); err == nil { // it is an address, no name
+	if address, err := net.ResolveTCPAddr("tcp", r.RemoteAddr); err == nil { // it is an IP address, not a name
 		info.Remote = address
 	}
 	return &eventConn{info: info, wake: make(chan struct{}, 1)}

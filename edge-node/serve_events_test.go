@@ -127,7 +127,7 @@ func TestAReaderOfEventsIsToldOfGaps(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	core.Append("lobby", "1", "2")
-	next := events(t, e, "/v1/rooms/lobby/events?after=zz.7").next // of a room that is no more
+	next := events(t, e, "/v1/rooms/lobby/events?after=zz.7").next // of a room that no longer exists
 	if joined := wanted(t, next, "joined", `"head":2`); joined.id != "" {
 		t.Errorf("the position moved to %s before the gap was named", joined.id)
 	}
@@ -166,7 +166,7 @@ func TestEventsThatAreRefused(t *testing.T) {
 	}
 }
 
-// Nothing of the room follows a ban, so the stream ends. A browser that comes back is refused.
+// A banned reader gets nothing more from the room, so the stream ends. A browser that comes back is refused.
 func TestABannedReaderOfEventsIsToldAndLeaves(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)

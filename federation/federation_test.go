@@ -32,7 +32,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// said is the output of a process so far.
+// said holds the output of a process so far.
 type said struct {
 	mu  sync.Mutex // guards the field below
 	out bytes.Buffer

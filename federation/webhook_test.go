@@ -61,7 +61,7 @@ func (b *backEnd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			b.seqs[e.Room] = append(b.seqs[e.Room], e.Seq)
 		}
 	}
-	if fault == 1 { // handled, but the sender does not hear of it
+	if fault == 1 { // handled, but the sender gets no answer
 		panic(http.ErrAbortHandler)
 	}
 }
@@ -89,7 +89,7 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 	server := httptest.NewServer(b)
 	defer server.Close()
 	_, second.schema = second.ask(t, "", "", "GET /v1/openapi.json", "")
-	within(t, "the webhook is set", func() bool { // the cluster comes to the level of webhooks a moment after its start
+	within(t, "the webhook is set", func() bool { // the cluster reaches the level of webhooks a moment after its start
 		code, answer := second.ask(t, "ada", "admin", "PUT /v1/webhooks/shop", fmt.Sprintf(`{"url":%q,"rooms":["bench-*"],"events":["message.published"]}`, server.URL))
 		if code != http.StatusOK {
 			return false
@@ -100,7 +100,7 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 		}
 		return true
 	})
-	within(t, "a test arrives", func() bool { // also when the receiver fails at first
+	within(t, "a test arrives", func() bool { // even if the receiver fails at first
 		code, answer := first.ask(t, "olga", "operator", "POST /v1/webhooks/shop/test", "")
 		return code == http.StatusOK && answer["error"] == nil
 	})

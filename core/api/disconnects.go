@@ -17,7 +17,7 @@ type disconnectSignal struct {
 	moved   chan struct{} // closed at the next disconnect
 }
 
-// next returns a channel that is closed when there is a newer disconnect than now.
+// next returns a channel that is closed at the next disconnect.
 func (d *disconnectSignal) next() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()

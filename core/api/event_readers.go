@@ -95,7 +95,7 @@ func (e *eventReaders) leave(at eventQueue, webhook string, r *eventReader) {
 	close(r.ended)
 }
 
-// open notes whether a reader has sent events that are not acknowledged. Every call begins the time anew.
+// open records whether a reader has sent events that are not acknowledged. Every call restarts the timeout.
 func (e *eventReaders) open(r *eventReader, open bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -180,7 +180,7 @@ func (e *eventReaders) forget(shard uint32) {
 	}
 }
 
-// logDelivered writes to the log of a shard that this node leads how far webhooks have received its events.
+// logDelivered logs how far webhooks have received a shard's events, if this node leads the shard.
 func (s *Server) logDelivered(shard *replica.Shard) {
 	if !shard.IsLeader() {
 		s.events.forget(shard.ID())

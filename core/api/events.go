@@ -237,7 +237,7 @@ func (f *follower) readMore(ctx context.Context) (more bool, err error) {
 	return more, nil
 }
 
-// send sends what was read, as far as the receiver may have it without an acknowledgement.
+// send sends the events that were read, up to the limit of unacknowledged ones.
 func (f *follower) send() error {
 	for len(f.pending) > 0 && len(f.sent) < maxOpenEvents {
 		b := f.pending[0]
@@ -260,8 +260,8 @@ func (f *follower) acknowledge(cursor uint64) {
 	f.settle()
 }
 
-// settle notes that the webhook has received everything that was read, if nothing of it is open. That moves the cursor
-// past references that the webhook does not want.
+// settle records that the webhook has received everything that was read, if all of it is acknowledged. That moves the
+// cursor past references that the webhook does not want.
 func (f *follower) settle() {
 	if len(f.pending) == 0 && len(f.sent) == 0 {
 		f.s.events.receive(f.at, f.round, f.read)

@@ -37,7 +37,7 @@ func (p *feedPacker) Send(m *rpc.FeedResponse) error {
 	return nil
 }
 
-// flush sends the frames that wait.
+// flush sends the queued frames.
 func (p *feedPacker) flush() error {
 	frames := p.frames
 	p.frames, p.bytes = nil, 0

@@ -265,7 +265,7 @@ func (l *lanes) reset(key laneKey, generation uint64, code protocol.Code, wait t
 	}
 }
 
-// refuse is reset for a proposal that was not submitted, so its lane may not exist yet.
+// refuse resets the lane of a proposal that was not submitted. The lane may not exist yet.
 func (l *lanes) refuse(key laneKey, generation uint64, code protocol.Code) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

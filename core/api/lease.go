@@ -83,7 +83,7 @@ func (l *lease) stop() {
 	<-l.done
 }
 
-// leave removes the edge, which has detached in order.
+// leave removes the edge, which has detached cleanly.
 func (l *lease) leave() {
 	l.stop()
 	ctx, cancel := context.WithTimeout(l.s.ctx, statusTimeout)

@@ -158,7 +158,7 @@ func (s *Server) awaitDecision(ctx context.Context, d *rpc.LevelDecision) {
 func (s *Server) Starting() bool {
 	nodes := s.state.now().GetNodes()
 	if len(nodes) != 1 || s.cfg.HoldsLevel != nil && s.cfg.HoldsLevel() != "" {
-		return false // the level may wait for long
+		return false // the level may not rise for a long time
 	}
 	var first uint32
 	s.viewControl(func(c *control.Control) { first = min(c.FirstLevel(), rpc.LevelAllowed(nodes)) })

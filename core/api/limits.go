@@ -95,8 +95,8 @@ const (
 	// maxRoomPage bounds the rooms of one list page.
 	maxRoomPage = 500
 
-	// maxOpenEvents bounds the messages with events that a reader has not acknowledged. So delivery does not wait for the
-	// way between regions after every message.
+	// maxOpenEvents bounds the messages with events that a reader has not acknowledged. So delivery does not wait for a
+	// round trip between regions after every message.
 	maxOpenEvents = 4
 	// takeOverAfter is how long a reader of events may acknowledge nothing before another one replaces it.
 	takeOverAfter = 10 * time.Second
@@ -121,8 +121,8 @@ const (
 	maxReason = 256
 	maxActor  = 256
 
-	// levelNotice is how long before a new level is used operators already see it as used. A rollback replaces its
-	// last node within minutes, so it finishes before the level rises.
+	// levelNotice is how far in advance a new level is shown to operators as used. A rollback replaces its last
+	// node within minutes, so it finishes before the level rises.
 	levelNotice = 10 * time.Minute
 
 	// dutyEvery is how often a leader checks its duties when nothing has changed.

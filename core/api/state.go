@@ -67,7 +67,7 @@ func (s *state) reach(level uint32) {
 	}
 }
 
-// renew wakes all that wait for a newer state. mu is held.
+// renew wakes all goroutines that wait for a newer state. mu is held.
 func (s *state) renew() {
 	s.brief = nil
 	close(s.changed)

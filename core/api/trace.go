@@ -110,7 +110,7 @@ func (s *Server) follow(shard uint32, e *room.Effects) {
 			continue // the leader has recorded a commit span
 		}
 		// The delay is measured by the shard's own time, so that a wrong clock has no effect. It is relative to the
-		// fastest entries, whose delay is the way between the nodes.
+		// fastest entries, whose delay is the network latency between the nodes.
 		now, late := time.Now(), time.Duration(0)
 		if ms, sure := node.Shard(shard).Time(); sure {
 			late = max(0, time.Duration(ms-e.Time)*time.Millisecond)

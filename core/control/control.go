@@ -57,7 +57,7 @@ type Control struct {
 
 	// Stored.
 	time    int64       // never decreases
-	day     machine.Day // converts time for people
+	day     machine.Day // converts the log's time to the time of day
 	version uint64
 	level   uint32    // 0 means 1
 	init    *rpc.Init // nil until the cluster is initialised

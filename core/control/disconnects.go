@@ -14,7 +14,7 @@ import (
 
 const (
 	// MaxRevoked bounds the users whose tokens are revoked. MaxDisconnected bounds the other users who were
-	// disconnected lately. Together they need at most 40 MB, on each core node.
+	// disconnected recently. Together they need at most 40 MB, on each core node.
 	MaxRevoked      = 1 << 16
 	MaxDisconnected = 1 << 14
 
@@ -31,7 +31,7 @@ const (
 type disconnects struct {
 	// Stored. The entries are replaced, never changed.
 	list []*rpc.Disconnect // by version
-	last uint64            // the newest version, also if it has expired
+	last uint64            // the newest version, even if it has expired
 
 	// Derived.
 	of      map[string]*rpc.Disconnect // by user
@@ -130,7 +130,7 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 	return nil
 }
 
-// revokedBefore returns the time of day before which the user's refused tokens were made; 0: none are refused.
+// revokedBefore returns the time of day before which the user's tokens count as revoked; 0: none do.
 func (c *Control) revokedBefore(in *rpc.DisconnectUser) (int64, *protocol.Error) {
 	now := c.day.Of(c.time)
 	switch {
@@ -173,7 +173,7 @@ func (c *Control) Disconnects(version uint64, limit int) []*rpc.Disconnect {
 	return slices.Clone(newer[:min(len(newer), limit)])
 }
 
-// LastDisconnect returns the version of the newest entry that there has been.
+// LastDisconnect returns the version of the newest entry, even if it has expired.
 func (c *Control) LastDisconnect() uint64 { return c.disconnects.last }
 
 // DisconnectAllowed returns the error for a cluster whose level does not allow DisconnectUser, or nil. Core nodes

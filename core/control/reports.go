@@ -27,7 +27,7 @@ func BoundReports(reports []*rpc.FilterReport) []*rpc.FilterReport {
 	return boundReports(reports, maxEdgeReport)
 }
 
-// boundReports also applies room, the rest of maxAllReports.
+// boundReports also keeps the reports within room, the unused part of maxAllReports.
 func boundReports(reports []*rpc.FilterReport, room int) []*rpc.FilterReport {
 	room = min(room, maxEdgeReport)
 	for i, r := range reports {

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// MaxRegionChanges bounds the changes of regions that wait for a shard to copy them. It usually does so at once. If it has
-// no leader during more changes than these, webhooks get events.lost.
+// MaxRegionChanges bounds the changes of regions that wait for a shard to copy them. It usually does so at once. If more
+// changes happen while it has no leader, webhooks get events.lost.
 const MaxRegionChanges = 64
 
 func findWebhook(hooks []*rpc.Webhook, name string) (int, bool) {
@@ -58,8 +58,8 @@ func (c *Control) removeWebhook(actor, name string) *protocol.Error {
 	return nil
 }
 
-// noteRegionChange records the new state of a region, if a webhook wants to know it. Control has no queues of events: a
-// room shard copies the changes with the webhooks, and makes events of them.
+// noteRegionChange records the new state of a region, if a webhook subscribes to it. Control has no queues of events: a
+// room shard copies the changes with the webhooks, and turns them into events.
 func (c *Control) noteRegionChange(r *rpc.Region, previous string) {
 	if !slices.ContainsFunc(c.hooks.Webhooks, func(w *rpc.Webhook) bool { return w.Off == "" && w.WantsEvent(rpc.EventRegionChanged) }) {
 		return

@@ -2,9 +2,9 @@ package machine
 
 import "encoding/binary"
 
-// A Day converts the times of a log for people. The log's time is used for all decisions, and never goes back: after
-// it has followed a clock that was ahead, it stays ahead. From rpc.LevelDay on, entries also have the leader's time
-// of day, which may go back. For older entries, the zero Day returns the log's time.
+// A Day converts the times of a log to the time of day. The log's time is used for all decisions, and never goes
+// back: after it has followed a clock that was ahead, it stays ahead. From rpc.LevelDay on, entries also have the
+// leader's time of day, which may go back. For older entries, the zero Day returns the log's time.
 type Day struct {
 	ahead int64 // by how much the log's time is ahead of the time of day, in milliseconds
 }

@@ -38,7 +38,7 @@ type Deferring interface {
 	ApplyDeferred(index uint64, payload []byte, b Batch) (effects any, err error)
 	// WriteDeferred writes what was left for later. It may overlap with readers of the machine, but with nothing else.
 	WriteDeferred(b Batch)
-	// DeferredBytes returns about how much WriteDeferred would write.
+	// DeferredBytes returns roughly how much WriteDeferred would write.
 	DeferredBytes() int
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 )
 
-// A client that loses its connection is usually back within a second, through another edge. Webhooks do not hear of
-// that: who comes back within awayMS has never left, and a room that has members again within that time was never
-// vacated. So a room remembers who is away, and reports it later.
+// A client that loses its connection is usually back within a second, through another edge. That is not reported to
+// webhooks: a user who returns within awayMS counts as never having left, and a room that has members again within
+// that time was never vacated. So a room remembers who is away, and reports it later.
 const awayMS = 3000
 
 // everybody stands for all members among the users who are away: the room was vacated. No user has an empty ID.
@@ -21,7 +21,7 @@ type roomEvents struct {
 	wanted  kinds
 	version uint64 // of the webhooks from which wanted was calculated
 
-	// The references to messages of this room. While there are any, the blocks with messages from on are kept.
+	// The references to messages of this room. While there are any, the blocks are kept, starting at seq from.
 	refs int
 	from uint64
 
@@ -83,7 +83,7 @@ func (s *Shard) forgetAway(r *room) {
 	}
 }
 
-// reportAway adds who has been away for long enough.
+// reportAway adds the users who have been away for long enough.
 func (s *Shard) reportAway(r *room, wanted kinds, h *happening) {
 	for _, user := range slices.Sorted(maps.Keys(r.events.away)) {
 		a := r.events.away[user]

@@ -30,7 +30,7 @@ type deferredBlock struct {
 	next     int32
 }
 
-// deferredOverhead is about what a key and a room's record need in a batch, in bytes.
+// deferredOverhead is roughly what a key and a room's record need in a batch, in bytes.
 const deferredOverhead = 64
 
 var _ machine.Deferring = (*Shard)(nil)
@@ -58,7 +58,7 @@ func (d *deferred) setBlock(r *room, seq uint64, from int) {
 
 func (d *deferred) deleteBlock(r *room, seq uint64) { d.setBlock(r, seq, len(d.values)) }
 
-// DeferredBytes returns about how much WriteDeferred would write.
+// DeferredBytes returns roughly how much WriteDeferred would write.
 func (s *Shard) DeferredBytes() int {
 	d := &s.deferred
 	return len(d.values) + deferredOverhead*(len(d.rooms)+len(d.blocks)+len(s.dirty))

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// happening is what webhooks want to know of one entry and room. Messages are not part of it: their blocks are stored
+// happening holds the webhook events of one entry in one room. Messages are not part of it: their blocks are stored
 // anyway. Its events have this order, so that the index of each is the same for all readers.
 type happening struct {
 	room    string
@@ -52,7 +52,7 @@ func (h *happening) empty() bool {
 	return !h.occupied && len(h.joined) == 0 && h.count == 0 && len(h.sanctions) == 0 && len(h.left) == 0 && !h.unknown && !h.vacated
 }
 
-// noteSanction notes a sanction that was given or has ended. actor and reason are of whoever did it.
+// noteSanction records a sanction that was given or has ended. actor and reason say who did it and why.
 func (s *Shard) noteSanction(room string, x *rpc.Sanction, given bool, actor, reason string) {
 	if s.outbox.active() {
 		s.sanctionChanges = append(s.sanctionChanges, sanctionChange{
@@ -113,7 +113,7 @@ func (s *Shard) takeSanctions(wanted kinds, h *happening) {
 	}
 }
 
-// noteMembers adds who has joined and left. Somebody who has left is reported later: see away.go.
+// noteMembers adds the users who have joined and left. Departures are reported later: see away.go.
 func (s *Shard) noteMembers(r *room, wanted kinds, h *happening) {
 	e := &r.entry
 	switch {

@@ -67,7 +67,7 @@ type roomEntry struct {
 	policy     bool // whether the policy has changed
 	renamed    bool // whether a user's display name has changed, or all names were dropped
 
-	// For webhooks. The small fields stand together, because every room has this struct.
+	// For webhooks. The small fields are grouped to save memory, because every room has this struct.
 	unnamed  bool              // whether all names were dropped
 	retracts bool              // whether the stored block has a retraction
 	count    uint32            // of the messages in that block
@@ -75,8 +75,8 @@ type roomEntry struct {
 	names    map[string]string // display names of users who have left
 }
 
-// idle reports whether the room has neither members nor blocks, nor anybody whose leave is still to be reported, and
-// until when it is kept in that case.
+// idle reports whether the room has no members, no blocks and no unreported departures. If so, it also returns until
+// when the room is kept.
 func (r *room) idle() (until int64, ok bool) {
 	if r.members > 0 || r.blocks.len() > 0 || r.isAway() {
 		return 0, false
@@ -84,7 +84,7 @@ func (r *room) idle() (until int64, ok bool) {
 	return r.active + int64(r.policy.IdleMs), true
 }
 
-// needed returns the seq from which on blocks are needed: for the history, for keys, or for events that webhooks have not
+// needed returns the first seq whose block is needed: for the history, for keys, or for events that webhooks have not
 // received yet.
 func (r *room) needed() uint64 {
 	from := min(r.first, r.keys.first)

@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Move converts a stored pair for a log whose indexes are higher by by, modulo 2^64. Epochs of rooms are log indexes,
-// so they change too. Numbers of events begin with one, and must not repeat either.
+// Move converts a stored pair for a log whose indexes are shifted by the given amount, modulo 2^64. Epochs of rooms
+// are log indexes, so they change too. Numbers of events start at a log index, and must not repeat either.
 func Move(key, value []byte, by uint64) (k, v []byte, err error) {
 	content, err := machine.OpenValue(key, value)
 	if err != nil {

@@ -11,14 +11,15 @@ import (
 // Limits of the events that wait for webhooks. Above them, the oldest references are deleted, and the webhooks that have
 // not received them get events.lost.
 const (
-	// referenceBytes is counted for each reference in addition: for its memory, and for the block that it keeps.
+	// referenceBytes is the overhead that is counted for each reference: for its memory, and for the block that
+	// it keeps.
 	referenceBytes = 256
 
 	keepEventsMS = int64(rpc.MaxEventAgeMS)
 	// trimReferences bounds the references that one entry deletes.
 	trimReferences = 4096
-	// singleDeletes is up to how many references of a queue are deleted one by one. At the limit of bytes every entry
-	// deletes a few, and that many deleted ranges would slow down all reads of the store.
+	// singleDeletes is the largest number of a queue's references that are deleted one by one. At the byte limit
+	// every entry deletes a few, and that many deleted ranges would slow down all reads of the store.
 	singleDeletes = 64
 )
 
@@ -45,7 +46,7 @@ type eventQueue struct {
 	refs  queue[reference]
 }
 
-// reference is what the memory needs of a stored reference.
+// reference is the in-memory part of a stored reference.
 type reference struct {
 	time  int64 // the shard's time
 	bytes int
@@ -112,7 +113,7 @@ func (s *Shard) trimEvents() {
 		}
 	}
 	for ; budget > 0 && s.tooManyEvents(); budget-- {
-		queue := o.oldest(true) // what is only kept for a replay never displaces what is not delivered
+		queue := o.oldest(true) // events that are kept only for a replay never displace undelivered ones
 		if queue == nil {
 			queue = o.oldest(false)
 			o.lost = s.day.Of(s.time)
@@ -193,7 +194,7 @@ func (s *Shard) popReference(queue *eventQueue) {
 	}
 }
 
-// eventsDue returns when trimEvents has something to do without another reason for an entry.
+// eventsDue returns when a tick is needed for trimEvents.
 func (s *Shard) eventsDue() int64 {
 	due, o := never, s.outbox
 	if o == nil {

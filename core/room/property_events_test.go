@@ -34,7 +34,7 @@ func (g *generator) webhooks() []byte {
 	return webhooks(g.version, list...)
 }
 
-// TestEventsTellWhatHappened applies random logs, reads all events while they come, and compares them with what a simple
+// TestEventsTellWhatHappened applies random logs, reads all events as they occur, and compares them with what a simple
 // model expects.
 func TestEventsTellWhatHappened(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -15,7 +15,7 @@ import (
 // blocks before it are gone.
 
 // purges reports whether a moderation retracts everything that its user has written. At level 1 it never does:
-// replicas of the first release take no notice of the field.
+// replicas of the first release ignore the field.
 func (s *Shard) purges(m *rpc.Moderate) bool {
 	return s.Level() >= rpc.LevelPurge && rpc.Purges(m) && (m.Action == actPurge || m.Action == actBan)
 }

@@ -25,9 +25,9 @@ const (
 	scanReferences = 1000
 )
 
-// Events reads what a webhook wants to know of a queue, after the reference with the number after. It returns about
-// readEvents events, or more if they belong to one reference. passed is the number of the last reference that was read:
-// if there are no events up to it, the webhook has nothing to acknowledge.
+// Events reads the events that a webhook wants from a queue, after the reference with the number after. It returns
+// about readEvents events, or more if they belong to one reference. passed is the number of the last reference that was
+// read: if there are no events up to it, the webhook has nothing to acknowledge.
 //
 // The cursor of a batch that ends within a reference is that of the reference before. So after an interruption, all
 // events of that reference are sent again.
@@ -62,7 +62,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	if err != nil && e.done == after && e.count == 0 {
 		return nil, after, err
 	}
-	if len(e.batch.Events) > 0 { // what was before an error is complete; the next call returns the error
+	if len(e.batch.Events) > 0 { // the events before an error are complete; the next call returns the error
 		e.close()
 	}
 	return e.batches, e.done, nil
@@ -262,7 +262,8 @@ func (e *eventReader) message(h *happening, about string, m *wire.Message, encod
 	e.find(x)
 }
 
-// author returns who wrote a message that was retracted. It returns nothing if the message is no longer stored.
+// author returns the author of a message that was retracted. It returns nothing if the message is no longer
+// stored.
 func (e *eventReader) author(h *happening, seq uint64) (user, name string, shadow bool) {
 	page, err := History(e.store, Info{Room: h.room, Epoch: h.epoch, First: seq, Head: seq}, seq, 1, 0, false)
 	if err != nil || page.Count != 1 {

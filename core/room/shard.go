@@ -36,7 +36,7 @@ type Shard struct {
 
 	// Stored.
 	time  int64       // never decreases; 0 <= time <= maxTime
-	day   machine.Day // converts time for people
+	day   machine.Day // converts the log's time to the time of day
 	level uint32      // 0 means 1
 	table *table
 	lanes map[uint64]*lane // by edge incarnation

@@ -80,7 +80,7 @@ func (o *outbox) kindsOf(room string) (k kinds) {
 }
 
 // aboutRoom returns the room that events of a room are about. known is false for a moderation feed whose name does not
-// tell it; then the held messages do.
+// contain the room's; then the held messages name the room.
 func aboutRoom(room string) (about string, known bool) {
 	if !protocol.IsFeed(room) {
 		return room, true
@@ -88,7 +88,7 @@ func aboutRoom(room string) (about string, known bool) {
 	return protocol.FeedOf(room)
 }
 
-// setWebhooks replaces the webhooks by a newer version. A new one begins at the present.
+// setWebhooks replaces the webhooks by a newer version. A new one gets only future events.
 func (s *Shard) setWebhooks(body []byte, res *rpc.Result) {
 	in := &rpc.Webhooks{}
 	if s.Level() < rpc.LevelWebhooks || proto.Unmarshal(body, in) != nil || !checkWebhooks(in) {

@@ -25,7 +25,7 @@ type Config struct {
 	InFlight int           `yaml:"in_flight" help:"clients that it may be asked about at the same time; further ones count as unanswered"`
 }
 
-// Default asks nobody.
+// Default has no admission check.
 func Default() Config {
 	return Config{Connect: Closed, Deadline: 2 * time.Second, InFlight: 256}
 }

@@ -26,7 +26,7 @@ import (
 // Limits of the API.
 const (
 	maxBody     = 1 << 20   // bytes of a request
-	maxMessages = 1000      // of one request; one for each room counts
+	maxMessages = 1000      // per request; a message to several rooms counts once for each
 	maxLooked   = 500       // rooms whose heads are asked for at once
 	maxRequests = 1024      // at the same time; each may wait for core for seconds
 	maxHeader   = 256 << 10 // bytes, with a query of maxLooked names, each of them encoded
@@ -77,8 +77,8 @@ func New(sessions *session.Server, verifier Verifier, reg prometheus.Registerer)
 	return a, nil
 }
 
-// NewServer makes the server for the API's own listener. Unlike the clients' one it takes
-// bodies, and keeps connections for callers that publish now and then.
+// NewServer makes the server for the API's own listener. Unlike the server for clients, it
+// accepts bodies, and keeps connections for callers that publish now and then.
 func NewServer(a *API) *http.Server {
 	s := &http.Server{
 		Handler:           a,
@@ -144,7 +144,7 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, to *route) (any, erro
 	return to.Serve(context.WithValue(r.Context(), claimsKey{}, claims), r)
 }
 
-// authenticate verifies the token of a request. It takes none from URLs, because proxies
+// authenticate verifies the token of a request. It accepts no tokens in URLs, because proxies
 // write URLs into logs.
 func (a *API) authenticate(r *http.Request) (*auth.Claims, error) {
 	scheme, raw, _ := strings.Cut(r.Header.Get("Authorization"), " ")

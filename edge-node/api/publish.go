@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// content is what a message says.
+// content has the fields of a message that its author sets.
 type content struct {
 	Text   string `json:"text,omitempty"`
 	Kind   string `json:"kind,omitempty" doc:"for your clients, such as gift"`
@@ -43,7 +43,7 @@ type published struct {
 }
 
 func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
-	key := strings.Trim(in.Idempotency, `"`) // the draft of the header has quotes
+	key := strings.Trim(in.Idempotency, `"`) // the header's draft standard puts the value in quotes
 	if in.Key != "" && key != "" && in.Key != key {
 		return nil, protocol.Errorf(protocol.BadArgument, "key and the header Idempotency-Key differ: send one of them")
 	}

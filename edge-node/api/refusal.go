@@ -24,7 +24,7 @@ type Refusal struct {
 	Key          string        `json:"key,omitempty" doc:"the key that the edge made for a message without one; repeat the message with it"`
 }
 
-// An answer says how a code is told over HTTP.
+// An answer says how a code is reported over HTTP.
 type answer struct {
 	status int
 	hint   string

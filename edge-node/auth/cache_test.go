@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// A token of a request is verified once. It ends when it expires, and when its key is gone.
+// A token of a request is verified once. It becomes invalid when it expires or its key is removed.
 func TestTokensOfRequestsAreRemembered(t *testing.T) {
 	key, now := newPair(t, token.EdDSA), noon
 	cfg := config(key)

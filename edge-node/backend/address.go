@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxSecretFile = 4 << 10 // bytes; with a wrong path, the edge should not read a disk
+	maxSecretFile = 4 << 10 // bytes; limits what is read if the path is wrong
 	makeSecret    = `echo "whsec_$(openssl rand -base64 32)" > check.secret`
 )
 
@@ -41,11 +41,11 @@ func ParseURL(name, address string) (*url.URL, error) {
 			return nil, fmt.Errorf("%saddress: %w", name, err)
 		}
 	}
-	return u, nil // what the name leads to is checked with each connection
+	return u, nil // the resolved address is checked for each connection
 }
 
-// permit refuses IP addresses to which the URL of a service may not lead. The
-// operator has chosen the URL, so private networks and this machine are fine.
+// permit refuses IP addresses to which the URL of a service must not resolve. The operator has
+// chosen the URL, so private networks and this machine are fine.
 func permit(ip netip.Addr, encrypted bool) error {
 	ip = ip.WithZone("").Unmap()
 	switch scope := dialer.ScopeOf(ip); {
@@ -69,7 +69,7 @@ func ValidateURL(name, address, secret string) (errs []error) {
 	return errs
 }
 
-// readSecrets reads the secrets that sign requests, one a line.
+// readSecrets reads the secrets that sign requests, one per line.
 func readSecrets(path string) (secrets []signature.Pair, err error) {
 	text, err := textfile.ReadFile(path, maxSecretFile)
 	if err != nil {

@@ -29,7 +29,7 @@ const (
 // ErrInvalid marks an answer that the edge does not understand.
 var ErrInvalid = errors.New("invalid answer")
 
-// An Observer is told what becomes of calls. Any goroutine may call its methods.
+// An Observer is notified of the outcomes of calls. Any goroutine may call its methods.
 type Observer interface {
 	// Failed reports a request without a valid answer, by reason: timeout, error, garbage,
 	// in_flight or open. The last two were not sent, and have no error.
@@ -103,7 +103,7 @@ func (c *Calls) Go(ctx context.Context, call func(context.Context) error, then f
 // Wait waits for all calls. The caller has to end them first.
 func (c *Calls) Wait() { c.done.Wait() }
 
-// RetryAfter returns when a client that was refused for want of an answer may ask again.
+// RetryAfter returns when a client that was refused because the service did not answer may ask again.
 func (c *Calls) RetryAfter() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

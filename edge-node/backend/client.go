@@ -37,9 +37,9 @@ type Client struct {
 	cancel   context.CancelFunc
 }
 
-// NewClient returns a client of a service at a URL that ParseURL has accepted. settings is
-// the name of the settings address and secret, such as filter.hook. example shows authors
-// of services an answer.
+// NewClient returns a client of a service at a URL that ParseURL has accepted. settings is the
+// name of the settings address and secret, such as filter.hook. example is a valid answer, for
+// error messages.
 func NewClient(settings string, u *url.URL, secretFile string, inFlight int, example string) (*Client, error) {
 	secrets, err := readSecrets(secretFile)
 	if err != nil {
@@ -59,15 +59,15 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 	c := &Client{settings: settings, example: example, url: u, secrets: secrets}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.client = &http.Client{
-		// Unlike the default transport, this one uses no proxy of the environment: that is
-		// for the way out of a cluster, and the guard would only see the proxy's address.
+		// Unlike the default transport, this one ignores proxy variables: such a proxy is for traffic
+		// that leaves the cluster, and the guard would only see the proxy's address.
 		Transport: &http.Transport{
 			DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: MaxDeadline, DisableCompression: true,
 			// Every request may keep its connection, so that the next ones need no handshake.
 			MaxIdleConns: inFlight, MaxIdleConnsPerHost: inFlight, IdleConnTimeout: idleTimeout,
 			MaxResponseHeaderBytes: maxAnswerHeader,
-			// All requests share one connection of HTTP/2. Without pings, they would go on to use
-			// it for minutes after the network has lost it.
+			// All requests share one HTTP/2 connection. Without pings, they would keep using it for
+			// minutes after the network has lost it.
 			HTTP2: &http.HTTP2Config{SendPingTimeout: MaxDeadline, PingTimeout: MaxDeadline},
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -85,8 +85,8 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Post sends a question, and reads the answer. An error that wraps ErrInvalid means that
-// the service has answered with status 200, and with something else than such an answer.
+// Post sends a question, and reads the answer. An error that wraps ErrInvalid means that the
+// service has answered with status 200, but with an invalid answer.
 func (c *Client) Post(ctx context.Context, question, answer any) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -76,7 +76,7 @@ func yes(t *testing.T) http.HandlerFunc {
 	}
 }
 
-// TestHTTPSConnectionsAreKept, so that a client does not wait for a handshake.
+// HTTPS connections are reused, so that a client does not wait for a handshake.
 func TestHTTPSConnectionsAreKept(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		var connections atomic.Int32
@@ -111,7 +111,7 @@ func TestHTTPSConnectionsAreKept(t *testing.T) {
 	}
 }
 
-// TestAServiceMayCloseIdleConnections at the moment when the edge uses them again.
+// A service may close an idle connection just as the edge reuses it.
 func TestAServiceMayCloseIdleConnections(t *testing.T) {
 	type used struct{}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

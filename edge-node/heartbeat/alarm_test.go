@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/idle"
 )
 
-// Deaths that lie hours apart are not of one cause.
+// Connections that are lost hours apart do not have a common cause.
 func TestDeathsAreCountedForMinutes(t *testing.T) {
 	classes := known(here)
 	for user := range uint64(10) {
@@ -26,8 +26,8 @@ func TestDeathsAreCountedForMinutes(t *testing.T) {
 	}
 }
 
-// What led to an alarm is no reason for the next one, and whoever comes after it finds
-// out at once what holds now.
+// Losses that caused an alarm do not count towards the next one. A member that joins afterwards
+// starts to probe at once.
 func TestAClassBeginsAnewAfterAnAlarm(t *testing.T) {
 	classes := known(here)
 	at := start.Add(time.Hour)
@@ -54,7 +54,7 @@ func TestAClassBeginsAnewAfterAnAlarm(t *testing.T) {
 	}
 }
 
-// When everybody dies the edge has lost its network: nothing is learnt for some minutes.
+// If all connections are lost, the fault is in the edge's own network, so nothing is learnt for some minutes.
 func TestTroubleOfTheEdgeTeachesNothing(t *testing.T) {
 	third := idle.Class{Network: "AS3"}
 	classes := known(here, faraway, third)
@@ -76,7 +76,7 @@ func TestTroubleOfTheEdgeTeachesNothing(t *testing.T) {
 	}
 }
 
-// With many users each is heard as often as with few.
+// Each user counts equally often, whether there are many users or few.
 func TestManyUsersAreHeardOnceEach(t *testing.T) {
 	classes := heartbeat.NewClasses(0)
 	for user := range uint64(20) {
@@ -115,7 +115,7 @@ func TestAnEstimateOfOneIsCareful(t *testing.T) {
 	}
 }
 
-// Members hear of an alarm on another edge though nothing was known of their class.
+// Members receive an alarm from another edge even if nothing was known about their class.
 func TestAnAlarmOfTheUnknownIsNews(t *testing.T) {
 	classes := heartbeat.NewClasses(0)
 	classes.Join(here, start, 0.5)
@@ -132,8 +132,8 @@ func TestAnAlarmOfTheUnknownIsNews(t *testing.T) {
 	}
 }
 
-// A silence that began before an alarm proves nothing: the network may have kept it by its
-// old rules.
+// A silence that began before an alarm proves nothing: the network may have applied its old
+// timeout.
 func TestASilenceFromBeforeAnAlarmDoesNotCount(t *testing.T) {
 	rules := heartbeat.RulesFor(idle.TCP, false, 0, 0)
 	l := heartbeat.Begin(rules, heartbeat.Estimate{Interval: 20 * time.Minute}, heartbeat.Saved{}, false, start)

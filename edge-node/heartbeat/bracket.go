@@ -24,8 +24,8 @@ const (
 // silence returns the silence to test next while in doubt.
 func (d doubt) silence(proven millis) millis { return proven >> (again - d) }
 
-// ages is how long a closed bracket is used before it is tested again, because the
-// network may have got a longer timeout. Each successful test leads to the next entry.
+// ages is how long a closed bracket is used before it is tested again, because the network may
+// now have a longer timeout. Each successful test leads to the next entry.
 var ages = [...]time.Duration{6 * time.Hour, 12 * time.Hour, 24 * time.Hour}
 
 // due reports whether the bracket has to be tested again.

@@ -12,7 +12,7 @@ import (
 
 var start = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// client is an idle one behind a NAT that drops what it does not know.
+// client is an idle client behind a NAT that drops packets of unknown connections.
 type client struct {
 	patience time.Duration // of the NAT
 	rules    heartbeat.Rules

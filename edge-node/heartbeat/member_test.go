@@ -26,7 +26,7 @@ func TestAMemberGoesWithItsClass(t *testing.T) {
 	w.is("it died a moment ago", w.r.Floor, known280/4)
 }
 
-// Somebody with a second NAT at home does not believe the class again.
+// A client behind a second NAT at home stops using the class's estimate.
 func TestAMemberThatIsNotLikeItsClassLeavesIt(t *testing.T) {
 	const home = 100 * time.Second
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
@@ -47,7 +47,7 @@ func TestAMemberThatIsNotLikeItsClassLeavesIt(t *testing.T) {
 	}
 }
 
-// A prober begins with what its class says, and goes on from there.
+// A prober starts its search at the class's estimate.
 func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, true)
 	w.is("first", known280*98/100, known280)
@@ -55,7 +55,7 @@ func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
 	w.is("then", known280+time.Second, known280*12/10)
 
 	w = newWalk(t, heartbeat.Estimate{Interval: known280}, false)
-	w.e.Probe = true // the class needs somebody
+	w.e.Probe = true // the class needs a prober
 	if w.tracker.Plan(w.r, w.e, w.now, 1); !w.tracker.Prober() {
 		t.Error("a member that is asked to probe does not")
 	}
@@ -64,7 +64,7 @@ func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
 	w.is("it was asked to probe", known280+time.Second, known280*12/10)
 }
 
-// What a class hears of deaths and of answers.
+// What a class learns from lost connections and from answers.
 func TestWhatAMemberSays(t *testing.T) {
 	held, fell, nothing := heartbeat.Observation{Held: true}, heartbeat.Observation{Fell: true}, heartbeat.Observation{}
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
@@ -103,7 +103,7 @@ func TestWhatAMemberSays(t *testing.T) {
 	}
 }
 
-// A beat that was missed proves nothing, though the connection lives on.
+// A beat that was missed proves nothing, even if the connection survives.
 func TestAMissedBeatProvesNothing(t *testing.T) {
 	for name, fails := range map[string]func(w *walk){
 		"the client asks": func(w *walk) {
@@ -119,7 +119,7 @@ func TestAMissedBeatProvesNothing(t *testing.T) {
 	}
 }
 
-// While somebody looks, or longer silences are tried out elsewhere, doubt holds too.
+// Doubt also applies in the foreground, and while longer silences are tested on another connection.
 func TestDoubtHoldsWhereNothingIsProbed(t *testing.T) {
 	for mode, known := range map[heartbeat.Mode]time.Duration{heartbeat.Foreground: 2 * time.Minute, heartbeat.SideFlow: 1200 * time.Second} {
 		w := newWalk(t, heartbeat.Estimate{Interval: known}, false)
@@ -139,8 +139,8 @@ func TestEachBeatMayBeRepeatedOnce(t *testing.T) {
 	}
 }
 
-// After an alarm all begin at the floor: what was on its way before counts no more, and
-// then they learn again.
+// After an alarm all members restart at the floor and learn again. Heartbeats that were in
+// flight no longer count.
 func TestAnAlarmIsTheEndOfWhatWasKnown(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)

@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/idle"
 )
 
-// A connection that ends, and one that goes on, come to the same: what the client keeps
-// is all that matters. It is kept while a heartbeat is on its way, as if that arrived.
+// A client that reconnects ends up in the same state as one that stays connected, because its
+// saved state is complete. That state assumes that a heartbeat in flight arrives.
 func TestReconnectingForgetsNothing(t *testing.T) {
 	const unit = 2 * time.Minute // of the time that clients keep
 	r, nothing := heartbeat.RulesFor(idle.TCP, false, 0, 0), heartbeat.Estimate{}
@@ -41,7 +41,7 @@ func TestReconnectingForgetsNothing(t *testing.T) {
 			l.Sent(silence)
 			planned, kept := l.Plan(r, nothing, now, 0.5), l.Saved(r, now)
 			l.Answered(r, 0, now)
-			// That its class has been told is known with the answer only.
+			// The report to the class is recorded only when the answer arrives.
 			if after := l.Saved(r, now); after.Proven != kept.Proven || after.Dead != kept.Dead {
 				t.Fatalf("beat %d: the client keeps %+v, and %+v once it has answered", beat, kept, after)
 			}

@@ -30,7 +30,7 @@ func TestRulesKeepWithinWhatWorks(t *testing.T) {
 	}
 }
 
-// Whoever sets a floor of two minutes wants no heartbeat before that, whoever looks.
+// With a floor of two minutes, no heartbeat comes earlier, even in the foreground.
 func TestTheFloorHoldsWhileSomebodyLooks(t *testing.T) {
 	const floor = 2 * time.Minute
 	r := heartbeat.RulesFor(idle.TCP, false, floor, 0)

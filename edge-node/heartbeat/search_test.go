@@ -47,7 +47,7 @@ func (w *walk) is(what string, least, most time.Duration) {
 	}
 }
 
-// until has beats answered below a patience, until the class hears of something.
+// until answers heartbeats after silences shorter than patience, until there is an observation for the class.
 func (w *walk) until(patience time.Duration) (o heartbeat.Observation) {
 	w.t.Helper()
 	for end := w.now.Add(48 * time.Hour); w.now.Before(end); {
@@ -63,8 +63,8 @@ func (w *walk) until(patience time.Duration) (o heartbeat.Observation) {
 
 var follows = heartbeat.Estimate{Interval: 1200 * time.Second}
 
-// After a death the next silences are a quarter of the one before, half of it, and
-// the same again. Shorter ones, while the user looks for example, do not count.
+// After a lost connection the next silences are a quarter of the one before, half of it, and
+// the same again. Shorter ones, for example in the foreground, do not count.
 func TestDoubtEndsStepByStep(t *testing.T) {
 	w := newWalk(t, follows, false)
 	w.lives()
@@ -80,8 +80,8 @@ func TestDoubtEndsStepByStep(t *testing.T) {
 	}
 }
 
-// A second death says that the network has changed. What was survived between the two
-// is safe, and what was not is too long.
+// A second loss means that the network has changed. Silences that were survived between the two
+// losses are safe; the others are too long.
 func TestASecondDeathKeepsWhatWasSafe(t *testing.T) {
 	w := newWalk(t, follows, false)
 	w.dies()
@@ -94,8 +94,8 @@ func TestASecondDeathKeepsWhatWasSafe(t *testing.T) {
 	w.is("below a quarter", w.r.Floor, follows.Interval/4-time.Second)
 }
 
-// A member that died at its class's interval, and then survived it, may be just below
-// its network's limit. It looks at once, and not after hours.
+// A member that lost its connection at its class's interval, and then survived it, may be just
+// below its network's limit. It probes at once instead of hours later.
 func TestAMemberThatWasInDoubtLooksHowNearItIs(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: 280 * time.Second}, false)
 	w.dies()
@@ -112,8 +112,8 @@ func TestAMemberThatWasInDoubtLooksHowNearItIs(t *testing.T) {
 	w.is("no longer than that", 270*time.Second, 300*time.Second)
 }
 
-// The class is told of a bracket when it is closed, when it was seen to hold, and when
-// it has moved; and that a network survives the cap as often.
+// A bracket is reported to the class when it is closed, confirmed or moved. That a network
+// survives the cap is reported equally often.
 func TestAClassHearsOfEachBracket(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	first := w.until(280 * time.Second)

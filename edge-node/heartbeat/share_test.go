@@ -65,8 +65,8 @@ func TestWhatIsNotDeliveredIsNotLost(t *testing.T) {
 	}
 }
 
-// What core did not get is given to it the next time. Until then core's totals lack it, and
-// the class keeps its estimate all the same.
+// Counts that core did not receive are sent again the next time. Until then they are missing
+// from core's totals, but the class keeps its estimate.
 func TestWhatComesBackCountsAndIsGivenAgain(t *testing.T) {
 	classes := known(here)
 	entries := classes.Take(10, start)
@@ -123,7 +123,7 @@ func TestARushIsSpread(t *testing.T) {
 			t.Fatalf("client %d of a quiet minute begins at %v", i, p)
 		}
 	}
-	// 60 in each of two windows that meet are a rush, in two that do not they are none.
+	// 60 connections in each of two windows are a rush only if the windows are adjacent.
 	for gap, want := range map[time.Duration]bool{10 * time.Second: true, 20 * time.Second: false} {
 		r, spread := heartbeat.Rush{}, false
 		for i := range 120 {

@@ -40,7 +40,7 @@ func TestOnlyDeathsMoveTheBracket(t *testing.T) {
 	c.settle(t)
 	for range 5 {
 		f := heartbeat.Failure{Silence: c.tracker.Interval(), Ping: heartbeat.Silent, Reconnect: time.Minute}
-		c.connect(f) // the network was away
+		c.connect(f) // the network was unavailable
 		c.near(t, c.patience)
 	}
 }

@@ -48,7 +48,7 @@ type flush struct {
 	epoch    uint64
 	from, to uint64
 	images   [transport.NumFormats][]byte
-	push     bool  // the images are no messages, and go to every member whatever its cursor
+	push     bool  // the images are not messages, and go to every member whatever its cursor
 	what     stale // if push: the state that busy and joining members are sent later
 	cut      bool  // more messages wait than fit into one batch: flush again immediately
 	groups   []*memberGroup

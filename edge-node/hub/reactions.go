@@ -18,8 +18,8 @@ type reactions struct {
 	timer    *time.Timer // makes the next push; nil: none is due
 }
 
-// WatchReactions returns the room's totals, read only, and has their changes pushed to the
-// member. The owner may call it only after Joined.
+// WatchReactions returns the room's totals, read only, and subscribes the member to their
+// changes. The owner may call it only after Joined.
 func (m *Member) WatchReactions() *wire.Reactions {
 	m.group.mu.Lock()
 	m.watches = true

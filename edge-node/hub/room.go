@@ -108,7 +108,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		r.flushed, r.sweep = s.GetStart(), true
 	}
 	r.live = true
-	if !begin && r.members != s.GetMembers() { // changed while the feed was away; no update follows
+	if !begin && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
 		r.presence = true
 	}
 	r.first, r.members, r.survive = s.GetFirst(), s.GetMembers(), s.GetSurvive()

@@ -115,8 +115,8 @@ func (r *Room) sample(f *flush, now time.Time) {
 	}
 }
 
-// next returns what the tier gets now of the messages up to seq to, and moves the cursor.
-// While the tokens suffice, nothing is left out and nothing waits.
+// next returns the tier's share of the messages up to seq to, and moves the cursor. While the
+// tokens suffice, nothing is left out and nothing waits.
 func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample protocol.Sample) {
 	s.tokens, s.filled = min(rate, s.tokens+rate*now.Sub(s.filled).Seconds()), now
 	switch {
@@ -165,7 +165,7 @@ func (r *Room) flushedToAll() uint64 {
 	return seq
 }
 
-// restart drops the samplers, because the tail begins anew or the room is empty. s may be nil.
+// restart drops the samplers, because the tail restarts or the room is empty. s may be nil.
 func (s *sampling) restart() {
 	if s != nil {
 		clear(s.samplers[:])

@@ -77,7 +77,7 @@ func NewHook(cfg HookConfig, log *slog.Logger, reg prometheus.Registerer) (*Hook
 	return h, nil
 }
 
-// newService returns what the configured address leads to, and its name for the log.
+// newService returns the service at the configured address, and its name for the log.
 func newService(cfg HookConfig, log *slog.Logger) (service checkService, name string, err error) {
 	if !backend.IsURL(cfg.Address) {
 		service, err = newGRPCService(cfg, log)

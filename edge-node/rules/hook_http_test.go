@@ -125,7 +125,7 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-// TestWrongAnswersOverHTTP count like none, and the log says what to do, once.
+// Invalid answers over HTTP count as no answer. The log says once what to do.
 func TestWrongAnswersOverHTTP(t *testing.T) {
 	var elsewhere atomic.Bool
 	for name, c := range map[string]struct {

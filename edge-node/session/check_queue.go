@@ -45,7 +45,7 @@ type publisher interface {
 	// refusePublishLocked reports that this edge or core has refused a message that was
 	// accepted for sending. Caller holds mu of queues.
 	refusePublishLocked(p *upstream.Publish, err *protocol.Error)
-	// flushLocked follows after one or more calls of refusePublishLocked. Caller holds mu.
+	// flushLocked is called after one or more calls of refusePublishLocked. Caller holds mu.
 	flushLocked()
 	// guard recovers from a panic, and ends only this publisher.
 	guard()

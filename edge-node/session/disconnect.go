@@ -23,7 +23,7 @@ type Disconnect struct {
 	BeforeMS int64
 }
 
-// Disconnect ends the connections of a user to all edges. They hear of it within about a
+// Disconnect ends the connections of a user to all edges. The edges are notified within about a
 // second after it returns.
 func (s *Server) Disconnect(ctx context.Context, claims *auth.Claims, d *Disconnect) *protocol.Error {
 	if !claims.May(verbManage, anyRoom) {
@@ -72,8 +72,8 @@ func (s *Server) watchDisconnects() {
 	}
 }
 
-// disconnect ends the connections of users. If this edge hears late of a disconnect, the
-// user may have connected again since then, so only revoked tokens matter.
+// disconnect ends the connections of users. If this edge receives a disconnect late, the user
+// may have connected again since then, so only revoked tokens matter.
 func (s *Server) disconnect(news *rpc.Disconnects) {
 	fresh := s.revoked.learn(news, time.Now())
 	if len(fresh) == 0 {

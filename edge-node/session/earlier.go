@@ -102,7 +102,7 @@ func (r *posts) findIn(ctx context.Context, room string, list []*post) {
 	}
 }
 
-// findKeys asks core, and again while the room has no leader.
+// findKeys asks core, and retries while the room has no leader.
 func (s *Server) findKeys(ctx context.Context, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchFor)
 	defer cancel()
@@ -121,8 +121,8 @@ func (s *Server) findKeys(ctx context.Context, req *rpc.FindKeysRequest) (*rpc.F
 	}
 }
 
-// missing handles the messages to a room that does not exist. A message keeps its room until
-// it has reached the age at which history ends, so a younger one was never there.
+// missing handles the messages to a room that does not exist. A room is not dropped while it
+// has a message within the retention age, so a message younger than that was never published.
 func (r *posts) missing(list []*post) {
 	for _, p := range list {
 		keeps := time.Duration(rpc.EffectivePolicy(p.policy).GetRetainAgeMs()) * time.Millisecond

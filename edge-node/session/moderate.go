@@ -45,7 +45,7 @@ func (s *Session) moderate(id uint64, m *wire.Moderate) {
 	}
 }
 
-// moderateCommand returns what core gets of a moderator's command.
+// moderateCommand converts a moderator's command for core.
 func (s *Server) moderateCommand(claims *auth.Claims, rank rpc.Rank, m *wire.Moderate) *rpc.Moderate {
 	return &rpc.Moderate{
 		Room: m.GetRoom(), Actor: claims.User, Name: claims.Name, Rank: uint32(rank), Action: m.GetAction(), User: m.GetUser(),

@@ -79,9 +79,8 @@ func (s *Session) beat(now time.Time) (next time.Time) {
 		return now.Add(p.repeat)
 	}
 	next = now.Add(interval - unheard)
-	// Other traffic may follow and allow to send a heartbeat along with it, so check
-	// again after Config.Heartbeat. This is not needed after a full silence: then the
-	// next one will probably be full too.
+	// Other traffic may follow and carry a heartbeat along, so check again after Config.Heartbeat.
+	// This is not needed after a full silence: then the next one will probably be full too.
 	if silence < cfg.Heartbeat && (!p.measures || unheard >= cfg.Heartbeat) {
 		next = earlier(next, now.Add(cfg.Heartbeat-unheard%cfg.Heartbeat))
 	}

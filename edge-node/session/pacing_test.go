@@ -52,7 +52,7 @@ func TestRoomsThatShowWhoIsThereHaveMoreHeartbeats(t *testing.T) {
 		c.mu.Lock()
 		c.claims.Rooms = []token.Grant{{Pattern: "*", Verbs: []string{verbJoin}}}
 		c.mu.Unlock()
-		z.live(t, 2*time.Minute) // nothing else has the session visited soon
+		z.live(t, 2*time.Minute) // nothing else schedules an early visit
 		z.say(&wire.ClientFrame{Id: 7, Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby"}}})
 		z.live(t, time.Minute) // until it has joined
 		before := z.beats

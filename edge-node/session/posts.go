@@ -32,7 +32,7 @@ type Posted struct {
 	Survive   string
 	Duplicate bool
 	Masked    string          // the stored text, if the filter has changed it
-	Err       *protocol.Error // the message is not stored, or nobody knows
+	Err       *protocol.Error // the message is not stored, or the outcome is unknown
 }
 
 // A post is a Post that is on its way.
@@ -73,7 +73,7 @@ func (s *Server) Post(ctx context.Context, claims *auth.Claims, list []Post) []P
 	r.findEarlier(ctx)
 	for i := range r.list {
 		if p := &r.list[i]; !p.settled {
-			if err := r.send(i, p); err != nil { //nolint:contextcheck // a message goes on when its caller has gone
+			if err := r.send(i, p); err != nil { //nolint:contextcheck // a publish continues after its caller has disconnected
 				r.refuse(p, err)
 			}
 		}
@@ -132,7 +132,7 @@ func (r *posts) admit(p *post) *protocol.Error {
 	return r.srv.silenced(m.User, p.Room, rpc.Rank(m.Rank))
 }
 
-// permits is Session.allowed for somebody without a connection.
+// permits is Session.allowed for a caller without a connection.
 func (s *Server) permits(claims *auth.Claims, verb, room string) (permission, *protocol.Error) {
 	if !protocol.IsFeed(room) {
 		return s.allowed(claims, verb, room)

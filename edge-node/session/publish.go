@@ -180,7 +180,7 @@ func (s *Session) expected(room string, n uint64) *protocol.Error {
 	return s.orderIs(room, n)
 }
 
-// orderIs is expected for callers that hold mu.
+// orderIs is the variant of expected for callers that hold mu.
 func (s *Session) orderIs(room string, n uint64) *protocol.Error {
 	if n == 0 {
 		return nil

@@ -12,7 +12,7 @@ import (
 // tokenTime is the precision of the time at which a token was made.
 const tokenTime = time.Second
 
-// revocations are the users that core has disconnected lately, and whose tokens may be
+// revocations are the users that core has disconnected recently, and whose tokens may be
 // revoked.
 type revocations struct {
 	mu sync.RWMutex // guards the field below

@@ -67,7 +67,7 @@ func (s *Session) allowed(verb, room string) (permission, *protocol.Error) {
 	return s.srv.allowed(s.who(), verb, room)
 }
 
-// allowed checks whether a user may use verb in a room that is no moderation feed. The
+// allowed checks whether a user may use verb in a room that is not a moderation feed. The
 // user's claims, its role or the room's policy can allow it. Muted users may not publish.
 func (s *Server) allowed(claims *auth.Claims, verb, room string) (permission, *protocol.Error) {
 	policy := s.policy(room)
@@ -81,8 +81,8 @@ func (s *Server) allowed(claims *auth.Claims, verb, room string) (permission, *p
 	return p, protocol.Errorf(protocol.Forbidden, "the token does not allow %s in this room", verb)
 }
 
-// allowedInFeed is allowed for a moderation feed: only the moderators of its room may
-// read it, and no client may publish to it.
+// allowedInFeed is the variant of allowed for a moderation feed: only the moderators of its
+// room may read it, and no client may publish to it.
 func (s *Session) allowedInFeed(verb, feed, room string) (permission, *protocol.Error) {
 	if room == "" {
 		return permission{}, protocol.Errorf(protocol.Forbidden, "join the room first; its moderation feed is for its moderators")

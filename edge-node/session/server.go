@@ -38,8 +38,8 @@ type Verifier interface {
 // keeps its user, because core recognises a retried message by its user and key.
 type Host interface {
 	Verifier
-	// Welcome is Verify for a client that claims to have been the user was before; "" if
-	// it claims nothing. The claim is believed only for users of guests.
+	// Welcome is Verify for a client that names its previous user in was; "" if it names none. The
+	// claim is accepted only for guests.
 	Welcome(ctx context.Context, token, was string) (*auth.Claims, error)
 }
 

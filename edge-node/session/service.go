@@ -16,8 +16,8 @@ import (
 // The calls of applications' servers, besides Post. They do what the commands of the same
 // names do for a client, and have the same limits.
 
-// outFor is how long a user who was taken out of a room cannot come back. Every edge hears of
-// it within that time, unless it has no connection to core.
+// outFor is how long a user who was taken out of a room cannot come back. Every edge is
+// notified within that time, unless it has no connection to core.
 const outFor = 10 * time.Second
 
 // History returns a page of a room's messages.
@@ -166,7 +166,7 @@ func (s *Server) Allowed(claims *auth.Claims, verb, room string) *protocol.Error
 	return err
 }
 
-// anyRoom is no valid name of a room: only the pattern * matches it.
+// anyRoom is not a valid room name: only the pattern * matches it.
 const anyRoom = "\x00"
 
 // ask checks a room's name, and whether the user may use verb there.
@@ -181,8 +181,8 @@ func (s *Server) permitted(claims *auth.Claims) func(verb, room string) (permiss
 	return func(verb, room string) (permission, *protocol.Error) { return s.permits(claims, verb, room) }
 }
 
-// affordCall counts a call. A user without a token for servers may make as many as pages may
-// be read over a connection.
+// affordCall counts a call. A user without a token for servers has the same limit as for
+// reading pages over a connection.
 func (s *Server) affordCall(claims *auth.Claims) *protocol.Error {
 	if token.ForServers(claims.Rooms) {
 		return s.affordService(claims)

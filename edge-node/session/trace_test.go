@@ -28,7 +28,7 @@ func tracingSession(t testing.TB, share float64) *Session {
 	return s
 }
 
-// untraced does what tracing costs for a message that is not traced.
+// untraced does the tracing work for a message that is not traced.
 func (s *Session) untraced(p *protocol.Publish, out *upstream.Publish, r *rpc.Result, now time.Time) (traced bool) {
 	if parent, chosen := s.srv.follows(s.claims, s.to.room, p.Traceparent, now); chosen {
 		out.Trace = begin(parent, out, nil)

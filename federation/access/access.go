@@ -27,8 +27,8 @@ type Role int
 // The roles. An operation that requires NoRole is refused to all callers.
 const (
 	NoRole    Role = iota
-	Viewer         // sees regions, machines and which rooms there are
-	Moderator      // sees who is in rooms and what is said, and moderates
+	Viewer         // sees regions, machines and the list of rooms
+	Moderator      // sees members and messages, and moderates
 	Operator       // moves clients and leaders between regions
 	Admin          // changes the policies of all rooms
 

@@ -66,7 +66,7 @@ func (a *API) showRoom(ctx context.Context, in *roomIn) (*view.Room, error) {
 
 // ofRoom turns core's refusals to read a room into errors.
 func ofRoom(room string, code uint32) error {
-	switch protocol.Code(code) { //nolint:exhaustive // the others say enough themselves
+	switch protocol.Code(code) { //nolint:exhaustive // the other codes need no explanation
 	case protocol.NotFound:
 		return notFound("there is no room %.200q now: a room is created when the first user joins", room)
 	case protocol.Trimmed:

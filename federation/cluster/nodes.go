@@ -33,8 +33,8 @@ const (
 	maxAnswer = 8 << 20
 )
 
-// silence says when a connection to a node that hangs is closed. Core allows one
-// keepalive question every 5 s.
+// silence says when a connection to a node that hangs is closed. Core allows one keepalive ping
+// every 5 s.
 var silence = alive.Limits{Quiet: 10 * time.Second, Wait: 5 * time.Second}
 
 // Nodes are connections to several core nodes that are used like one. Calls go to the
@@ -68,9 +68,9 @@ func connect(address string, secure *pki.Credentials) (*grpc.ClientConn, error) 
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxPause},
 			MinConnectTimeout: connectTimeout,
 		}),
-		// gRPC never sends keepalive questions here. The setting makes the kernel
-		// close a connection whose peer acknowledges nothing (TCP_USER_TIMEOUT),
-		// which is sooner than silence is noticed.
+		// gRPC never sends keepalive pings here. The setting makes the kernel close a connection
+		// whose peer acknowledges nothing (TCP_USER_TIMEOUT), which is sooner than silence is
+		// noticed.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: alive.Never - 1, Timeout: silence.Wait}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
 }

@@ -33,7 +33,7 @@ const (
 	// portStep is the distance between the ports of two regions. HTTP and TCP of one
 	// region have adjacent ports, as in the defaults.
 	portStep = 10
-	// maxDelay is a connection half way around the world by satellite.
+	// maxDelay is the delay of a connection halfway around the world by satellite.
 	maxDelay = 600 * time.Millisecond
 )
 
@@ -51,7 +51,7 @@ var accessToken = sync.OnceValue(func() *regexp.Regexp {
 
 var regionName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,30}$`)
 
-// Validate refuses what cannot work.
+// Validate refuses a configuration that cannot work.
 func (c Config) Validate() error {
 	var errs []error
 	for flag, addr := range map[string]string{"--http": c.HTTP, "--tcp": c.TCP, "--quic": c.QUIC} {

@@ -24,7 +24,7 @@ type keysConfig struct {
 	Edge []string `yaml:"edge" help:"names of the edges"`
 }
 
-// Validate refuses what cannot work.
+// Validate refuses options that cannot work.
 func (c keysConfig) Validate() error {
 	if c.Dir == "" || len(c.Core) == 0 || len(c.Edge) == 0 {
 		return errors.New("name the directory, the core nodes and the edges: --dir keys --core core-1,core-2,core-3 --edge edge-1,edge-2")

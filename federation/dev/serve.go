@@ -22,7 +22,7 @@ type pageConfig struct {
 	Region string `yaml:"region" help:"name of the region"`
 }
 
-// Validate refuses what cannot work.
+// Validate refuses options that cannot work.
 func (c pageConfig) Validate() error {
 	if c.Keys == "" || c.Core == "" {
 		return errors.New("--keys and --core: set the directory that \"barrage dev keys\" has made, and a core node")

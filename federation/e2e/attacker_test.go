@@ -21,7 +21,7 @@ import (
 // of the edge.
 const outlast = 30 * time.Second
 
-// A socket is a connection below the protocol.
+// A socket is a raw connection, without the protocol.
 type socket struct {
 	t *testing.T
 	net.Conn
@@ -29,8 +29,8 @@ type socket struct {
 
 func dialSocket(t *testing.T, address string) *socket {
 	t.Helper()
-	// The kernel's buffers are as small as it lets us, so that a client that
-	// does not read is felt soon.
+	// The kernel's buffers are as small as possible, so that the edge soon notices a client that
+	// does not read.
 	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096) })
 	}}
@@ -113,7 +113,7 @@ func (s *socket) ended(err error) *wire.ServerFrame {
 	return nil
 }
 
-// closes reads on to the end and checks the code of the close frame.
+// closes reads to the end and checks the code of the close frame.
 func (s *socket) closes(want protocol.Code) {
 	s.t.Helper()
 	var last *wire.ServerFrame
@@ -126,14 +126,14 @@ func (s *socket) closes(want protocol.Code) {
 	_ = s.Close()
 }
 
-// all reads what comes until the connection ends.
+// all reads everything until the connection ends.
 func (s *socket) all() string {
 	var b bytes.Buffer
 	_, _ = io.Copy(&b, s)
 	return b.String()
 }
 
-// upgrade makes the handshake of a WebSocket, with headers of our own.
+// upgrade performs a WebSocket handshake with custom headers.
 func (s *socket) upgrade(headers string) (status string) {
 	s.t.Helper()
 	s.put([]byte("GET /v1/ws HTTP/1.1\r\nHost: " + s.RemoteAddr().String() + "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
@@ -181,7 +181,7 @@ func (s *socket) closeStatus() uint16 {
 	}
 }
 
-// A caller speaks the protocol correctly and says whatever it likes.
+// A caller sends well-formed frames with any content.
 type caller struct {
 	t    *testing.T
 	conn *transport.ClientConn

@@ -21,7 +21,7 @@ type visitor struct {
 	name, user, room string
 	endpoints        []string
 	conn             *client.Client // nil while it is outside
-	count            atomic.Uint64  // of the room's sessions, as it was told last
+	count            atomic.Uint64  // the last reported number of the room's sessions
 }
 
 func (c *cluster) dialAs(ctx context.Context, user string, endpoints ...string) (*client.Client, error) {
@@ -55,7 +55,7 @@ func (v *visitor) exit() {
 	}
 }
 
-// visitors are three for each room of a load. Two of the three are the same user.
+// visitors has three visitors for each room of a load. Two of the three are the same user.
 type visitors struct {
 	load *load
 	all  []*visitor
@@ -88,7 +88,7 @@ func (s *visitors) roam(ctx context.Context, seed uint64) (rest func()) {
 				}
 				select {
 				case <-ctx.Done():
-				case <-time.After(between(source, 0, 6*time.Second)): // a webhook hears of an absence of 3 s
+				case <-time.After(between(source, 0, 6*time.Second)): // an absence of 3 s is reported to webhooks
 				}
 			}
 		})

@@ -17,12 +17,12 @@ import (
 )
 
 // An sseReader reads a room as a browser's EventSource behind a load balancer does: when the
-// stream ends, it sends the id of its last event to the next edge. It drops no repetitions.
+// stream ends, it sends the id of its last event to the next edge. It keeps duplicates.
 type sseReader struct {
 	load       *load
 	name, room string
 	lastID     string        // owned by the reader's goroutine
-	seq, count atomic.Uint64 // its last message, and the room's sessions as it was told last
+	seq, count atomic.Uint64 // its last message, and the last reported number of the room's sessions
 }
 
 func startSSEReader(t *testing.T, l *load, room string, edge int) *sseReader {
@@ -42,7 +42,7 @@ func startSSEReader(t *testing.T, l *load, room string, edge int) *sseReader {
 	return r
 }
 
-// follow reads one stream. A dead edge is no error.
+// follow reads one stream. A dead edge is not an error.
 func (r *sseReader) follow(ctx context.Context, edge int) error {
 	base := "http" + strings.TrimSuffix(strings.TrimPrefix(r.load.cluster.endpoints[2*edge], "ws"), "/ws")
 	pass, err := r.load.cluster.token(r.name)

@@ -23,7 +23,7 @@ func TestFullBackEndsMissNothingUnderKills(t *testing.T) {
 	proveBackEnds(t, 3, loadOptions{rooms: 12, perRoom: 3, pause: 200 * time.Millisecond})
 }
 
-// A backEndProof is a cluster under load with everybody who watches it.
+// A backEndProof is a cluster under load with all of its observers.
 type backEndProof struct {
 	*load
 	source   *rand.Rand
@@ -79,7 +79,7 @@ func (p *backEndProof) round(t *testing.T, n int) {
 		p.restart(t, slices.Concat(c.cores, p.hook.offices)...)
 	}
 
-	// Nobody tells core that the ghosts are gone. Their edge stays dead, so its lease has to end.
+	// Core is not notified that the ghosts are gone. Their edge stays dead, so its lease has to expire.
 	c.edges[edge].kill()
 	for _, v := range ghosts {
 		v.exit()
@@ -102,7 +102,7 @@ func (p *backEndProof) restart(t *testing.T, victims ...*process) {
 		v.kill()
 		names = append(names, v.name)
 	}
-	time.Sleep(between(p.source, 500*time.Millisecond, 2*time.Second)) // how long they are away
+	time.Sleep(between(p.source, 500*time.Millisecond, 2*time.Second)) // how long they are down
 	for _, v := range victims {
 		if err := v.start(); err != nil {
 			t.Fatal(err)

@@ -70,8 +70,8 @@ func startHookReader(t *testing.T, c *cluster) *hookReader {
 	return h
 }
 
-// awaitShards publishes in a room of every shard until the receiver hears of it. A shard keeps
-// events only after it has learned of the webhook.
+// awaitShards publishes in a room of every shard until the receiver gets the event. A shard
+// keeps events only after it has learned of the webhook.
 func (h *hookReader) awaitShards(t *testing.T, c *cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)

@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// A process asks for the time through a pointer to a function of the kernel, which
-// lies in the process's own memory. setClock lets the pointer lead to a function that
-// asks the kernel's and adds to the time of day. The machine's clock stays as it is,
-// and so does the process's clock that only counts.
+// A process reads the time through a pointer to a kernel function that is mapped into its own
+// memory. setClock redirects that pointer to a function that calls the kernel's and adds an
+// offset to the time of day. The machine's clock and the process's monotonic clock are not
+// affected.
 
 // clockCode is that function, in the machine language of amd64. It begins with two
 // numbers: where the kernel's function is, and the nanoseconds to add.
@@ -27,7 +27,7 @@ var clockCode = []byte{
 	0, 0, 0, 0, 0, 0, 0, 0,
 	0x57,                   // push rdi: which clock
 	0x56,                   // push rsi: where the answer goes
-	0x48, 0x83, 0xec, 0x08, // sub rsp, 8: calls want 16 bytes
+	0x48, 0x83, 0xec, 0x08, // sub rsp, 8: calls need 16-byte alignment
 	0xff, 0x15, 0xe4, 0xff, 0xff, 0xff, // call the kernel's function
 	0x48, 0x83, 0xc4, 0x08, // add rsp, 8
 	0x5e,       // pop rsi
@@ -35,12 +35,12 @@ var clockCode = []byte{
 	0x85, 0xff, // test edi, edi: 0 is the time of day
 	0x75, 0x27, // jne the end
 	0x48, 0x8b, 0x46, 0x08, // mov rax, [rsi+8]: nanoseconds
-	0x48, 0x03, 0x05, 0xd7, 0xff, 0xff, 0xff, // add rax, what is to be added
+	0x48, 0x03, 0x05, 0xd7, 0xff, 0xff, 0xff, // add rax, the offset
 	0x48, 0x99, // cqo
 	0xb9, 0x00, 0xca, 0x9a, 0x3b, // mov ecx, 1000000000
-	0x48, 0xf7, 0xf9, // idiv rcx: seconds in rax, the rest in rdx
+	0x48, 0xf7, 0xf9, // idiv rcx: seconds in rax, the remainder in rdx
 	0x48, 0x85, 0xd2, // test rdx, rdx
-	0x79, 0x06, // jns: the rest is not negative
+	0x79, 0x06, // jns: the remainder is not negative
 	0x48, 0x01, 0xca, // add rdx, rcx
 	0x48, 0xff, 0xc8, // dec rax
 	0x48, 0x01, 0x06, // add [rsi], rax
@@ -125,7 +125,7 @@ func (p *process) changeClock(mem *os.File, pointer int64, ahead time.Duration) 
 	return err
 }
 
-// stopped says whether a signal has stopped it.
+// stopped reports whether a signal has stopped the process.
 func (p *process) stopped() bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid()))
 	_, state, found := strings.Cut(string(b), ") ") // after the name

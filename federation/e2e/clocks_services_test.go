@@ -26,8 +26,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// wrongFor gives one process a wrong clock, looks all the time whether it works, and puts
-// the clock right.
+// wrongFor gives one process a wrong clock, keeps checking that it works, and then corrects the
+// clock.
 func (p *process) wrongFor(t *testing.T, w wrongClock, works func()) {
 	t.Helper()
 	began := time.Now()
@@ -143,8 +143,8 @@ func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 	office.stop(10 * time.Second)
 }
 
-// A predictor with a wrong clock goes on to forecast, also when it is started again: its
-// time is that of the edges. The whole table is TestFullPredictorClocks.
+// A predictor with a wrong clock keeps forecasting, even after a restart, because it uses the
+// edges' time. TestFullPredictorClocks runs all cases.
 func TestPredictorClocks(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -160,9 +160,8 @@ func TestFullPredictorClocks(t *testing.T) {
 	p.linkOutlivesClocks(t, keda)
 }
 
-// linkOutlivesClocks sets a predictor's clock back while a quiet connection of KEDA is
-// about to be asked for a sign of life. By the time of day the answer is then older than
-// the question.
+// linkOutlivesClocks sets a predictor's clock back just before it pings an idle connection from
+// KEDA. By the time of day, the reply is then older than the ping.
 func (p *process) linkOutlivesClocks(t *testing.T, keda string) {
 	t.Helper()
 	const quiet, wait = time.Minute, 10 * time.Second // predictor/keda: silence
@@ -220,8 +219,8 @@ func startPredictorClocks(t *testing.T) (p *process, keda string) {
 	}
 }
 
-// withClocks gives a predictor wrong clocks. What it tells autoscalers is never less than
-// the load, nor much more, and no sample that it had is forgotten.
+// withClocks gives a predictor wrong clocks. The value that it reports to autoscalers must be
+// at least the load and not much more, and it must not lose any sample.
 func (p *process) withClocks(t *testing.T, wrong []wrongClock) {
 	t.Helper()
 	for _, w := range wrong {

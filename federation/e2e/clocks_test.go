@@ -22,12 +22,12 @@ import (
 
 const month = 30 * 24 * time.Hour
 
-// A wrongClock is the time of day of some processes, as it should not be.
+// A wrongClock describes an incorrect time of day in some processes.
 type wrongClock struct {
 	who   string // leader, follower, majority (of the core nodes), edge, federation or predictor
 	ahead time.Duration
 	drift float64 // seconds that it gains in a second
-	good  bool    // it stays wrong, also when the processes are started again; otherwise for a second
+	good  bool    // it stays wrong, even across restarts; otherwise only for a second
 }
 
 func (w wrongClock) String() string {
@@ -40,9 +40,9 @@ func (w wrongClock) String() string {
 	return fmt.Sprintf("%s is %v ahead for a moment", w.who, w.ahead)
 }
 
-// Whatever time of day processes have, no promise is broken: nothing acknowledged is
-// lost, no publish is refused for its time, bans last as long as they say, and no link
-// between two processes ends. The whole table is TestFullClocks.
+// Wrong clocks break no guarantee: nothing acknowledged is lost, no publish is refused because
+// of its time, bans last as long as specified, and no link between two processes ends.
+// TestFullClocks runs all cases.
 func TestClocks(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -62,7 +62,7 @@ func TestClocks(t *testing.T) {
 	l.keptPromises(t)
 }
 
-// Every process, every distance, both directions, for a moment and for good.
+// Covers every process and every offset, in both directions, briefly and permanently.
 func TestFullClocks(t *testing.T) {
 	c, l := startClocks(t, edgeCount)
 	tried := 0
@@ -79,7 +79,7 @@ func TestFullClocks(t *testing.T) {
 	l.keptPromises(t)
 }
 
-// allWrong is every way in which a clock is wrong here.
+// allWrong lists all cases of wrong clocks.
 func allWrong() (all []wrongClock) {
 	for _, off := range []time.Duration{10 * time.Second, time.Hour, 25 * time.Hour} {
 		for _, ahead := range []time.Duration{off, -off} {
@@ -89,7 +89,7 @@ func allWrong() (all []wrongClock) {
 	return append(all, wrongClock{drift: 0.1}, wrongClock{drift: -0.1})
 }
 
-// startClocks starts a cluster under load, whose clients use so many of the edges.
+// startClocks starts a cluster under load, whose clients use the given number of edges.
 func startClocks(t *testing.T, edges int) (*cluster, *load) {
 	t.Helper()
 	needClocks(t)
@@ -100,7 +100,7 @@ func startClocks(t *testing.T, edges int) (*cluster, *load) {
 	return c, l
 }
 
-// keptPromises ends the load and looks at what everybody saw.
+// keptPromises ends the load and checks what all clients saw.
 func (l *load) keptPromises(t *testing.T) {
 	t.Helper()
 	if report := l.finish(t); !report.OK() {
@@ -112,8 +112,8 @@ func (l *load) keptPromises(t *testing.T) {
 	})
 }
 
-// withClock gives processes a wrong clock while two users are banned for a while, one
-// before and one after. All is right again when it returns.
+// withClock gives processes a wrong clock while two users are banned for a while, one before
+// the change and one after it. The clocks are correct again when it returns.
 func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 	t.Helper()
 	began := time.Now()
@@ -170,7 +170,7 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 	t.Logf("%s: %v", w, time.Since(began).Round(time.Millisecond))
 }
 
-// haveClock sets a process's clock, and makes sure that it goes by it.
+// haveClock sets a process's clock, and makes sure that the process uses it.
 func (p *process) haveClock(t *testing.T, ahead time.Duration) {
 	t.Helper()
 	if err := p.setClock(ahead); err != nil {
@@ -193,7 +193,7 @@ func (p *process) haveClock(t *testing.T, ahead time.Duration) {
 
 const banTime = 2 * time.Second
 
-// A ban is one that ends by itself. Its user tries to publish all the time.
+// A ban is a temporary ban. Its user keeps trying to publish.
 type ban struct {
 	user     string
 	from, to time.Time      // when it began, at the earliest and at the latest
@@ -230,8 +230,7 @@ func (c *cluster) ban(t *testing.T, room, user string) *ban {
 	return b
 }
 
-// ends waits for the end of a ban, which must not come early, nor late by what a clock
-// is off.
+// ends waits for a ban to end. It must not end early, or be delayed by a clock's offset.
 func (b *ban) ends(t *testing.T, w wrongClock) {
 	t.Helper()
 	select {
@@ -244,9 +243,8 @@ func (b *ban) ends(t *testing.T, w wrongClock) {
 	}
 }
 
-// linksOutliveClocks sets the clocks of all core nodes back and leaves them so for
-// longer than a silent peer is waited for: no link may end but that to an edge which
-// hangs.
+// linksOutliveClocks sets the clocks of all core nodes back for longer than the timeout for
+// silent peers. Only the link to an edge that hangs may end.
 func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
 	t.Helper()
 	const patience = 15 * time.Second // core/api: silence
@@ -289,8 +287,8 @@ func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
 	}
 }
 
-// backdate signs the certificates below a directory anew, so that they have been valid
-// for a month and are for another one.
+// backdate signs the certificates under a directory again, valid from a month ago until a month
+// from now.
 func backdate(t *testing.T, ca *pki.CA, dir string) {
 	t.Helper()
 	authority := t.TempDir()

@@ -25,21 +25,21 @@ import (
 type cluster struct {
 	cores, edges []*process
 	addresses    []string // of the cores
-	endpoints    []string // of the edges, WebSocket and TCP in turns
+	endpoints    []string // of the edges, alternating between WebSocket and TCP
 	operator     *pki.Credentials
 	operatorDir  string        // the same, for commands
-	officeDir    string        // what a federation process proves itself by
-	key          any           // that signs tokens
+	officeDir    string        // the credentials of a federation process
+	key          any           // signs tokens
 	keyFile      string        // the same, for commands
 	life         time.Duration // of tokens; 0: an hour
 }
 
 type clusterOptions struct {
 	tags    string   // of the build
-	program string   // that is run instead of a build
+	program string   // runs instead of a new build
 	shards  int      // 0: the default
 	edge    []string // further flags of the edges
-	regions []string // of the core nodes and of the edges, by their number; empty: all stand in one
+	regions []string // of the core nodes and of the edges, by their number; empty: all are in one region
 
 	plant string   // a bug to plant, in a build with the tag plantedbugs
 	data  []string // directories of the cores; empty: temporary ones
@@ -57,8 +57,8 @@ func (o clusterOptions) region(i int) []string {
 const (
 	coreCount = 3
 	edgeCount = 2
-	// settle is how long a cluster may take to start, or to come back, on two
-	// busy processors with the race detector next door.
+	// settle is how long a cluster may take to start, or to recover, on two busy processors while
+	// other tests run with the race detector.
 	settle = 40 * time.Second
 )
 
@@ -112,8 +112,8 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 		tlsDir := filepath.Join(dir, name+"-tls")
 		issue(t, ca, pki.Edge, name, tlsDir)
 		http, tcp, ops := next(), next(), next()
-		// Each edge begins at another core node, so that proposals are relayed
-		// and feeds are served by followers.
+		// Each edge first connects to a different core node, so that proposals are relayed and feeds
+		// are served by followers.
 		cores := slices.Concat(c.addresses[i+1:], c.addresses[:i+1])
 		args := append([]string{
 			"edge-node", "--name", name, "--core", strings.Join(cores, ","),
@@ -130,8 +130,8 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 	for _, p := range c.all() {
 		p.env = append(p.env, "BARRAGE_PLANT="+o.plant)
 	}
-	// One after the other: a core that still looks for its cluster has its port
-	// but does not answer there, and whoever asks it waits out a time limit.
+	// Start them one at a time. A core node that is still looking for its cluster has opened its
+	// port but does not answer, so calls to it wait until they time out.
 	for _, part := range [][]*process{c.cores[:1], c.cores[1:], c.edges} {
 		for _, p := range part {
 			if err := p.start(); err != nil {
@@ -200,7 +200,7 @@ func (c *cluster) token(user string) (string, error) {
 	return token.Sign(claims, token.EdDSA, c.key, "")
 }
 
-// command is an operator's hand, by way of one of the core nodes.
+// command runs operator commands through one of the core nodes.
 func (c *cluster) command(t *testing.T, core int) operator {
 	t.Helper()
 	return operator{bin: barrage(t, ""), server: c.addresses[core], dir: c.operatorDir}
@@ -230,8 +230,8 @@ func (c *cluster) ask(ctx context.Context, f func(context.Context, rpc.OperatorC
 	return errors.Join(errs...)
 }
 
-// generousPolicy keeps every message of a test: the checker wants to read the
-// whole log at the end.
+// generousPolicy keeps every message of a test, because the checker reads the whole log at the
+// end.
 func (c *cluster) generousPolicy(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)

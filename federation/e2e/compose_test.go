@@ -21,8 +21,8 @@ import (
 
 const composeDir = "../../fleet/compose"
 
-// A composition is what is read of compose.yaml. Its services run as processes of this
-// machine: each has a loopback address of its own instead of a container's.
+// A composition is the part of compose.yaml that the test reads. Its services run as processes
+// of this machine: each has a loopback address of its own instead of a container's.
 type composition struct {
 	Services map[string]composed `json:"services"`
 
@@ -73,7 +73,7 @@ func (c *composition) address(service string) string {
 	return fmt.Sprintf("127.88.0.%d", slices.Index(c.names(), service)+1)
 }
 
-// here writes addresses and folders as they are on this machine.
+// here rewrites addresses and folders for this machine.
 func (c *composition) here(text string, volumes []string) string {
 	text = composeHost.ReplaceAllStringFunc(text, func(at string) string {
 		name, port, _ := strings.Cut(at, ":")
@@ -123,7 +123,7 @@ func (c *composition) balance(t *testing.T) {
 	}
 }
 
-// TestCompose runs the commands of compose.yaml, and comes in by the address that they print.
+// TestCompose runs the commands of compose.yaml, and connects to the address that they print.
 func TestCompose(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

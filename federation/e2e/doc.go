@@ -1,4 +1,3 @@
-// Package e2e holds the end-to-end tests: the real binary, real processes,
-// real sockets and disks, faults included, and the checker of package history
-// over what every client saw.
+// Package e2e holds the end-to-end tests. They run the real binary with real sockets and disks,
+// inject faults, and check what every client saw with package history.
 package e2e

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 )
 
-// A talker publishes to a room all the time, joined or not, and keeps what
-// became of each message.
+// A talker keeps publishing to a room, whether it has joined or not, and records the outcome of
+// each message.
 type talker struct {
 	name string
 	in   *client.Client
@@ -26,8 +26,8 @@ type talker struct {
 	answers  int
 }
 
-// talkPatience is short: what waits for a leader is to be given up, and said
-// anew, many times during a failover.
+// talkPatience is short, so that publishes that wait for a leader time out and are sent again
+// many times during a failover.
 const talkPatience = 500 * time.Millisecond
 
 func (c *cluster) talk(t *testing.T, endpoint, name, room string) *talker {
@@ -91,7 +91,7 @@ func (k *talker) settle(ack client.Ack, err error) {
 	}
 }
 
-// more waits until it had n more of an outcome.
+// more waits until an outcome has occurred n more times.
 func (k *talker) more(t *testing.T, outcome string, n int) {
 	t.Helper()
 	count := func() (int, string) {
@@ -111,9 +111,9 @@ func (k *talker) more(t *testing.T, outcome string, n int) {
 	}
 }
 
-// A user who was muted stays muted when the leader of the room's shard is
-// killed: nothing of it is accepted before, while nobody leads, or afterwards,
-// whatever the edge knows of the room.
+// A muted user stays muted when the leader of the room's shard is killed. None of the user's
+// messages is accepted before, during or after the election, whatever the edge knows about the
+// room.
 func TestSanctionsOutliveTheLeader(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -121,8 +121,8 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 	}
 	const room = "square"
 	c := startCluster(t, clusterOptions{})
-	// Only the first edge has members of the room, and hears of sanctions. The
-	// other asks core about every message.
+	// Only the first edge has members of the room, and is notified of sanctions. The other asks
+	// core about every message.
 	friend := c.enter(t, 0, "friend", room)
 	villain := c.enter(t, 1, "villain", room)
 	var trolls []*talker
@@ -150,7 +150,7 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 	other = c.command(t, (leader+1)%coreCount)
 	killed := time.Now()
 	c.cores[leader].kill()
-	// Nobody may come in again while nobody leads, either.
+	// Joining again must also fail while there is no leader.
 	c.keptOut(t, "villain", room)
 	first := friend.say(t, "the first of after")
 	t.Logf("%v after the kill of %s the banned were refused at every edge, and a message accepted", time.Since(killed).Round(time.Millisecond), c.cores[leader].name)
@@ -200,8 +200,8 @@ func (c *cluster) enter(t *testing.T, endpoint int, name, room string) *viewer {
 	return v
 }
 
-// keptOut tries to come in, to read and to publish at every endpoint, which must
-// be refused as banned, however long a new leader takes.
+// keptOut tries to join, read and publish at every endpoint. Each attempt must be refused as
+// banned, however long the election takes.
 func (c *cluster) keptOut(t *testing.T, name, room string) {
 	t.Helper()
 	for _, endpoint := range c.endpoints {
@@ -219,7 +219,7 @@ func (c *cluster) keptOut(t *testing.T, name, room string) {
 	}
 }
 
-// slows sets a slow mode that members of both edges feel, and ends it.
+// slows sets a slow mode, checks that it applies on both edges, and ends it.
 func (c *cluster) slows(t *testing.T, o operator, friend *viewer, room string) {
 	t.Helper()
 	const pause = 700 * time.Millisecond
@@ -237,7 +237,7 @@ func (c *cluster) slows(t *testing.T, o operator, friend *viewer, room string) {
 			}
 			times = append(times, ack.Time)
 		}
-		// The first tells an edge without members there that the room is slow.
+		// An edge without members in the room learns of the slow mode from the first message.
 		if took := times[3].Sub(times[1]); took < 2*pause-50*time.Millisecond {
 			t.Errorf("%s said three messages within %v, one is allowed in %v", v.name, took, pause)
 		}

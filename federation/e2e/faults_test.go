@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// seed is where the faults of a run come from: BARRAGE_SEED, or the clock. It
-// reproduces which faults come when; what the cluster is doing meanwhile is
-// the machine's affair.
+// seed returns the random seed for the faults of a run: BARRAGE_SEED, or the clock. It
+// reproduces the faults and their timing, but not what the cluster is doing at those moments.
 func seed(t *testing.T) uint64 {
 	t.Helper()
 	s := uint64(time.Now().UnixNano())
@@ -65,7 +64,7 @@ func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
 			p.kill()
 		}
 		away := between(source, 500*time.Millisecond, 3*time.Second)
-		time.Sleep(away) // how long they are away
+		time.Sleep(away) // how long they are down
 		for _, p := range victims {
 			if err := p.start(); err != nil {
 				t.Fatal(err)
@@ -92,7 +91,7 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	cutPowerUnderLoad(t, 3)
 }
 
-// The same, each time at another moment of the load.
+// The same test, with each power cut at a different moment of the load.
 func TestLongPowerCutsLoseNothingAcknowledged(t *testing.T) {
 	t.Parallel()
 	cutPowerUnderLoad(t, 20)
@@ -115,7 +114,7 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 	l := startLoad(t, c, loadOptions{rooms: 20, perRoom: 2, pause: 20 * time.Millisecond, seed: s})
 	for cut := range cuts {
 		l.progress(t, 300)
-		time.Sleep(between(source, 0, time.Second)) // when the power goes
+		time.Sleep(between(source, 0, time.Second)) // when the power is cut
 		if err := cutPower(volumes, c.cores...); err != nil {
 			t.Fatal(err)
 		}

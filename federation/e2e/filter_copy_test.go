@@ -11,9 +11,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 )
 
-// An edge that starts while no core node can be reached has the rules in force
-// that it had when it ended; with the first message after core is back they
-// hold.
+// An edge that starts while no core node is reachable uses the rules that it had when it
+// stopped. They apply from the first message after core is back.
 func TestRulesOutliveCoreAndEdge(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
@@ -24,7 +23,7 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 	}
 	list, key := wordList(t, "block", "zounds"), filepath.Join(keys, "filter.key")
 
-	// An edge that trusts nobody refuses rules, and says so.
+	// An edge without trusted keys refuses rules, and reports that.
 	o.fail(t, []string{"refuse", "filter.keys"}, "filter", "push", list, "--key", key)
 	edge := g.edges[0]
 	if n := metric(t, edge, `barrage_filter_refused_total{reason="no_key"}`); n != 1 {
@@ -42,8 +41,8 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 	}
 	g.waitReady(t, g.edges...)
 	g.inForce(t, edge, 1)
-	// Those before the restart have said good-bye: nobody waits for them, as one
-	// would for the 15 s of a lease that lapses.
+	// The edges detached cleanly before the restart, so there is no wait of 15 s for their leases
+	// to expire.
 	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(20 * time.Millisecond) { // real processes, real time
 		out := o.run(t, "filter", "status")
 		if strings.Count(out, "in force") == 2 && !strings.Contains(out, "waiting") {

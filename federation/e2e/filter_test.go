@@ -31,11 +31,10 @@ import (
 // operator's command until every edge in every region follows it.
 const soon = 2 * time.Second
 
-// probePause is between two messages of one prober.
+// probePause is the time between two messages of one prober.
 const probePause = 15 * time.Millisecond
 
-// A prober publishes some texts in turns, all the time, and keeps what became
-// of each message.
+// A prober keeps publishing several texts in turn, and records the outcome of each message.
 type prober struct {
 	region string
 	viewer *viewer
@@ -84,8 +83,8 @@ func (p *prober) answered(m *probe, ack client.Ack, err error) {
 	p.open.Done()
 }
 
-// when is when the first message with a word that was sent after a moment had
-// the outcome wanted.
+// when returns the first time that a message with a word, sent after a given moment, had the
+// wanted outcome.
 func (p *prober) when(word string, after time.Time, want protocol.Code) (at time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,7 +96,7 @@ func (p *prober) when(word string, after time.Time, want protocol.Code) (at time
 	return at, false
 }
 
-// outcomes are the outcomes of a word, in order, each once in a row.
+// outcomes returns the outcomes of a word in order, without consecutive duplicates.
 func (p *prober) outcomes(word string) (list []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -116,7 +115,7 @@ func (p *prober) outcomes(word string) (list []string) {
 	return list
 }
 
-// A siege is probers and listeners on the edges of all regions.
+// A siege is a set of probers and listeners on the edges of all regions.
 type siege struct {
 	dev       *dev
 	probers   []*prober
@@ -152,14 +151,14 @@ func (d *dev) regionOf(t *testing.T, i int) string {
 	return v.conn.Session().Region
 }
 
-// An expectation is what a word is to meet.
+// An expectation is the expected outcome for a word.
 type expectation struct {
 	word string
 	code protocol.Code // OK: it is accepted
 }
 
-// follows runs a command and measures how long each edge takes, from its start,
-// until words meet there what they should.
+// follows runs a command, and measures the time from its start until the words have the
+// expected outcomes on each edge.
 func (s *siege) follows(t *testing.T, what string, command func(), wants ...expectation) {
 	t.Helper()
 	began, logged := time.Now(), len(s.dev.said(t))
@@ -185,8 +184,8 @@ func (s *siege) follows(t *testing.T, what string, command func(), wants ...expe
 	if !late {
 		return
 	}
-	// On a machine that starves the regions, control elects another leader now
-	// and then: rules wait for that as everything does.
+	// On an overloaded machine, control sometimes elects a new leader. That delays rules like any
+	// other change.
 	log := s.dev.said(t)[logged:]
 	if election.MatchString(log) {
 		t.Logf("%s: later than %v, as control was without a leader:\n%s", what, soon, strings.Join(election.FindAllString(log, -1), "\n"))
@@ -195,11 +194,11 @@ func (s *siege) follows(t *testing.T, what string, command func(), wants ...expe
 	t.Errorf("%s: not everybody follows within %v; the log says meanwhile:\n%s", what, soon, log)
 }
 
-// election is a line of the log of a change of control's leader.
+// election matches the log line about a change of control's leader.
 var election = regexp.MustCompile(`(?m)^.*(msg=leading|msg="?(heartbeat timeout|failed to contact quorum)).* shard=0\b.*$`)
 
-// lift ends it, and checks what everybody saw: nothing of what was refused, all
-// of the rest, and no edge went back and forth.
+// lift ends the siege. It checks that clients received all accepted messages and no refused
+// ones, and that no edge switched back to older rules.
 func (s *siege) lift(t *testing.T, outcomes map[string][]string) {
 	t.Helper()
 	close(s.stop)
@@ -238,8 +237,8 @@ func (s *siege) lift(t *testing.T, outcomes map[string][]string) {
 	t.Logf("%d messages, %d of them refused, %d clients without a disturbance", total, len(refused), len(viewers))
 }
 
-// A list that changes through the command line is followed by every edge of
-// three regions within two seconds, while everybody talks on.
+// When a list is changed from the command line, every edge in three regions applies it within
+// two seconds, while clients keep publishing.
 func TestRulesReachEveryRegion(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three regions for some seconds")
@@ -272,7 +271,7 @@ func TestRulesReachEveryRegion(t *testing.T) {
 	})
 }
 
-// refusedRules pushes what no edge may take. held is a word that stays blocked.
+// refusedRules pushes rules that every edge must refuse. held is a word that stays blocked.
 func (d *dev) refusedRules(t *testing.T, held string) {
 	t.Helper()
 	o, words := d.operator, wordList(t, "block", "innocent")
@@ -300,7 +299,7 @@ func (d *dev) refusedRules(t *testing.T, held string) {
 	}
 	o.fail(t, []string{"not signed"}, "filter", "push", file(t, "unsigned.bundle", string(unsigned)))
 
-	// Past the command, which looks at them first: edges do, too.
+	// Bypass the command's own check, to show that edges check rules too.
 	for i, data := range [][]byte{damaged, unsigned} {
 		version := uint64(92 + i)
 		d.pushRaw(t, version, data)
@@ -342,7 +341,7 @@ func (d *dev) pushRaw(t *testing.T, version uint64, data []byte) {
 	}
 }
 
-// edgesRefuse waits until all edges say that they refuse a version, and why.
+// edgesRefuse waits until all edges report that they refuse a version, and why.
 func (d *dev) edgesRefuse(t *testing.T, version uint64) {
 	t.Helper()
 	for deadline := time.Now().Add(settle); ; {
@@ -371,7 +370,7 @@ func (d *dev) edgesRefuse(t *testing.T, version uint64) {
 	}
 }
 
-// wildRules pushes a list that hits ordinary messages, for some rooms only.
+// wildRules pushes a list that matches ordinary messages, for some rooms only.
 func (d *dev) wildRules(t *testing.T) {
 	t.Helper()
 	wild := wordList(t, "block", "*e*", "的")

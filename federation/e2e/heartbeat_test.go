@@ -17,8 +17,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// twoRegions are a core node and an edge in each of eu and us. The edges are not started
-// yet. scout is the identity of one more edge, which is the test.
+// twoRegions are a core node and an edge in each of eu and us. The edges are not started yet.
+// scout is the identity of one more edge, which the test simulates.
 func twoRegions(t *testing.T, edge ...string) (c *cluster, scout *pki.Credentials) {
 	t.Helper()
 	bin, dir := barrage(t, ""), t.TempDir()
@@ -61,7 +61,7 @@ func twoRegions(t *testing.T, edge ...string) (c *cluster, scout *pki.Credential
 	return c, issue(t, ca, pki.Edge, "edge-scout", "")
 }
 
-// idles is a client that says nothing; the function tells what it knows of its network.
+// idles connects a client that sends nothing. The returned function reports what it knows about its network.
 func (c *cluster) idles(t *testing.T, edge int) (known func() client.IdleLimits, leave func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
@@ -78,8 +78,8 @@ func (c *cluster) idles(t *testing.T, edge int) (known func() client.IdleLimits,
 	return conn.IdleLimits, leave
 }
 
-// shares is an edge's side of the sharing: it tells a core node of classes, and takes all
-// that the node has to tell since the last time.
+// shares acts as an edge: it reports classes to a core node, and fetches all changes since the
+// previous call.
 type shares struct {
 	core            rpc.CoreClient
 	memory, version uint64
@@ -115,9 +115,9 @@ func (s *shares) exchange(t *testing.T, tell []*rpc.HeartbeatClass) (classes int
 	return classes
 }
 
-// What clients in one region have found out about a network, an edge of another region
-// knows when it starts, and when it starts again. Only what is new travels, a bounded
-// number of networks at a time.
+// What clients in one region have found out about a network is available to an edge in another
+// region when it starts or restarts. Only changes are sent, for a bounded number of networks at
+// a time.
 func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -154,7 +154,7 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 		}
 		return classes
 	}
-	const told = 2 * time.Minute // an edge tells its core node each minute at least, and that the others
+	const told = 2 * time.Minute // an edge reports to its core node at least once a minute, and that node to the others
 	for end := time.Now().Add(told + settle); len(seen()) == 0; time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			t.Fatal("the other region's core node does not hear of it")

@@ -23,8 +23,8 @@ import (
 
 const alpnRaft = "barrage-raft/2"
 
-// Whoever comes to a core node's port without proof of who it is, or speaks
-// what its role may not, is turned away and counted; the room goes on.
+// A core node refuses and counts peers that do not authenticate, or that make calls which their
+// role does not allow. The room keeps working.
 func TestHostilePeers(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
@@ -126,7 +126,7 @@ func random(t *testing.T) string {
 	return string(b)
 }
 
-// badCalls come from somebody with a good certificate.
+// badCalls makes bad calls with a valid certificate.
 func badCalls(t *testing.T, g *target, config *tls.Config) {
 	conn, err := grpc.NewClient("passthrough:///"+g.addresses[0], grpc.WithTransportCredentials(credentials.NewTLS(config)))
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// An attack has an outcome, which run checks, and moves a counter.
+// An attack has an outcome, which run checks, and increments a counter.
 type attack struct {
 	name      string
 	offenders int    // connections, each of which counts
@@ -57,8 +57,7 @@ func handshakeRefused(reason string) string {
 	return fmt.Sprintf(`barrage_edge_handshakes_refused_total{reason=%q}`, reason)
 }
 
-// patientAttacks wait for a limit of the edge that is a time. They run side by
-// side.
+// patientAttacks wait for one of the edge's timeouts. They run concurrently.
 var patientAttacks = []attack{
 	{"B4 a length announced and held open", 200, closedAs("malformed"), announceAndWait},
 	{"B7 a frame in single bytes", 50, closedAs("malformed"), trickle},
@@ -123,7 +122,7 @@ var quickAttacks = []attack{
 		if answer := s.upgrade("Sec-WebSocket-Extensions: permessage-deflate; client_no_context_takeover\r\n"); strings.Contains(answer, "Extensions") {
 			t.Fatalf("an extension was agreed on: %s", answer)
 		}
-		s.put(webSocketFrame(0xc2, "\x00\x00\xff\xff")) // a compressed message all the same
+		s.put(webSocketFrame(0xc2, "\x00\x00\xff\xff")) // a compressed message nevertheless
 		if got := s.closeStatus(); got != 1002 {
 			t.Errorf("closed with %d", got)
 		}
@@ -178,8 +177,8 @@ var quickAttacks = []attack{
 	}},
 }
 
-// Whatever a stranger does to a connection ends with a code, within bounds and
-// counted, and those who talk meanwhile do not notice.
+// Every abuse of a connection by a stranger ends with a code, stays within the limits and is
+// counted. Other clients do not notice it.
 func TestHostileConnections(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
@@ -206,8 +205,8 @@ func TestHostileConnections(t *testing.T) {
 	}
 }
 
-// generous keeps all that these tests publish, so that a reader who falls behind
-// a burst is brought on and never told of a gap.
+// generous keeps everything that these tests publish, so that a reader that falls behind in a
+// burst catches up without a gap.
 func generous(t *testing.T, g *target) {
 	t.Helper()
 	g.setPolicies(t, &rpc.Policy{
@@ -283,8 +282,8 @@ func halfAHello(t *testing.T, g *target, a attack) {
 	})
 }
 
-// neverRead is in the hottest room of all and reads nothing of it. Another
-// member, on the same edge, gets every message.
+// neverRead joins the busiest room and reads nothing. Another member, on the same edge, gets
+// every message.
 func neverRead(t *testing.T, g *target, a attack) {
 	const messages, size = 600, 20 << 10
 	ctx, cancel := context.WithTimeout(t.Context(), settle)

@@ -24,7 +24,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// abuses are by users with a good token, but for the first ones.
+// abuses come from users with a valid token, except for the first ones.
 var abuses = []attack{
 	{"B43 tokens that are none", 6, "barrage_auth_refused_total", badTokens},
 	{"B43 a token of 1 MiB", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
@@ -61,7 +61,7 @@ var abuses = []attack{
 		}
 		refused(t, "one byte too many", c.call(publishFrame("sizes", "k2", strings.Repeat("x", protocol.MaxMessage+1))), protocol.TooLarge)
 	}},
-	{"B57 a crowd in one room", 50, refusedAs(""), crowd}, // behind the first refusal the others are out of order
+	{"B57 a crowd in one room", 50, refusedAs(""), crowd}, // after the first refusal the others are out of order
 	{"B60 time by the client", 0, "barrage_edge_published_total", timeByTheClient},
 	{"B62 history that is not there", 4, refusedAs(""), historyThatIsNotThere},
 	{"B63 a thousand pages at once", 900, refusedAs("rate_limited"), func(t *testing.T, g *target, _ attack) {
@@ -119,8 +119,8 @@ func refusedAs(name string) string {
 	return fmt.Sprintf(`barrage_edge_refused_total{reason=%q}`, name)
 }
 
-// Whatever users try beyond what they may, each gets an answer that says what
-// is wrong, and nobody else notices.
+// Users who exceed their rights or limits get an answer that says what is wrong. Other users do
+// not notice.
 func TestHostileUsers(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
@@ -286,8 +286,8 @@ func oneKey(t *testing.T, g *target, _ attack) {
 	}
 }
 
-// crowd: everybody publishes to one room at once. What the room takes stays in
-// each publisher's order, the rest is told to wait.
+// crowd: everybody publishes to one room at once. Accepted messages stay in each publisher's
+// order. The others are refused with a time to wait.
 func crowd(t *testing.T, g *target, _ attack) {
 	const users, each = 20, 20
 	var mu sync.Mutex // guards taken
@@ -321,7 +321,7 @@ func crowd(t *testing.T, g *target, _ attack) {
 					if e.GetRetryAfterMs() == 0 || !e.GetTemporary() {
 						t.Errorf("got %v", e)
 					}
-				case protocol.OutOfOrder: // behind one that was refused
+				case protocol.OutOfOrder: // after one that was refused
 				default:
 					t.Errorf("got %v", f)
 				}
@@ -334,7 +334,7 @@ func crowd(t *testing.T, g *target, _ attack) {
 	}
 }
 
-// timeByTheClient: no command carries a time that orders or keeps anything.
+// timeByTheClient: no command carries a time that affects order or retention.
 func timeByTheClient(t *testing.T, g *target, _ attack) {
 	fields := (&wire.Publish{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
@@ -397,7 +397,7 @@ func historyThatIsNotThere(t *testing.T, g *target, _ attack) {
 	if page := read(&wire.History{}).GetMessages(); len(page.GetMessages()) != 5 {
 		t.Errorf("no limit: %v", page)
 	}
-	// To resume from there is told, never skipped in silence.
+	// A client that resumes from there is notified; nothing is skipped silently.
 	join := func(since uint64, epoch string) *wire.Joined {
 		t.Helper()
 		f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "short", Since: proto.Uint64(since), Epoch: epoch}}})
@@ -412,7 +412,7 @@ func historyThatIsNotThere(t *testing.T, g *target, _ attack) {
 	}
 }
 
-// joinAndLeave: what core is told of it is coalesced, whatever comes.
+// joinAndLeave: the edge coalesces joins and leaves for core, however many there are.
 func joinAndLeave(t *testing.T, g *target, _ attack) {
 	const times = 700
 	commands := metric(t, g.edges[0], "barrage_edge_lane_commands_total")
@@ -449,8 +449,8 @@ func joinAndLeave(t *testing.T, g *target, _ attack) {
 	}
 }
 
-// linesAndEscapes: nothing that users say breaks a line of the log, and neither
-// messages nor tokens are in it.
+// linesAndEscapes: no user input can break a log line, and neither messages nor tokens are
+// logged.
 func linesAndEscapes(t *testing.T, g *target, _ attack) {
 	const forged = "x\nlevel=ERROR msg=\"forged record\"\r\x1b[31m%n\u202e"
 	raw, err := g.token("scribbler")

@@ -22,8 +22,8 @@ import (
 
 func numericDate(t time.Time) *jwt.NumericDate { return jwt.NewNumericDate(t) }
 
-// A load is publishers and readers on SDK clients, and the history of what
-// each of them sent, got acknowledged and received.
+// A load is a set of publishers and readers on SDK clients, and the history of what each of
+// them sent, got acknowledged and received.
 type load struct {
 	cluster *cluster
 	record  *history.Recorder
@@ -38,7 +38,7 @@ type load struct {
 	options     loadOptions
 	stop        chan struct{} // nil while nobody publishes
 	publishers  sync.WaitGroup
-	behind      []string // who did not catch up at the end
+	behind      []string // members that did not catch up at the end
 }
 
 // A member is one client in one room: it reads and publishes.
@@ -153,8 +153,8 @@ func (l *load) enter(ctx context.Context, name, room string, i int) (*member, er
 	return m, nil
 }
 
-// publish sends until told to stop. It pipelines, and retries blindly under
-// the same key whatever has become of the attempt before.
+// publish sends until told to stop. It pipelines, and retries blindly under the same key
+// regardless of the previous attempt's outcome.
 func (l *load) publish(m *member, source *rand.Rand, stop <-chan struct{}) {
 	ctx := context.Background()
 	var answers sync.WaitGroup
@@ -229,7 +229,7 @@ func (l *load) quiesce(t *testing.T) {
 	}
 }
 
-// finish checks what everybody saw, and keeps it when something is wrong.
+// finish checks what everybody saw, and saves the history if something is wrong.
 func (l *load) finish(t *testing.T) *history.Report {
 	t.Helper()
 	events := l.complete(t)
@@ -259,8 +259,8 @@ func (l *load) complete(t *testing.T) []history.Event {
 	return l.record.Events()
 }
 
-// lastWords publishes one more message in every room and returns its seq: the
-// heads of the logs, which nobody can be asked for, since replicas may lag.
+// lastWords publishes one more message in every room and returns the seqs. They are the heads
+// of the logs. Asking a replica would be unreliable, because it may lag.
 func (l *load) lastWords(t *testing.T, ctx context.Context) map[string]uint64 {
 	t.Helper()
 	heads := map[string]uint64{}
@@ -279,7 +279,7 @@ func (l *load) lastWords(t *testing.T, ctx context.Context) map[string]uint64 {
 	return heads
 }
 
-// catchUp gives every member time to come to the head of its room.
+// catchUp gives every member time to reach the head of its room.
 func (l *load) catchUp(t *testing.T, heads map[string]uint64) {
 	t.Helper()
 	deadline := time.Now().Add(cmp.Or(l.options.patience, settle))
@@ -294,7 +294,7 @@ func (l *load) catchUp(t *testing.T, heads map[string]uint64) {
 	}
 }
 
-// readLog reads a room's history from a replica that has come to head.
+// readLog reads a room's history from a replica that has reached head.
 func (l *load) readLog(t *testing.T, ctx context.Context, conn *client.Client, room string, head uint64) {
 	t.Helper()
 	from := uint64(1)
@@ -320,7 +320,7 @@ func (l *load) readLog(t *testing.T, ctx context.Context, conn *client.Client, r
 	}
 }
 
-// keep leaves the history of a failed run where it can be looked at.
+// keep saves the history of a failed run for inspection.
 func (l *load) keep(t *testing.T, events []history.Event) {
 	t.Helper()
 	path := filepath.Join(os.TempDir(), fmt.Sprintf("barrage-history-%d.jsonl", time.Now().UnixNano()))

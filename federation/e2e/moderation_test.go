@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 )
 
-// Three regions, in which mia moderates: what the filter finds, and what
-// moderators do, looks everywhere as it should.
+// Filter verdicts and moderators' actions have the same effect in all three regions. The
+// moderator is mia.
 func TestModerationAcrossRegions(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -26,7 +26,7 @@ func TestModerationAcrossRegions(t *testing.T) {
 	t.Run("purge", func(t *testing.T) { testPurge(t, d) })
 }
 
-// same waits until a viewer has the last message, and compares all it has.
+// same waits until a viewer has the last message, and compares everything that it has received.
 func (v *viewer) same(t *testing.T, last uint64, want ...string) {
 	t.Helper()
 	v.hears(t, last)
@@ -35,8 +35,7 @@ func (v *viewer) same(t *testing.T, last uint64, want ...string) {
 	}
 }
 
-// reads compares the room's history, as far as its edge has it, which is told
-// to be as far as last.
+// reads compares the room's history, once the viewer's edge has it up to last.
 func (v *viewer) reads(t *testing.T, last uint64, want ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
@@ -119,7 +118,7 @@ func testVerdicts(t *testing.T, d *dev) {
 	}
 }
 
-// find is the first message of a kind.
+// find returns the first message of a kind.
 func (v *viewer) find(t *testing.T, kind string) (found client.Message) {
 	t.Helper()
 	v.until(t, "a message of kind "+kind, func() bool {
@@ -189,7 +188,7 @@ func testRetraction(t *testing.T, d *dev) {
 	says(t, d.operator.run(t, "room", "audit", "--room", room), "retract", "off topic")
 }
 
-// operatorName is who moderates from the command line, as a viewer sees it.
+// operatorName is the name of a moderator who uses the command line, as a viewer sees it.
 func (v *viewer) operatorName(t *testing.T, last uint64) string {
 	t.Helper()
 	v.hears(t, last)

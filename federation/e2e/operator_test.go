@@ -16,13 +16,13 @@ import (
 type operator struct {
 	bin    string
 	server string // a core node
-	dir    string // with its certificate and, of "barrage dev", the key that signs rules
+	dir    string // with its certificate and, for "barrage dev", the key that signs rules
 }
 
 // commandTime bounds one command on a busy machine.
 const commandTime = 30 * time.Second
 
-// try runs a command and returns what it says, on both streams.
+// try runs a command and returns its stdout and stderr.
 func (o operator) try(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	return o.local(t, append(args, "--server", o.server, "--tls", o.dir)...)
@@ -48,8 +48,7 @@ func (o operator) run(t *testing.T, args ...string) string {
 	return out
 }
 
-// fail runs a command that must be refused, for a reason that names all of
-// these.
+// fail runs a command that must be refused, with an error that contains all the given texts.
 func (o operator) fail(t *testing.T, reasons []string, args ...string) {
 	t.Helper()
 	out, err := o.try(t, args...)
@@ -96,7 +95,7 @@ var (
 	devAccess = regexp.MustCompile(`BARRAGE_CORE_SERVER=(\S+) BARRAGE_OPERATOR_TLS=([^;\s]+)`)
 )
 
-// startDev starts "barrage dev" and returns when it has said where everything is.
+// startDev starts "barrage dev" and returns when it has printed its addresses.
 func startDev(t *testing.T, args ...string) *dev {
 	t.Helper()
 	bin := barrage(t, "")
@@ -123,7 +122,7 @@ func startDev(t *testing.T, args ...string) *dev {
 	return d
 }
 
-// said is what the process has written so far.
+// said returns the output of the process so far.
 func (p *process) said(t *testing.T) string {
 	t.Helper()
 	b, err := os.ReadFile(p.logs)
@@ -133,8 +132,8 @@ func (p *process) said(t *testing.T) string {
 	return string(b)
 }
 
-// moderator makes mia the moderator of all rooms, in which one may publish as
-// fast as one can, and waits until every edge knows.
+// moderator makes mia the moderator of all rooms, raises their rate limits, and waits until
+// every edge has the policy.
 func (d *dev) moderator(t *testing.T) {
 	t.Helper()
 	d.operator.run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:

@@ -15,8 +15,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A faultScript is the least that must happen for a bug to show. It is run with
-// publishers at work, and leaves them at work.
+// A faultScript is the minimal sequence of faults that exposes a bug. Publishers are running
+// before and after it.
 type faultScript struct {
 	name string
 	load loadOptions
@@ -30,9 +30,8 @@ var (
 	isolated = faultScript{"leader isolated and lost", loadOptions{rooms: 8, perRoom: 4, pause: 40 * time.Millisecond}, loseIsolatedLeader}
 )
 
-// plantedBugs are the bugs that a build with the tag plantedbugs can be asked
-// to have, what brings each to light, and the promises it must be seen to
-// break.
+// plantedBugs lists the bugs that can be enabled in a build with the tag plantedbugs. Each has
+// a script that exposes it, and the guarantees that the checker must report as broken.
 var plantedBugs = []struct {
 	name   string // in BARRAGE_PLANT
 	script faultScript
@@ -45,8 +44,8 @@ var plantedBugs = []struct {
 	{"lost-tail-on-resume", cuts, []history.Promise{history.C2Hole}},
 }
 
-// The checker is checked: the same binary, faults and checker say that all is
-// well when no bug is planted, and name the broken promise when one is.
+// This tests the checker itself. With the same binary and faults, it must pass if no bug is
+// planted, and name the broken guarantee if one is.
 func TestLongPlantedBugsAreCaught(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts six clusters")
@@ -81,8 +80,8 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 	}
 }
 
-// catchUpTime is enough for readers to catch up with a few hundred messages, and
-// short, since with some planted bugs they never do.
+// catchUpTime is enough for readers to catch up with a few hundred messages. It is short
+// because with some planted bugs they never do.
 const catchUpTime = 3 * time.Second
 
 // plantedCluster starts a cluster that may be ended in any way.
@@ -97,8 +96,8 @@ func plantedCluster(t *testing.T, plant string) *cluster {
 	return c
 }
 
-// play runs the script under load. It returns what the checker says, and who
-// did not come to the end of the log.
+// play runs the script under load. It returns the checker's result, and the readers that did
+// not reach the end of the log.
 func (s faultScript) play(t *testing.T, c *cluster) (report *history.Report, behind []string) {
 	t.Helper()
 	o := s.load
@@ -116,7 +115,7 @@ func (s faultScript) play(t *testing.T, c *cluster) (report *history.Report, beh
 	return report, l.behind
 }
 
-// hearOut gives the witnesses time to come to the ends of the logs in events.
+// hearOut gives the witnesses time to reach the ends of the logs in events.
 func (l *load) hearOut(events []history.Event, witnesses []*witness) {
 	last := map[string]uint64{}
 	for _, e := range events {
@@ -164,14 +163,13 @@ func cutConnections(t *testing.T, l *load, witnesses []*witness) {
 	}
 }
 
-// restartCores restarts all cores and has messages sent again that were
-// acknowledged before. It lets the cores rest first and ends them in good
-// order, so that their replicas are loaded in one and the same state: those
-// that are loaded in different ones would disagree about what a planted bug
-// makes them forget, and that would be another bug.
+// restartCores restarts all core nodes, and then sends acknowledged messages again. It first
+// lets the nodes become idle and stops them cleanly, so that all replicas load the same state.
+// Otherwise they would disagree about what a planted bug makes them forget, which would be a
+// different bug.
 func restartCores(t *testing.T, l *load, _ []*witness) {
 	l.quiesce(t)
-	time.Sleep(500 * time.Millisecond) // for followers to hear of the last commits
+	time.Sleep(500 * time.Millisecond) // for followers to learn of the last commits
 	for _, p := range l.cluster.cores {
 		p.signal(syscall.SIGTERM)
 	}
@@ -185,8 +183,8 @@ func restartCores(t *testing.T, l *load, _ []*witness) {
 	l.resume()
 }
 
-// repeatAcknowledged publishes the first messages of every member again, under
-// their keys, as an application does that has missed the acknowledgement.
+// repeatAcknowledged publishes the first messages of every member again, under their keys, like
+// an application that has missed the acknowledgement.
 func (l *load) repeatAcknowledged(t *testing.T, each int) {
 	t.Helper()
 	acked := map[string]history.Event{}
@@ -214,10 +212,9 @@ func (l *load) repeatAcknowledged(t *testing.T, each int) {
 	}
 }
 
-// loseIsolatedLeader stops the core nodes around the leader, so that it cannot
-// commit, and kills it a moment later: what it has acknowledged by itself dies
-// with it. The leader is the core of the first edge, which alone can still
-// propose.
+// loseIsolatedLeader stops the other core nodes, so that the leader cannot commit, and kills
+// the leader a moment later. Anything that it has acknowledged on its own is then lost. The
+// first edge is attached to the leader, so only that edge can still propose.
 func loseIsolatedLeader(t *testing.T, l *load, _ []*witness) {
 	c := l.cluster
 	leader := c.cores[1]
@@ -228,7 +225,7 @@ func loseIsolatedLeader(t *testing.T, l *load, _ []*witness) {
 			p.signal(syscall.SIGSTOP)
 		}
 	}
-	time.Sleep(400 * time.Millisecond) // less than the lease of a leader that hears nothing
+	time.Sleep(400 * time.Millisecond) // less than the lease of an isolated leader
 	leader.kill()
 	for _, p := range c.cores {
 		if p != leader {

@@ -30,7 +30,7 @@ type volume struct {
 	dir   string
 }
 
-// newVolume makes and mounts one. It skips the test, loudly, where that is not
+// newVolume creates and mounts a volume. It skips the test with a message where that is not
 // possible: not root, or no loop devices.
 func newVolume(t *testing.T, name string, megabytes int) *volume {
 	t.Helper()
@@ -82,12 +82,10 @@ func (v *volume) unmount() error {
 // cutPower ends the processes and cuts all volumes at once: what was not synced
 // is gone after the next mount.
 //
-// The processes end first, because ext4 does not tell them the truth: a sync
-// that is under way when the file system is shut down may return success
-// although what was written to preallocated blocks, as a log's are, will read
-// as zeros (Linux 6.18: in 13 of 100 cuts). A process that was killed runs no
-// more code, so what it was told then does not leave it, as no word of a disk
-// leaves a machine without power.
+// The processes are killed first, because ext4 may report a false success. A sync that is in
+// progress when the file system is shut down may succeed, although data in preallocated blocks,
+// such as a log's, will read as zeros (Linux 6.18: in 13 of 100 cuts). A killed process cannot
+// pass that result on, just like a machine without power.
 func cutPower(volumes []*volume, processes ...*process) error {
 	fds := make([]int, 0, len(volumes))
 	defer func() {
@@ -156,18 +154,17 @@ func TestVolumeLosesWhatWasNotSynced(t *testing.T) {
 	}
 }
 
-// syncerFile names the file in which this binary, started as a child, counts
-// up, syncs each number and tells it afterwards.
+// syncerFile names the file to which this binary, started as a child, writes increasing
+// numbers. It reports each number after syncing it.
 const syncerFile = "BARRAGE_TEST_SYNCER"
 
 const (
 	syncerRecord = 704
-	syncerLast   = 20 * time.Millisecond // after the first sync the power goes, at the latest
+	syncerLast   = 20 * time.Millisecond // the longest time from the first sync to the power cut
 )
 
-// Whatever a process was told to be synced, and could still pass on, survives
-// the cut: without this the power-cut test would blame the log for what the
-// file system did.
+// Everything that a process has reported as synced survives the cut. Without this the power-cut
+// test would blame the log for what the file system did.
 func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
 	t.Parallel()
 	if name := os.Getenv(syncerFile); name != "" {
@@ -190,13 +187,13 @@ func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
 		if err := p.start(); err != nil {
 			t.Fatal(err)
 		}
-		for begun := time.Now(); time.Since(begun) < 10*time.Second; { // a busy machine takes its time to start it
+		for begun := time.Now(); time.Since(begun) < 10*time.Second; { // a busy machine is slow to start it
 			if st, err := os.Stat(p.logs); err == nil && st.Size() > 0 {
 				break
 			}
 			time.Sleep(time.Millisecond)
 		}
-		time.Sleep(between(source, 0, syncerLast)) // when the power goes
+		time.Sleep(between(source, 0, syncerLast)) // when the power is cut
 		if err := cutPower([]*volume{v}, p); err != nil {
 			t.Fatal(err)
 		}

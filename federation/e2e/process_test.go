@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// binaries is where the programs are kept: building them again is quick then.
+// binaries is where the programs are kept, so that rebuilding them is quick.
 const binaries = "../../bin/e2e"
 
 var builds sync.Map // tags → func() (string, error), each run once
@@ -45,7 +45,7 @@ func barrage(t *testing.T, tags string) string {
 	return path
 }
 
-// A process is one running barrage process of a test, which alone may end it.
+// A process is one running barrage process. Only the test that started it may end it.
 type process struct {
 	name string
 	bin  string
@@ -99,7 +99,7 @@ func (p *process) start() error {
 	return nil
 }
 
-// kill is kill -9: the process gets no chance to say anything.
+// kill is kill -9: the process gets no chance to clean up.
 func (p *process) kill() { p.signal(syscall.SIGKILL); p.wait(10 * time.Second) }
 
 func (p *process) signal(s os.Signal) {
@@ -139,7 +139,7 @@ func (p *process) running() bool {
 	}
 }
 
-// stop ends it in good order, and by force after d.
+// stop shuts the process down cleanly, and kills it after d.
 func (p *process) stop(d time.Duration) {
 	p.signal(syscall.SIGTERM)
 	if !p.wait(d) {
@@ -162,7 +162,7 @@ func (p *process) tail(lines int) string {
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// keep copies the log of a failed run to where it can be looked at.
+// keep saves the log of a failed run for inspection.
 func (p *process) keep() string {
 	path := filepath.Join(os.TempDir(), fmt.Sprintf("barrage-%s-%d.log", p.name, time.Now().UnixNano()))
 	b, err := os.ReadFile(p.logs)
@@ -175,8 +175,7 @@ func (p *process) keep() string {
 	return path
 }
 
-// examine keeps what the process says about itself: its metrics and what its
-// goroutines do. It returns the file.
+// examine saves the metrics and goroutine stacks of the process, and returns the file.
 func (p *process) examine(ctx context.Context) string {
 	path := filepath.Join(os.TempDir(), fmt.Sprintf("barrage-%s-%d.txt", p.name, time.Now().UnixNano()))
 	f, err := os.Create(path)

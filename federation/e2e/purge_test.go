@@ -12,7 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 )
 
-// A ban takes back what its user wrote: whoever joins, resumes or reads later gets none of it, in any region.
+// A ban retracts the user's messages. Clients that join, resume or read later get none of them, in any
+// region.
 func testPurge(t *testing.T, d *dev) {
 	s := seed(t)
 	secret := fmt.Sprintf("spam-%x", rand.New(rand.NewPCG(s, 4)).Uint64())
@@ -57,7 +58,7 @@ func testPurge(t *testing.T, d *dev) {
 	says(t, d.operator.run(t, "room", "audit", "--room", room), "purge", "user eve", "on request")
 }
 
-// sender returns who has sent a message that the viewer has.
+// sender returns the sender of a message that the viewer has.
 func (v *viewer) sender(t *testing.T, seq uint64) string {
 	t.Helper()
 	v.hears(t, seq)

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// A release is a version that users have: their data, nodes, edges, clients and
-// commands go on working with those of the working tree.
+// A release is a published version. Its data, nodes, edges, clients and commands must keep
+// working with those of the working tree.
 type release struct {
 	name   string
 	commit string
@@ -21,8 +21,8 @@ type release struct {
 	unused *regexp.Regexp
 }
 
-// releases are all of them, the oldest first. The last one runs in one cluster
-// with the working tree.
+// releases lists all releases, oldest first. The last one runs in one cluster with the working
+// tree.
 var releases = []release{
 	{"first", "6c01972d2a9ade00b62781fd376422923d839fd5", regexp.MustCompile(
 		`(?m)^\t(\w+ )?"github.com/barrage-im/barrage/(fleet|predictor|predictor/cmd|protocol/canary)"\n` +
@@ -82,7 +82,7 @@ func (r release) build() (string, error) {
 	if err := os.WriteFile(main, r.unused.ReplaceAll(text, nil), 0o600); err != nil {
 		return "", err
 	}
-	// Built aside: a build that is interrupted leaves no program behind.
+	// Build under another name, so that an interrupted build leaves no program behind.
 	built := filepath.Join(source, ".barrage")
 	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", built, ".") //nolint:noctx // shared by all tests
 	cmd.Dir = source

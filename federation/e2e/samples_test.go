@@ -26,7 +26,7 @@ type show struct {
 	*cluster
 	publishers []*client.Room // several, because a connection may send 1,000 frames a second
 	published  uint64
-	accounted  [audienceSize]atomic.Uint64 // messages that a member got, or was told are left out
+	accounted  [audienceSize]atomic.Uint64 // messages that a member received, or that were reported as omitted
 }
 
 func (s *show) attend(t *testing.T, ctx context.Context, edge int, user string, events client.Events) (*client.Room, error) {

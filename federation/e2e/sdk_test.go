@@ -31,7 +31,7 @@ type webCrowd struct {
 	counts webCrowdLine
 }
 
-// A webCrowdLine is what the script says: counts of messages now and then, and answers.
+// A webCrowdLine is one line of the script's output: periodic message counts, or an answer.
 type webCrowdLine struct {
 	Node, Page, Sent int
 	Quiet, Written   bool
@@ -66,7 +66,7 @@ func startWebCrowd(t *testing.T, l *load, n int, pause time.Duration) *webCrowd 
 			endpoints = append(endpoints, e)
 		}
 	}
-	cmd := exec.Command(node, "--no-warnings", "--experimental-websocket", "sdk-load.mjs") //nolint:noctx // it ends with its input, and its browser before it
+	cmd := exec.Command(node, "--no-warnings", "--experimental-websocket", "sdk-load.mjs") //nolint:noctx // it closes its browser and exits when its input ends
 	cmd.Dir = webDir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	in, err := cmd.StdinPipe()
@@ -102,9 +102,9 @@ func startWebCrowd(t *testing.T, l *load, n int, pause time.Duration) *webCrowd 
 	return c
 }
 
-// beginOf is when l began by the clock of Node's hrtime, in nanoseconds: the earliest and
-// the latest moment that it can have been. Other processes run between two looks at two
-// clocks, so the quickest of some counts.
+// beginOf returns the earliest and the latest possible start of l by Node's hrtime, in
+// nanoseconds. Other processes may run between the readings of the two clocks, so it uses the
+// fastest of several attempts.
 func (l *load) beginOf(t *testing.T) (between [2]string) {
 	t.Helper()
 	best := int64(math.MaxInt64)
@@ -182,8 +182,8 @@ func (c *webCrowd) progress(t *testing.T, n int) {
 	}
 }
 
-// finish lets everybody read to the end and proves the promises over what all have
-// seen, the Go clients of l too.
+// finish lets all clients read to the end, and checks the guarantees against what they have
+// seen, including the Go clients of l.
 func (c *webCrowd) finish(t *testing.T, l *load) *history.Report {
 	t.Helper()
 	c.tell(t, map[string]bool{"quiet": true})
@@ -253,7 +253,7 @@ func provePromises(t *testing.T, rounds, messages int) {
 		js.progress(t, 100)
 		revive(t, c, c.cores[leader])
 
-		// Everybody has fled to the other edge: that is the region to drain.
+		// All clients have moved to the other edge, so drain its region.
 		region := []string{"us", "eu"}[round%edgeCount]
 		t.Logf("barrage region drain %s:\n%s", region, c.command(t, 0).run(t, "region", "drain", region))
 		js.progress(t, 100)

@@ -24,16 +24,16 @@ const (
 	publishers = 64
 	// perRequest is how many messages a batch has.
 	perRequest = 100
-	// Bars: processor time of the edge for a message over the server API, as a multiple of
-	// that over WebSocket.
+	// Limits for the edge's processor time per message over the server API, as a multiple of that
+	// over WebSocket.
 	maxSingleCost, maxBatchCost = 3, 1.3
-	// maxBroadcast is the bar for the answer to one message to 1,000 rooms.
+	// maxBroadcast is the time limit for the answer to one message to 1,000 rooms.
 	maxBroadcast = 300 * time.Millisecond
 )
 
 // TestFullTheCostOfTheServerAPI compares what a message costs the edge over WebSocket, over
-// HTTP, and in batches over HTTP. The ways take turns, so that other load on the machine
-// meets all of them.
+// HTTP, and in batches over HTTP. The methods take turns, so that other load on the machine
+// affects all of them.
 func TestFullTheCostOfTheServerAPI(t *testing.T) {
 	const rounds, each = 3, 300
 	g := startTarget(t)

@@ -14,8 +14,8 @@ import (
 
 var devToken = regexp.MustCompile(`export TOKEN=(\S+)`)
 
-// TestServerAPIGuide runs the programs of docs/server-api.md as they stand there, each
-// against a trial of its own, with the token that the trial prints.
+// TestServerAPIGuide runs the programs of docs/server-api.md unchanged, each against a trial of
+// its own, with the token that the trial prints.
 func TestServerAPIGuide(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -27,8 +27,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A target is what hostile clients are let loose on: one core and two edges,
-// as an operator would start them, with short patience for stuck writers.
+// A target is the cluster that hostile clients connect to: one core and two edges, as an
+// operator would start them, with a short timeout for stuck writers.
 type target struct {
 	*cluster
 	ca                    *pki.CA
@@ -40,9 +40,9 @@ type target struct {
 
 const (
 	writeStall = 3 * time.Second
-	// perOffender is what an edge may hold for one hostile connection, and
-	// workingMemory what it may need besides, garbage included: the attacks
-	// together announce, or would be sent, many times as much.
+	// perOffender is the memory that an edge may use for one hostile connection. workingMemory is
+	// what it may use in addition, including garbage. Together, the attacks announce or would be
+	// sent many times as much.
 	perOffender   = 64 << 10
 	workingMemory = 128 << 20
 )
@@ -102,7 +102,7 @@ func (g *target) edge(t *testing.T, bin, dir, keyFile, ops string, args ...strin
 	}, args)...))
 }
 
-// certificate makes a self-signed one for clients to see.
+// certificate creates a self-signed certificate for the client listeners.
 func (g *target) certificate(t *testing.T, dir string) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -156,8 +156,8 @@ func (g *target) setPolicies(t *testing.T, policies ...*rpc.Policy) {
 	})
 }
 
-// metric adds the samples of a process whose line begins with prefix: a name,
-// or a name with some labels.
+// metric sums the samples of a process whose line begins with prefix: a name, or a name with
+// some labels.
 func metric(t *testing.T, p *process, prefix string) (sum float64) {
 	t.Helper()
 	for line := range strings.Lines(page(t, p, "/metrics")) {
@@ -183,8 +183,8 @@ func page(t *testing.T, p *process, path string) string {
 	return b.String()
 }
 
-// resident is the memory of a process without the pages of its program, which come and go,
-// in bytes.
+// resident returns the memory of a process in bytes. It excludes the program's own pages, whose
+// number varies.
 func resident(t *testing.T, p *process) int64 {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid()))
@@ -204,8 +204,8 @@ func resident(t *testing.T, p *process) int64 {
 	return 0
 }
 
-// guardMemory checks until the returned function is called that the process
-// stays within what so many offenders may take.
+// guardMemory checks that the process stays within the memory allowed for this number of
+// offenders, until the returned function is called.
 func guardMemory(t *testing.T, p *process) (release func(offenders int)) {
 	t.Helper()
 	before := resident(t, p)
@@ -237,22 +237,21 @@ func guardMemory(t *testing.T, p *process) (release func(offenders int)) {
 	}
 }
 
-// A bystander is two well-behaved clients of the attacked edge, in a room of
-// their own, who talk all the time.
+// A bystander is a pair of well-behaved clients of the attacked edge, in a room of their own,
+// that keep exchanging messages.
 type bystander struct {
 	stop chan struct{}
 	done chan struct{}
 
 	mu     sync.Mutex // guards the fields below
-	losses int        // how often the listener's room was away
+	losses int        // how often the listener's room was unavailable
 	heard  []uint64
 	gaps   []client.Gap
 	waits  []time.Duration // from publish to delivery
 	broken error
 }
 
-// calm is how long a message of a bystander may take, on a machine with two
-// processors on which everything else happens too.
+// calm is how long a message of a bystander may take, on a busy machine with two processors.
 const calm = 2 * time.Second
 
 func (g *target) startBystander(t *testing.T) *bystander {
@@ -334,7 +333,7 @@ func (b *bystander) talk(speaker *client.Room, arrived <-chan uint64) {
 	}
 }
 
-// end checks that nobody has noticed anything.
+// end checks that the bystanders were not disturbed.
 func (b *bystander) end(t *testing.T) {
 	t.Helper()
 	close(b.stop)

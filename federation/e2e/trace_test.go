@@ -20,7 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/trace/tracetest"
 )
 
-// collector takes the spans of all processes that the test starts from here on.
+// collector receives the spans of all processes that the test starts from here on.
 func collector(t *testing.T) *tracetest.Receiver {
 	t.Helper()
 	r := tracetest.New(t)
@@ -29,7 +29,7 @@ func collector(t *testing.T) *tracetest.Receiver {
 	return r
 }
 
-// atLevel waits until logs may say what is traced.
+// atLevel waits until the cluster's level allows traces in logs.
 func (o operator) atLevel(t *testing.T, level int) {
 	t.Helper()
 	want := fmt.Sprintf("level %d", level)
@@ -40,7 +40,7 @@ func (o operator) atLevel(t *testing.T, level int) {
 	}
 }
 
-// named are the parts of one kind.
+// named returns the parts of one kind.
 func named(parts []trace.Part, name string) []trace.Part {
 	return slices.DeleteFunc(slices.Clone(parts), func(p trace.Part) bool { return p.Name != name && !strings.HasPrefix(p.Name, name+" ") })
 }
@@ -54,7 +54,7 @@ func traces(parts []trace.Part) map[string][]trace.Part {
 	return all
 }
 
-// ofMessage is the trace of the message with a seq.
+// ofMessage returns the trace of the message with a seq.
 func ofMessage(parts []trace.Part, seq uint64) []trace.Part {
 	for _, one := range traces(parts) {
 		for _, p := range named(one, "publish") {
@@ -66,9 +66,9 @@ func ofMessage(parts []trace.Part, seq uint64) []trace.Part {
 	return nil
 }
 
-// One message through three regions is one publish, one commit, an apply in each other
-// region and a delivery for each edge, in one trace, which says nothing of who wrote
-// what where.
+// A message through three regions produces one trace: one publish, one commit, an apply in each
+// other region and a delivery for each edge. The trace does not reveal the sender, the text or
+// the room.
 func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	r := collector(t)
 	d := startDev(t, "--regions", "eu,us,ap", "--tracing-share", "1", "--tracing-rate", "1000")
@@ -81,7 +81,7 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	complete := func(parts []trace.Part) bool { return len(parts) == 7 }
 	first := author.say(t, text)
 	r.Wait(t, settle, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, first)) })
-	second := author.say(t, text) // what is too much of the first would come before this is complete
+	second := author.say(t, text) // extra spans of the first message would arrive before this trace is complete
 	parts := r.Wait(t, settle, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, second)) })
 	for _, seq := range []uint64{first, second} {
 		one := ofMessage(parts, seq)
@@ -117,7 +117,7 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	d.operator.fail(t, []string{"there is no trace of message 999"}, "room", "trace", room, "999")
 }
 
-// Whoever traces nothing hears of nothing, whatever clients ask for.
+// With tracing off, no spans are exported, whatever clients ask for.
 func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
 	r := collector(t)
 	d := startDev(t, "--regions", "eu,us")
@@ -141,7 +141,7 @@ func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
 		}
 	}
 	d.operator.fail(t, []string{"there is no trace"}, "room", "trace", "lobby", fmt.Sprint(ack.Seq))
-	d.stop(settle) // what waits is sent then
+	d.stop(settle) // queued spans are sent then
 	if parts := r.Parts(); len(parts) > 0 {
 		t.Errorf("the collector got\n%s", tracetest.Text(parts))
 	}
@@ -169,7 +169,7 @@ func (c *cluster) speak(t *testing.T, endpoint string) *speaker {
 	}
 	conn, err := client.Dial(ctx, client.Config{
 		Endpoints: []string{endpoint}, Token: func(context.Context) (string, error) { return signed, nil },
-		PublishTimeout: time.Minute, // an election on a busy machine is within it
+		PublishTimeout: time.Minute, // enough for an election on a busy machine
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func (c *cluster) speak(t *testing.T, endpoint string) *speaker {
 			select {
 			case <-k.stop:
 				return
-			case <-time.After(10 * time.Millisecond): // a load, not a wait
+			case <-time.After(10 * time.Millisecond): // paces the load
 			}
 			err := conn.PublishAsync("lobby", client.Message{Text: "x"}, func(_ client.Ack, err error) {
 				k.mu.Lock()
@@ -216,8 +216,8 @@ func (k *speaker) until(t *testing.T, what string, ok func(acked, waiting int) b
 	}
 }
 
-// isolate has a leader take messages that it cannot commit, and then does something to
-// it; the others go on without it.
+// isolate lets a leader accept messages that it cannot commit, and calls then. The other nodes
+// continue without that leader.
 func (k *speaker) isolate(t *testing.T, c *cluster, leader *process, then func()) {
 	t.Helper()
 	k.until(t, "all is well", func(_, waiting int) bool { return waiting < 20 })
@@ -236,9 +236,9 @@ func (k *speaker) isolate(t *testing.T, c *cluster, leader *process, then func()
 	k.until(t, "others lead", func(acked, _ int) bool { return acked > before+50 })
 }
 
-// A leader that is frozen, replaced and woken has a commit of its own to show, which
-// failed. One that is killed can show nothing, but the publish says that it was sent
-// again. Logs and the histogram of latencies lead to these traces.
+// A leader that is frozen, replaced and woken records a span for its failed commit. A killed
+// leader records nothing, but the publish span shows that the message was sent again. Logs and
+// the latency histogram refer to these traces.
 func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("freezes and kills leaders")
@@ -246,7 +246,7 @@ func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 	r := collector(t)
 	c := startCluster(t, clusterOptions{edge: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})
 	c.command(t, 0).atLevel(t, 2)
-	leader := c.cores[1] // the first edge's core, which alone can still propose
+	leader := c.cores[1] // the first edge's core node; only that edge can still propose
 	c.lead(t, leader)
 	k := c.speak(t, c.endpoints[0])
 
@@ -307,7 +307,7 @@ func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 	}
 }
 
-// coreOf is the core node that an edge is connected to, by its log.
+// coreOf returns the core node that an edge is connected to, according to its log.
 func (c *cluster) coreOf(t *testing.T, edge *process) *process {
 	t.Helper()
 	all := connectedTo.FindAllStringSubmatch(edge.said(t), -1)
@@ -320,7 +320,7 @@ func (c *cluster) coreOf(t *testing.T, edge *process) *process {
 
 var connectedTo = regexp.MustCompile(`msg="connected to core" node=(\S+)`)
 
-// openMetrics is what a scraper is told that takes examples.
+// openMetrics returns the metrics for a scraper that accepts exemplars.
 func (p *process) openMetrics(t *testing.T) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.ops+"/metrics", nil)

@@ -18,8 +18,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A cluster that the last release has filled goes over to the working tree node
-// by node, half of the way back, and forward again, while clients of both talk.
+// A cluster with data from the last release is upgraded to the working tree node by node,
+// partly downgraded, and upgraded again, while clients of both versions publish.
 func TestUpgradeUnderLoad(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a release, and replaces a cluster's processes for a minute")
@@ -27,7 +27,7 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	newUpgrade(t, releases[len(releases)-1]).run(t, 1)
 }
 
-// The same from every release, and back and forth several times.
+// The same test from every release, with several downgrades.
 func TestLongUpgradesOfAllReleases(t *testing.T) {
 	if testing.Short() {
 		t.Skip("replaces the processes of clusters for minutes")
@@ -37,7 +37,7 @@ func TestLongUpgradesOfAllReleases(t *testing.T) {
 	}
 }
 
-// A copy of the repository without its history says what it lacks.
+// In a copy of the repository without its history, the error says what is missing.
 func TestUpgradeWithoutHistory(t *testing.T) {
 	_, err := release{name: "lost", commit: strings.Repeat("0", 40)}.build()
 	if err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
@@ -45,7 +45,7 @@ func TestUpgradeWithoutHistory(t *testing.T) {
 	}
 }
 
-// An upgrade is a cluster on its way from a release to the working tree.
+// An upgrade is a cluster that is being upgraded from a release to the working tree.
 type upgrade struct {
 	*cluster
 	old, new string // the programs
@@ -53,8 +53,8 @@ type upgrade struct {
 	checks   int
 }
 
-// archive is a room that is left alone while the processes are replaced: what is
-// there, and how every node must tell it.
+// archive is a room that does not change while the processes are replaced. It holds the
+// contents that every node must report.
 type archive struct {
 	told  map[string]string // by command
 	audit []view.Audit
@@ -76,7 +76,7 @@ func newUpgrade(t *testing.T, from release) *upgrade {
 		t.Fatalf("make a key for rules: %v\n%s", err, out)
 	}
 	u.cluster = startCluster(t, clusterOptions{program: u.old, edge: []string{"--filter-keys", filepath.Join(keys, "filter.pub")}})
-	for _, p := range u.cores { // of versions that know it, when they are started
+	for _, p := range u.cores { // passed at startup to versions that support it
 		p.env = append(p.env, "BARRAGE_LEVEL_AFTER=0s")
 	}
 	owner = u.as(u.old, 0)
@@ -97,7 +97,7 @@ func newUpgrade(t *testing.T, from release) *upgrade {
 	return u
 }
 
-// as is an operator with the commands of a program, at a core node.
+// as returns an operator that runs the commands of a program against a core node.
 func (u *upgrade) as(program string, core int) operator {
 	return operator{bin: program, server: u.addresses[core], dir: u.operatorDir}
 }
@@ -112,7 +112,7 @@ func (u *upgrade) enter(t *testing.T, edge int, name string) *viewer {
 	return v
 }
 
-// tell is what commands say of the archive, and of what holds for all rooms.
+// tell returns the output of commands about the archive and about the settings of all rooms.
 func (u *upgrade) tell(t *testing.T, o operator) map[string]string {
 	t.Helper()
 	told := map[string]string{
@@ -140,9 +140,9 @@ func audit(t *testing.T, o operator) (records []view.Audit) {
 	return records
 }
 
-// check compares what every node tells, to the commands of both programs in turns,
-// with what the release had stored. Edges keep the rules and the sanction, and a key
-// is known whichever of them asks.
+// check compares what every node reports with what the release had stored, using the commands
+// of both programs in turn. Edges must keep the rules and the sanction, and a message key must
+// be recognised through any edge.
 func (u *upgrade) check(t *testing.T, when string) {
 	t.Helper()
 	for i := range u.cores {
@@ -180,8 +180,8 @@ func (u *upgrade) check(t *testing.T, when string) {
 	}
 }
 
-// sameAudit waits until a node has the records that another one had, and compares
-// them: whatever was decided, all versions write it alike.
+// sameAudit waits until a node has the records that another one had, and compares them. All
+// versions must write the same audit records.
 func (u *upgrade) sameAudit(t *testing.T, o operator, what string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
@@ -197,7 +197,7 @@ func (u *upgrade) sameAudit(t *testing.T, o operator, what string) {
 	})
 }
 
-// hold keeps a way back, while the last node is of the release.
+// hold holds the level while the last node still runs the release, so that a downgrade remains possible.
 func (u *upgrade) hold(t *testing.T) {
 	t.Helper()
 	u.as(u.new, 2).fail(t, []string{"a version without levels"}, "core", "level", "hold")
@@ -205,7 +205,7 @@ func (u *upgrade) hold(t *testing.T) {
 	u.archive.audit = audit(t, u.as(u.old, 2))
 }
 
-// release lets the level rise, and tries to go back then.
+// release lets the level rise, and then attempts a downgrade.
 func (u *upgrade) release(t *testing.T, l *load) {
 	t.Helper()
 	says(t, u.as(u.new, 2).run(t, "core", "level"), "level 1, held by", "we try it")
@@ -243,7 +243,7 @@ func (u *upgrade) release(t *testing.T, l *load) {
 	l.progress(t, 100)
 }
 
-// run goes to the working tree, with as many returns half-way.
+// run upgrades to the working tree, with the given number of partial downgrades.
 func (u *upgrade) run(t *testing.T, returns int) {
 	t.Helper()
 	began := time.Now()
@@ -276,7 +276,7 @@ func (u *upgrade) run(t *testing.T, returns int) {
 	u.hold(t)
 	replace(u.new, u.cores[2])
 	u.check(t, "with an old edge")
-	replace(u.old, u.cores[0]) // from where only a hold leaves a way back
+	replace(u.old, u.cores[0]) // from here on, a downgrade requires a hold
 	replace(u.new, u.cores[0], u.edges[1])
 	u.check(t, "at the end")
 	u.release(t, l)
@@ -293,8 +293,8 @@ func (u *upgrade) run(t *testing.T, returns int) {
 	}
 }
 
-// talk has clients of the release talk, and account for every message, until they
-// are interrupted.
+// talk runs clients of the release, which publish and account for every message until they are
+// interrupted.
 func (u *upgrade) talk(t *testing.T) *process {
 	t.Helper()
 	p := newProcess(t, "talk", u.old, "", "bench", "soak", "--server", strings.Join(u.endpoints, ","),
@@ -305,7 +305,7 @@ func (u *upgrade) talk(t *testing.T) *process {
 	return p
 }
 
-// failure is how a process ended that has ended.
+// failure returns the outcome of a process that has exited.
 func (p *process) failure() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

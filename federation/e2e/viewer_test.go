@@ -15,14 +15,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// A viewer is an SDK client in one room, and all that it was told.
+// A viewer is an SDK client in one room, with everything that it has received.
 type viewer struct {
 	name, endpoint string
 	conn           *client.Client
 	room           *client.Room
 	bytes          *tap
 
-	news chan struct{} // has something after a change of the fields below
+	news chan struct{} // signalled after a change of the fields below
 
 	mu        sync.Mutex // guards the fields below
 	got       []client.Message
@@ -62,7 +62,7 @@ func (c *tapped) ReadFrame() ([]byte, error) {
 	return frame, err
 }
 
-// holds says whether a text is anywhere in what was received.
+// holds reports whether any received frame contains a text.
 func (d *tap) holds(text string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -87,7 +87,7 @@ func connect(t *testing.T, endpoint, name string, token func(string) (string, er
 	return v
 }
 
-// join enters a room, or says why not.
+// join joins a room, or returns the error.
 func (v *viewer) join(ctx context.Context, room string, o client.JoinOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
@@ -111,7 +111,7 @@ func (v *viewer) join(ctx context.Context, room string, o client.JoinOptions) er
 	return nil
 }
 
-// anonymous is the token of "barrage dev", for a name.
+// anonymous returns the token that "barrage dev" accepts for a name.
 func anonymous(name string) (string, error) { return "anonymous:" + name, nil }
 
 // enter connects to a region's edge and joins a room there.
@@ -136,7 +136,7 @@ func (v *viewer) note(change func()) {
 	}
 }
 
-// until waits until what it knows is enough. enough is called with mu held.
+// until waits until enough returns true. enough is called with mu held.
 func (v *viewer) until(t *testing.T, what string, enough func() bool) {
 	t.Helper()
 	late := time.After(settle)
@@ -167,7 +167,7 @@ func (v *viewer) hears(t *testing.T, seq uint64) {
 	v.until(t, fmt.Sprintf("message %d", seq), func() bool { return len(v.got) > 0 && v.got[len(v.got)-1].Seq >= seq })
 }
 
-// transcript is what it received, a line for each message.
+// transcript returns the received messages, one per line.
 func (v *viewer) transcript() (lines []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -194,8 +194,8 @@ func transcript(list []client.Message) (lines []string) {
 	return lines
 }
 
-// undisturbed checks that nothing happened to its connection, and that it was
-// told of every message once and in order.
+// undisturbed checks that the viewer stayed connected, and received every message once and in
+// order.
 func (v *viewer) undisturbed(t *testing.T) {
 	t.Helper()
 	v.mu.Lock()
@@ -215,7 +215,7 @@ func (v *viewer) undisturbed(t *testing.T) {
 	}
 }
 
-// publish sends one message, and waits for what became of it.
+// publish sends one message, and waits for the outcome.
 func (v *viewer) publish(t *testing.T, text string) (client.Ack, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
@@ -223,7 +223,7 @@ func (v *viewer) publish(t *testing.T, text string) (client.Ack, error) {
 	return v.room.Publish(ctx, client.Message{Text: text})
 }
 
-// say publishes what must be accepted, and returns its seq.
+// say publishes a message that must be accepted, and returns its seq.
 func (v *viewer) say(t *testing.T, text string) uint64 {
 	t.Helper()
 	ack, err := v.publish(t, text)
@@ -233,7 +233,7 @@ func (v *viewer) say(t *testing.T, text string) uint64 {
 	return ack.Seq
 }
 
-// refused publishes what must be refused with a code.
+// refused publishes a message that must be refused with a code.
 func (v *viewer) refused(t *testing.T, text string, code protocol.Code) {
 	t.Helper()
 	if ack, err := v.publish(t, text); codeOf(err) != code {

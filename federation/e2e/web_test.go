@@ -14,7 +14,7 @@ import (
 
 const (
 	webDir = "web"
-	// chromium is where Debian's package puts it; CHROMIUM names another one.
+	// chromium is the path in Debian's package; CHROMIUM overrides it.
 	chromium = "/usr/bin/chromium"
 	// scriptTime bounds one script on a busy machine.
 	scriptTime = 3 * time.Minute
@@ -37,8 +37,8 @@ func script(t *testing.T, command string, args ...string) {
 	}
 }
 
-// need finds a program, or installs it where apt-get can. Without it a short
-// run skips; a full one fails, since nothing would have been tested.
+// need finds a program, or installs it with apt-get if possible. Without it a short run skips;
+// a full one fails, since nothing would have been tested.
 func need(t *testing.T, program, debian string) string {
 	t.Helper()
 	if path, err := exec.LookPath(program); err == nil {
@@ -86,7 +86,7 @@ func TestIndependentClient(t *testing.T) {
 
 var devWebTransport = regexp.MustCompile(`WebTransport (https://\S+), whose certificate has the SHA-256 ([0-9a-f]{64})`)
 
-// browser finds node and Chromium, with what drives it, and returns node.
+// browser finds node, Chromium and its driver, and returns the path of node.
 func browser(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {

@@ -27,9 +27,9 @@ const (
 	receiverTakes = 20 * time.Millisecond
 )
 
-// TestFullWebhookRate prints how many events a second one shard brings to a receiver that
-// takes 20 ms, and what publishing costs while that receiver is down. It fails if an event
-// is missing or out of order, not because of a figure.
+// TestFullWebhookRate prints how many events a second one shard delivers to a receiver that
+// takes 20 ms, and what publishing costs while that receiver is down. It fails if an event is
+// missing or out of order, not because of a figure.
 func TestFullWebhookRate(t *testing.T) {
 	c := startCluster(t, clusterOptions{})
 	c.command(t, 0).atLevel(t, rpc.LevelWebhooks)
@@ -167,7 +167,7 @@ func (c *cluster) shardPublishers(t *testing.T) func(what string, messages int) 
 // A slowReceiver answers after receiverTakes, and accounts for every message.
 type slowReceiver struct {
 	down             atomic.Bool
-	requests         atomic.Uint64 // that were taken
+	requests         atomic.Uint64 // accepted by the receiver
 	lost             atomic.Uint64 // events of type events.lost
 	skipped, unnamed atomic.Uint64 // messages; of those, without events.lost in their queue
 
@@ -175,7 +175,7 @@ type slowReceiver struct {
 	heads map[string]uint64     // the newest seq, by room
 	lossy [rpc.EventQueues]bool // the queue has had events.lost
 	count uint64                // sum of heads
-	last  time.Time             // when count has last grown
+	last  time.Time             // when count last grew
 }
 
 func (r *slowReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
@@ -215,7 +215,7 @@ func (r *slowReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// await returns when the last one of so many messages has arrived.
+// await returns when the given number of messages has arrived.
 func (r *slowReceiver) await(t *testing.T, messages int) (at time.Time) {
 	t.Helper()
 	within(t, "all events arrive", func() error {

@@ -22,7 +22,7 @@ import (
 
 // A webhookReceiver is one of the receivers in docs/webhooks.md.
 type webhookReceiver struct {
-	name string // of the file, and of the webhook without its ending
+	name string // of the file; without the extension, also of the webhook
 	run  func(t *testing.T, path, port string) []string
 }
 
@@ -43,8 +43,8 @@ func receivers() []webhookReceiver {
 	}
 }
 
-// TestWebhookReceivers brings events of a real room to the receivers that
-// docs/webhooks.md shows.
+// TestWebhookReceivers delivers events of a real room to the receivers that docs/webhooks.md
+// shows.
 func TestWebhookReceivers(t *testing.T) {
 	d := startDev(t)
 	d.operator.atLevel(t, rpc.LevelWebhooks) // a moment after the start
@@ -126,7 +126,7 @@ func TestWebhookReceivers(t *testing.T) {
 	}
 }
 
-// TestTheOfficialLibraryVerifiesPublicKeys: it needs the webhook's name, and no secret.
+// The official library needs only the webhook's name to verify a request, and no secret.
 func TestTheOfficialLibraryVerifiesPublicKeys(t *testing.T) {
 	pair := signature.Pair{Webhook: "shop", Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
 	header, body := http.Header{}, `{"text":"hé"}`

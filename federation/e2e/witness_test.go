@@ -14,10 +14,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A witness reads one room on the bare protocol and writes down what an edge
-// sends, as it is sent. An SDK client is no witness against an edge: it drops
-// a connection on which messages are missing or out of order, resumes where it
-// was, and its application never knows.
+// A witness reads one room with the bare protocol and records exactly what an edge sends. An
+// SDK client would hide an edge's faults: if messages are missing or out of order, it
+// reconnects and resumes, and its application never notices.
 type witness struct {
 	load     *load
 	name     string
@@ -131,8 +130,8 @@ func (w *witness) session(ctx context.Context) error {
 	}
 }
 
-// hear takes one frame of the server and moves the position as docs/protocol.md
-// says (section 4), but for one thing: a hole does not make it leave.
+// hear handles one server frame and advances the position as in docs/protocol.md, section 4,
+// except that it stays connected if messages are missing.
 func (w *witness) hear(conn *transport.ClientConn, frame *wire.ServerFrame) error {
 	switch {
 	case frame.GetError() != nil:
@@ -170,7 +169,7 @@ func (w *witness) hear(conn *transport.ClientConn, frame *wire.ServerFrame) erro
 func (w *witness) take(epoch string, list []*wire.Message) {
 	for _, m := range list {
 		if epoch == w.epoch && m.GetSeq() <= w.seq.Load() {
-			continue // a server may repeat itself
+			continue // a server may send a message twice
 		}
 		w.load.record.Add(history.Event{Kind: history.Deliver, Client: w.name, Room: w.room, Epoch: epoch, Seq: m.GetSeq(), ID: m.GetText()})
 		w.epoch = epoch

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A policy is the same after it was shown and read, with every field that it has.
+// Every field of a policy survives the conversion to view.Policy and back.
 func TestEveryFieldOfAPolicyIsShown(t *testing.T) {
 	p := &rpc.Policy{}
 	m := p.ProtoReflect()

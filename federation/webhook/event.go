@@ -69,7 +69,7 @@ func eventOf(e *rpc.RoomEvent) event {
 		out.Epoch = protocol.FormatEpoch(e.GetEpoch())
 	}
 	if strings.HasPrefix(e.GetType(), "room.") || strings.HasPrefix(e.GetType(), "member") {
-		members := e.GetMembers() // 0 says something here
+		members := e.GetMembers() // 0 is meaningful here
 		out.Members = &members
 	}
 	if e.GetUntilMs() != 0 {

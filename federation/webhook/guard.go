@@ -14,9 +14,9 @@ import (
 // dialTimeout limits the attempt to connect to one IP address.
 const dialTimeout = 5 * time.Second
 
-// A guard opens the connections to receivers. It checks the IP address of each, after
-// the name was resolved, so that a webhook cannot lead to services that trust this
-// machine, such as the metadata service of a cloud.
+// A guard opens the connections to receivers. It checks the IP address of each, after the name
+// was resolved, so that a webhook cannot reach services that trust this machine, such as the
+// metadata service of a cloud.
 type guard struct {
 	private, loopback bool
 	resolve           func(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -70,13 +70,13 @@ func (g *guard) DialContext(ctx context.Context, network, address string) (net.C
 var (
 	thisNet  = netip.MustParsePrefix("0.0.0.0/8")
 	reserved = netip.MustParsePrefix("240.0.0.0/4") // with the broadcast address
-	// Addresses of these networks lead to the IPv4 address inside them.
+	// Addresses of these networks are routed to the IPv4 address inside them.
 	nat64      = netip.MustParsePrefix("64:ff9b::/96")
 	localNAT64 = netip.MustParsePrefix("64:ff9b:1::/48")
 	sixToFour  = netip.MustParsePrefix("2002::/16")
 )
 
-// check refuses an address that webhooks may not lead to.
+// check refuses an address that webhooks must not reach.
 func (g *guard) check(ip netip.Addr, unencrypted bool) error {
 	ip = innermost(ip)
 	refuse := func(why string) error { return fmt.Errorf("%w: %s is %s", errGuarded, ip, why) }

@@ -13,8 +13,8 @@ import (
 
 const (
 	leastSecret  = 32      // bytes of the secret file
-	mostSecret   = 4 << 10 // with a wrong path, the process should not read a disk
-	leastVariety = 8       // different bytes; random ones have more
+	mostSecret   = 4 << 10 // limits what is read if the path is wrong
+	leastVariety = 8       // distinct byte values; a random secret has more
 )
 
 // MakeSecret says how to make the secret file.

@@ -42,7 +42,7 @@ func (s *Service) Get(ctx context.Context, name string) (*view.Webhook, error) {
 	return &v, nil
 }
 
-// A Change is what callers may set of a webhook.
+// A Change has the fields of a webhook that callers may set.
 type Change struct {
 	URL    string
 	Rooms  []string
@@ -62,7 +62,7 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*view.Webhook
 		return nil, err
 	}
 	state := s.cluster.Refresh(ctx)
-	if state.Err != nil { // the number of the present key must not be guessed
+	if state.Err != nil { // the number of the current key must not be guessed
 		return nil, unknown(state)
 	}
 	before := cmp.Or(find(state, name), &rpc.Webhook{ReplayMs: defaultReplayMS})
@@ -94,8 +94,8 @@ func (s *Service) Remove(ctx context.Context, name string) error {
 	return res.Err()
 }
 
-// Test sends a single event of type webhook.test, which belongs to no room. If the
-// receiver takes it, events that wait because of failures are sent at once.
+// Test sends a single event of type webhook.test, which belongs to no room. If the receiver
+// accepts it, events that wait because of failures are sent at once.
 func (s *Service) Test(ctx context.Context, name string) (*view.WebhookAttempt, error) {
 	if s.keys == nil {
 		return nil, noSecret()
@@ -175,7 +175,7 @@ func noSecret() error {
 		"Give the same file to all federation processes, as webhooks.secret of their configuration", MakeSecret)
 }
 
-// checkURL refuses what could never be delivered to. Names are resolved later, at each
+// checkURL refuses a URL that could never receive deliveries. Names are resolved later, at each
 // connection.
 func (s *Service) checkURL(text string) error {
 	bad := func(format string, args ...any) error {

@@ -39,8 +39,8 @@ func newPoster(g *guard) *poster {
 		Transport: &http.Transport{
 			DialContext: g.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: postTimeout / 2,
 			MaxIdleConnsPerHost: maxPosts, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxAnswer,
-			// Requests to one receiver may share a connection of HTTP/2. Without pings, they
-			// would go on to use it for minutes after the network has lost it.
+			// Requests to one receiver may share an HTTP/2 connection. Without pings, they would keep
+			// using it for minutes after the network has lost it.
 			HTTP2: &http.HTTP2Config{SendPingTimeout: postTimeout, PingTimeout: postTimeout},
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

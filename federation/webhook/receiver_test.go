@@ -82,7 +82,7 @@ func (n *network) resolve(_ context.Context, _, host string) ([]netip.Addr, erro
 	return []netip.Addr{ip}, err
 }
 
-// A delivery is what a receiver has got.
+// A delivery is a request that a receiver has received.
 type delivery struct {
 	at      time.Time
 	header  http.Header
@@ -183,7 +183,7 @@ func bubble(t *testing.T, test func(t *testing.T, n *network)) {
 	synctest.Test(t, func(t *testing.T) { test(t, &network{}) })
 }
 
-// until lets virtual time pass until something is so.
+// until lets virtual time pass until a condition is true.
 func until(t *testing.T, what string, so func() bool) {
 	t.Helper()
 	for began := time.Now(); !so(); time.Sleep(100 * time.Millisecond) {

@@ -13,7 +13,7 @@ import (
 )
 
 // defaultReplayMS is how long the events of a new webhook can be replayed: long enough to
-// notice a broken release of a receiver, and to take it back.
+// notice a broken release of a receiver, and to roll it back.
 const defaultReplayMS = uint64(time.Hour / time.Millisecond)
 
 // Replay lets a webhook receive the events of the last lastMS milliseconds again, with the
@@ -22,7 +22,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 	if lastMS == 0 || lastMS > rpc.MaxEventAgeMS {
 		return nil, protocol.Errorf(protocol.BadArgument, "last_ms: use 1 to %d; no event is kept for more than %.0f hours", rpc.MaxEventAgeMS, rpc.MaxEventAge.Hours())
 	}
-	state := s.cluster.Refresh(ctx) // for the present leaders
+	state := s.cluster.Refresh(ctx) // for the current leaders
 	if state.View == nil {
 		return nil, unknown(state)
 	}

@@ -32,8 +32,8 @@ func wait(failures int, chance float64) time.Duration {
 }
 
 // A sender reads one queue of a shard for one webhook, and delivers its events in order.
-// Federation processes do not agree on who does that: each has a sender for every queue,
-// and core admits one of them.
+// Federation processes do not coordinate who does that: each has a sender for every queue, and
+// core admits one of them.
 type sender struct {
 	// Set by newSender, never changed.
 	target *target
@@ -72,7 +72,7 @@ func sleep(ctx context.Context, d time.Duration) {
 // errProtocol is returned if core does not answer as events.proto says.
 var errProtocol = errors.New("core did not begin the stream of events with its cursor")
 
-// follow delivers what one stream brings, and returns why the stream has ended.
+// follow delivers the events of one stream, and returns why the stream has ended.
 func (s *sender) follow(life context.Context) (admitted bool, err error) {
 	ctx, cancel := context.WithCancelCause(life)
 	stream, done, err := s.target.service.streams.Follow(ctx, s.shard)
@@ -99,9 +99,9 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 	if replays := first.GetAdmitted().GetReplays(); replays != s.replays {
 		s.replays, s.delivered = replays, nil // the receiver wants them again
 	}
-	// The stream is read all the time, also while a receiver fails. Otherwise the end of
-	// the stream would go unnoticed, and events that another process has delivered by now
-	// would be sent again.
+	// The stream is read all the time, even while a receiver fails. Otherwise the end of the
+	// stream would go unnoticed, and events that another process has delivered by now would be
+	// sent again.
 	batches := make(chan *rpc.RoomEvents, readAhead)
 	reading.Go(func() {
 		for {
@@ -132,13 +132,13 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 	}
 }
 
-// deliver repeats a batch until the receiver takes it. It gives up when the stream ends,
-// but finishes an attempt that has begun: another process may have been admitted because
-// the receiver is slow, and this attempt may be the one that succeeds.
+// deliver repeats a batch until the receiver accepts it. It gives up when the stream ends, but
+// finishes an attempt that has begun: another process may have been admitted because the
+// receiver is slow, and this attempt may be the one that succeeds.
 func (s *sender) deliver(life, stream context.Context, b *rpc.RoomEvents) error {
 	var events []event
 	for _, e := range b.GetEvents() {
-		if !s.delivered[e.GetId()] { // delivered, but core did not hear of it in time
+		if !s.delivered[e.GetId()] { // delivered, but core did not get the acknowledgement in time
 			events = append(events, eventOf(e))
 		}
 	}

@@ -1,6 +1,6 @@
-// Package webhook delivers the events of rooms to an application's back end. It reads
-// them from the leaders of the shards, and posts them in order for each room until the
-// receiver has taken them. It keeps no state: core remembers how far each webhook is.
+// Package webhook delivers the events of rooms to an application's back end. It reads them from
+// the leaders of the shards, and posts them in order for each room until the receiver has
+// accepted them. It keeps no state: core remembers the position of each webhook.
 package webhook
 
 import (
@@ -119,7 +119,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// compare starts and stops senders, so that they are those of the cluster's webhooks.
+// compare starts and stops senders, so that they match the cluster's webhooks.
 func (s *Service) compare(ctx context.Context, state cluster.Status) {
 	webhooks := state.State.GetWebhooks().GetWebhooks()
 	on := map[string]*rpc.Webhook{}

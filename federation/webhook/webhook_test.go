@@ -222,7 +222,7 @@ func TestEventsSurviveFaults(t *testing.T) {
 					plan = append(plan, chance.IntN(10))
 				}
 				first := map[string]bool{}
-				order := map[string][]string{} // by room: ids, in the order in which they were taken
+				order := map[string][]string{} // by room: ids, in the order in which they were accepted
 				shop := n.serve(t, "10.0.0.1", nil)
 				shop.answer = func(w http.ResponseWriter, r *http.Request, n int) {
 					fault := plan[n%len(plan)]
@@ -244,7 +244,7 @@ func TestEventsSurviveFaults(t *testing.T) {
 							order[e.Room] = append(order[e.Room], e.ID)
 						}
 					}
-					if fault == 3 { // taken, but the sender does not hear of it
+					if fault == 3 { // accepted, but the sender gets no answer
 						panic(http.ErrAbortHandler)
 					}
 				}

@@ -103,7 +103,7 @@ type network struct {
 	quic    bool
 	loss    float64 // share of exchanges in which a packet is lost and not retransmitted
 	timeout time.Duration
-	// From the time changed on, the timeout is then instead; changed 0: never.
+	// After the time in changed, the field then replaces the timeout; if changed is 0, it never does.
 	changed time.Duration
 	then    time.Duration
 	rand    *rand.Rand

@@ -65,7 +65,7 @@ type options struct {
 	JSON     bool          `yaml:"json" help:"for scripts"`
 }
 
-// Validate refuses what cannot work.
+// Validate refuses options that cannot work.
 func (o *options) Validate() error {
 	switch {
 	case o.Timeout <= 0 || o.Recovery <= 0:

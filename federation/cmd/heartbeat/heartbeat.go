@@ -36,7 +36,7 @@ type options struct {
 	Limit  int    `yaml:"limit" short:"n" help:"largest number of classes to show"`
 }
 
-// Validate refuses what cannot work.
+// Validate refuses options that cannot work.
 func (o options) Validate() error {
 	switch {
 	case o.Output != "table" && o.Output != "json":

@@ -28,7 +28,7 @@ type regionView struct {
 	Nodes     []nodeView `json:"nodes"`
 	Edges     []edgeView `json:"edges"`
 
-	Obstacles []regions.Obstacle `json:"obstacles"` // what stands in the way of draining it
+	Obstacles []regions.Obstacle `json:"obstacles"` // reasons not to drain it
 
 	emptied    bool // it is draining, and nothing is left
 	leaderless int  // shards of the cluster without a known leader, which may be here

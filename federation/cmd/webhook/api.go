@@ -32,8 +32,8 @@ const (
 
 func defaults() Options { return Options{Timeout: 30 * time.Second} }
 
-// find completes the options with those of the environment. They are no defaults of the
-// flags, because the help would print a link's token.
+// find completes the options with those of the environment. They are not defaults of the flags,
+// because the help would print a link's token.
 func (o Options) find() (link, tokenFile string) {
 	link, tokenFile = cmp.Or(o.API, os.Getenv("BARRAGE_ADMIN_API")), cmp.Or(o.TokenFile, os.Getenv("BARRAGE_ADMIN_TOKEN_FILE"))
 	if link == "" {

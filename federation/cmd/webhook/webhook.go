@@ -1,4 +1,4 @@
-// Package webhook is the command "barrage webhook". It manages webhooks by the admin API
+// Package webhook is the command "barrage webhook". It manages webhooks through the admin API
 // of a federation process, and receives events on a developer's machine.
 package webhook
 
@@ -34,7 +34,7 @@ type Options struct {
 	JSON      bool          `yaml:"json" help:"for scripts"`
 }
 
-// Validate refuses what cannot work.
+// Validate refuses options that cannot work.
 func (o Options) Validate() error {
 	if o.Timeout <= 0 {
 		return errors.New("timeout must be more than 0")

@@ -30,7 +30,7 @@ type apiServer struct {
 	mu   sync.Mutex // guards the fields below
 	hook view.Webhook
 	put  map[string]any
-	fail string // why the receiver does not take tests
+	fail string // why the receiver refuses tests
 }
 
 func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
