@@ -138,7 +138,7 @@ func TestAClientThatLeavesIsNotAdmitted(t *testing.T) {
 	ann.send(joining("lobby"))
 	<-waits
 	_ = ann.conn.Close()
-	await.True(t, "ann is gone", func() bool { return e.Sessions() == 0 })
+	promptly(t, "ann is gone", func() bool { return e.Sessions() == 0 })
 	close(release)
 	await.True(t, "the back end has admitted ann", func() bool { return count(t, reg, "barrage_admission_answers_total") == 2 })
 	e.Close() // waits until the answer has been used

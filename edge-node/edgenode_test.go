@@ -185,7 +185,7 @@ func TestStuckReaderIsClosed(t *testing.T) {
 	stuck.join("lobby")
 	stuck.pause()
 	long := strings.Repeat("x", 4000)
-	await.True(t, "the stuck reader is disconnected", func() bool {
+	promptly(t, "the stuck reader is disconnected", func() bool {
 		core.Append("lobby", many(long, 200)...)
 		return e.Sessions() == 0
 	})
@@ -292,7 +292,7 @@ func TestLostLeaseRestatesMembers(t *testing.T) {
 	}
 	await.True(t, "three members", func() bool { n, _ := core.Members("lobby"); return n == 3 })
 	core.Forget()
-	await.True(t, "three members again", func() bool { n, _ := core.Members("lobby"); return n == 3 })
+	promptly(t, "three members again", func() bool { n, _ := core.Members("lobby"); return n == 3 })
 	c := enter(t, e, "tcp", "reader")
 	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby"}}})
 	if m := f.GetMembers(); len(m.GetMembers()) != 3 || m.GetMembers()[0].GetUser() != "user-0" {
@@ -309,8 +309,8 @@ func TestCoreGoesAndComesBack(t *testing.T) {
 	epoch := c.join("lobby").GetEpoch()
 	c.call(publish("lobby", "k0", "before"))
 	core.Stop()
-	await.True(t, "the edge is not ready", func() bool { return e.Ready() != nil })
-	await.True(t, "publishes are refused temporarily", func() bool {
+	promptly(t, "the edge is not ready", func() bool { return e.Ready() != nil })
+	promptly(t, "publishes are refused temporarily", func() bool {
 		err := c.call(publish("lobby", "k1", "during")).GetError()
 		return protocol.Code(err.GetCode()) == protocol.Unavailable && err.GetTemporary() && err.GetRetryAfterMs() > 0
 	})
@@ -337,7 +337,7 @@ func TestAnEndingEdgeSaysGoodbye(t *testing.T) {
 	incarnation := e.core.Incarnation()
 	await.True(t, "core knows the edge", func() bool { return core.Edge(incarnation) != nil })
 	e.Close()
-	await.True(t, "core has removed the edge", func() bool { return core.Edge(incarnation) == nil })
+	promptly(t, "core has removed the edge", func() bool { return core.Edge(incarnation) == nil })
 }
 
 func TestPresenceIsCoalescedAndPushed(t *testing.T) {
@@ -380,7 +380,7 @@ func TestLeaveEndsDelivery(t *testing.T) {
 	if seqs, _, _ := leaves.log("lobby"); len(seqs) > 0 {
 		t.Errorf("received messages %v after leaving", seqs)
 	}
-	await.True(t, "core knows that one member has left", func() bool { n, _ := core.Members("lobby"); return n == 1 })
+	promptly(t, "core knows that one member has left", func() bool { n, _ := core.Members("lobby"); return n == 1 })
 }
 
 func faults(t *testing.T, core interface{ Faults() []string }) {

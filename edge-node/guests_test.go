@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -79,7 +78,7 @@ func TestTheSDKKeepsAGuest(t *testing.T) {
 		from, to = two, one
 	}
 	from.Drain(t.Context())
-	await.True(t, "the client has moved", func() bool {
+	promptly(t, "the client has moved", func() bool {
 		now := c.Session().Edge // empty while the client reconnects
 		return to.Sessions() == 1 && now != "" && now != first.Edge
 	})

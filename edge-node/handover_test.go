@@ -118,7 +118,7 @@ func TestALostCoreNodeIsTriedLast(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer e.Close()
-	await.True(t, "the edge connects to the second node", func() bool { return e.Ready() == nil })
+	promptly(t, "the edge connects to the second node", func() bool { return e.Ready() == nil })
 	mu.Lock()
 	gone["second:1"], tried = true, nil
 	mu.Unlock()
@@ -126,7 +126,7 @@ func TestALostCoreNodeIsTriedLast(t *testing.T) {
 	if err := core.Start(); err != nil {
 		t.Fatal(err)
 	}
-	await.True(t, "the edge tries the third node", func() bool { mu.Lock(); defer mu.Unlock(); return slices.Contains(tried, "third:1") })
+	promptly(t, "the edge tries the third node", func() bool { mu.Lock(); defer mu.Unlock(); return slices.Contains(tried, "third:1") })
 	await.True(t, "the edge is connected again", func() bool { return e.Ready() == nil })
 	mu.Lock()
 	defer mu.Unlock()
@@ -146,7 +146,7 @@ func TestAnIdleEdgeNoticesThatItsCoreNodeIsGone(t *testing.T) {
 	})
 	await.True(t, "the edge connects to the first node", func() bool { return first.Edge(e.core.Incarnation()) != nil })
 	first.Vanish(true)
-	await.True(t, "the edge connects to the second node", func() bool { return second.Edge(e.core.Incarnation()) != nil })
+	promptly(t, "the edge connects to the second node", func() bool { return second.Edge(e.core.Incarnation()) != nil })
 }
 
 // steady sends one command after the other, each when the previous one has been answered,

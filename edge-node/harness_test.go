@@ -62,6 +62,17 @@ func startEdgeWith(t testing.TB, core *coretest.Core, reg *prometheus.Registry, 
 	return e
 }
 
+// promptly is await.True for events that a slower timer, such as a lease or a default
+// timeout, would also cause in the end. It fails if the wait took longer than patience.
+func promptly(t testing.TB, what string, ok func() bool) {
+	t.Helper()
+	began := time.Now()
+	await.True(t, what, ok)
+	if took := time.Since(began); took > patience {
+		t.Fatalf("%s: only after %v", what, took)
+	}
+}
+
 // A peer is a client connection that stores all frames it receives.
 type peer struct {
 	t    testing.TB
@@ -214,7 +225,7 @@ func (c *peer) wait(what string, match func(*wire.ServerFrame) bool) *wire.Serve
 // closed waits until the connection has ended, and returns its close frame.
 func (c *peer) closed() *wire.Close {
 	c.t.Helper()
-	await.True(c.t, "connection ends", func() bool {
+	promptly(c.t, "connection ends", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.err != nil

@@ -327,7 +327,7 @@ func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
 	if took := time.Since(began); took > 3*time.Second { // the deadline is 4 s
 		t.Errorf("the calls ended only after %v", took)
 	}
-	await.True(t, "no client is connected", func() bool { return e.Sessions() == 0 })
+	promptly(t, "no client is connected", func() bool { return e.Sessions() == 0 })
 	e.Close()
 	if n := len(core.Texts("lobby")); n != 0 {
 		t.Errorf("%d unchecked messages were sent", n)

@@ -280,7 +280,7 @@ func TestUserConnectionsAreLimited(t *testing.T) {
 		t.Errorf("closed with %v", got)
 	}
 	_ = first.conn.Close()
-	await.True(t, "the first connection is removed", func() bool { return e.Sessions() == 0 })
+	promptly(t, "the first connection is removed", func() bool { return e.Sessions() == 0 })
 	enter(t, e, "tcp", "ann")
 }
 
@@ -331,7 +331,7 @@ func TestDrainAsksThenCloses(t *testing.T) {
 	if e.Sessions() != 0 {
 		t.Errorf("%d sessions after the drain", e.Sessions())
 	}
-	await.True(t, "core knows that the edge drains", func() bool { return core.Edge(e.core.Incarnation()).GetDraining() })
+	promptly(t, "core knows that the edge drains", func() bool { return core.Edge(e.core.Incarnation()).GetDraining() })
 }
 
 func TestHurriedDrainEndsAtOnce(t *testing.T) {

@@ -395,7 +395,7 @@ func TestBannedUsersAreTakenOut(t *testing.T) {
 	}
 	refused(t, eve.call(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "lobby"}}}), protocol.NotJoined)
 	eve.expectHeld("1 core before")
-	await.True(t, "core learns that eve left", func() bool { n, _ := core.Members("lobby"); return n == 2 })
+	promptly(t, "core learns that eve left", func() bool { n, _ := core.Members("lobby"); return n == 2 })
 	mia.call(moderate(protocol.Unban, user("eve")))
 	await.True(t, "eve can join again", func() bool { return eve.call(joining("lobby")).GetJoined() != nil })
 

@@ -29,7 +29,7 @@ func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
 	id := ann.send(publish("lobby", "k2", "during the outage"))
 	late := dial(t, e, "tcp")
 	late.send(&wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: "anonymous:late"}}})
-	await.True(t, "the outage ends", func() bool { return !e.outage.Active() })
+	promptly(t, "the outage ends", func() bool { return !e.outage.Active() })
 	if took := time.Since(now); took < time.Second {
 		t.Errorf("the outage ended after %v", took)
 	}

@@ -57,7 +57,7 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 		t.Errorf("the client that stayed was closed with %v", got)
 	}
 	said := func() *rpc.Edge { return core.Edge(e.core.Incarnation()) }
-	await.True(t, "core knows that no client is left", func() bool { return said().GetDraining() && said().GetSessions() == 0 })
+	promptly(t, "core knows that no client is left", func() bool { return said().GetDraining() && said().GetSessions() == 0 })
 
 	core.PutRegions()
 	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil && !said().GetDraining() })
@@ -96,7 +96,7 @@ func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
 	first, second := enter(t, e, "tcp", "ann"), enter(t, e, "tcp", "bob")
 	core.PutRegions(inState("eu", rpc.RegionDraining))
 	await.True(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
-	await.True(t, "a client is asked to move", func() bool {
+	promptly(t, "a client is asked to move", func() bool {
 		first.mu.Lock()
 		defer first.mu.Unlock()
 		second.mu.Lock()

@@ -60,7 +60,7 @@ func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
 		if _, texts, _ := c.log("secret"); len(texts) > 0 {
 			t.Errorf("%s: got %q", format, texts)
 		}
-		await.True(t, "core knows that the member has left", func() bool { n, _ := core.Members("secret"); return n == 0 })
+		promptly(t, "core knows that the member has left", func() bool { n, _ := core.Members("secret"); return n == 0 })
 	}
 }
 

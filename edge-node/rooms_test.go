@@ -55,7 +55,7 @@ func TestEmptyRoomIsLetGoAfterItsLinger(t *testing.T) {
 	c := enter(t, e, "tcp", "ann")
 	c.join("lobby")
 	_ = c.conn.Close()
-	await.True(t, "room is dropped", func() bool { return e.hub.Room("lobby") == nil })
+	promptly(t, "room is dropped", func() bool { return e.hub.Room("lobby") == nil })
 	core.Append("lobby", "unheard")
 	d := enter(t, e, "tcp", "ben")
 	if j := d.join("lobby", func(j *wire.Join) { j.Recent = 5 }); len(j.GetMessages()) != 1 {
@@ -69,7 +69,7 @@ func TestJoinWithoutCoreIsRefusedForNow(t *testing.T) {
 	e := startEdge(t, core, func(c *Config) { c.Tails.JoinTimeout = 50 * time.Millisecond })
 	c := enter(t, e, "ws-json", "ann")
 	core.Stop()
-	await.True(t, "the edge is not ready", func() bool { return e.Ready() != nil })
+	promptly(t, "the edge is not ready", func() bool { return e.Ready() != nil })
 	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby"}}})
 	refused(t, f, protocol.Unavailable)
 	if !f.GetError().GetTemporary() || f.GetError().GetRetryAfterMs() == 0 {

@@ -47,7 +47,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	quic.call(connect("anonymous:bob"))
 
 	core.Stop()
-	await.True(t, "the edge has noticed that core is lost", func() bool { return e.Ready() != nil })
+	promptly(t, "the edge has noticed that core is lost", func() bool { return e.Ready() != nil })
 	if !errors.Is(e.Ready(), ops.ErrDraining) {
 		t.Errorf("the edge was not ready before its clients could move: %v", e.Ready())
 	}
@@ -58,7 +58,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	if asked.GetWaitMinMs() == 0 || len(asked.GetEndpoints()) != 1 {
 		t.Errorf("asked with %v", asked)
 	}
-	await.True(t, "the edge is not ready", func() bool { return !errors.Is(e.Ready(), ops.ErrDraining) })
+	promptly(t, "the edge is not ready", func() bool { return !errors.Is(e.Ready(), ops.ErrDraining) })
 	if f := tcp.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}); f.GetPong() == nil {
 		t.Errorf("ping over TCP: %v", f)
 	}
