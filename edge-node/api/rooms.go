@@ -12,7 +12,7 @@ type historyIn struct {
 	From    uint64 `query:"from" doc:"seq of the first message; absent: the oldest or, with reverse, the newest"`
 	Limit   uint32 `query:"limit" doc:"1000 at most, and unless given"`
 	Reverse bool   `query:"reverse" doc:"read backward from from; the messages of the answer are in ascending order nevertheless"`
-	Epoch   string `query:"epoch" doc:"of an earlier page; refused with epoch_changed if the room has been made anew"`
+	Epoch   string `query:"epoch" doc:"of an earlier page; refused with epoch_changed if the room has been created again"`
 }
 
 type historyOut struct {

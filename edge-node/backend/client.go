@@ -52,7 +52,7 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 			return err
 		}
 		if err := permit(to.Addr(), encrypted); err != nil {
-			return fmt.Errorf("%s.address leads to a wrong place: %w", settings, err)
+			return fmt.Errorf("%s.address resolves to a forbidden address: %w", settings, err)
 		}
 		return nil
 	}}

@@ -185,7 +185,7 @@ func TestAddressesAreCheckedWhenConnecting(t *testing.T) {
 	defer server.Close()
 	// The unspecified address leads to this machine, so it stands for one that is refused.
 	c := newClient(t, strings.Replace(server.URL, "127.0.0.1", "0.0.0.0", 1), secretText)
-	if err := post(t, c); err == nil || connected.Load() || !strings.Contains(err.Error(), "test.address leads to") {
+	if err := post(t, c); err == nil || connected.Load() || !strings.Contains(err.Error(), "test.address resolves to a forbidden address") {
 		t.Errorf("%v, connected %t", err, connected.Load())
 	}
 }

@@ -103,7 +103,7 @@ type network struct {
 	quic    bool
 	loss    float64 // share of exchanges in which a packet is lost and not retransmitted
 	timeout time.Duration
-	// After the time in changed, the field then replaces the timeout; if changed is 0, it never does.
+	// changed is when the timeout changes (0: never), and then is its new value.
 	changed time.Duration
 	then    time.Duration
 	rand    *rand.Rand
