@@ -71,9 +71,7 @@ func AppendBatch(dst []byte, enc Encoding, room, epoch string, merged, dropped u
 // AppendBatchProto is AppendBatch for Proto, which cannot fail.
 func AppendBatchProto(dst []byte, room, epoch string, merged, dropped uint64, records []byte) []byte {
 	size := fieldLen(len(room)) + fieldLen(len(epoch)) + numberLen(merged) + numberLen(dropped) + len(records)
-	dst = binary.AppendUvarint(dst, uint64(protowire.SizeVarint(batchTag)+uvarintLen(uint64(size))+size))
-	dst = binary.AppendUvarint(dst, batchTag)
-	dst = binary.AppendUvarint(dst, uint64(size))
+	dst = appendFrameHead(dst, 0, batchTag, size)
 	dst = appendField(dst, batchRoomTag, room)
 	dst = appendField(dst, batchEpochTag, epoch)
 	dst = appendNumber(dst, batchMergedTag, merged)
@@ -99,12 +97,8 @@ func AppendMessages(dst []byte, enc Encoding, id uint64, reply *wire.Messages, r
 
 // appendReplyProto appends reply and then records, which contain their field tags
 // already.
-func appendReplyProto(dst []byte, id uint64, tag byte, reply proto.Message, records []byte) []byte {
-	size := marshal.Size(reply) + len(records)
-	dst = binary.AppendUvarint(dst, uint64(numberLen(id)+1+uvarintLen(uint64(size))+size))
-	dst = appendNumber(dst, idTag, id)
-	dst = append(dst, tag)
-	dst = binary.AppendUvarint(dst, uint64(size))
+func appendReplyProto(dst []byte, id, tag uint64, reply proto.Message, records []byte) []byte {
+	dst = appendFrameHead(dst, id, tag, marshal.Size(reply)+len(records))
 	dst = mustMarshal(dst, reply)
 	return append(dst, records...)
 }
@@ -137,20 +131,38 @@ func FromWire(e *wire.Error) *Error {
 	}
 }
 
+// appendFrameHead appends all that comes before the body of a frame: the frame's length,
+// its id unless that is 0, and the tag and size of the body.
+func appendFrameHead(dst []byte, id, tag uint64, size int) []byte {
+	dst = binary.AppendUvarint(dst, uint64(numberLen(id)+protowire.SizeVarint(tag)+protowire.SizeBytes(size)))
+	dst = appendNumber(dst, idTag, id)
+	dst = binary.AppendUvarint(dst, tag)
+	return binary.AppendUvarint(dst, uint64(size))
+}
+
 // fieldLen is the encoded size of a string of n bytes with a tag below 16. An empty
 // string is left out.
 func fieldLen(n int) int {
 	if n == 0 {
 		return 0
 	}
-	return 1 + uvarintLen(uint64(n)) + n
+	return 1 + protowire.SizeBytes(n)
+}
+
+func appendField[T string | []byte](dst []byte, tag byte, value T) []byte {
+	if len(value) == 0 {
+		return dst
+	}
+	dst = append(dst, tag)
+	dst = binary.AppendUvarint(dst, uint64(len(value)))
+	return append(dst, value...)
 }
 
 func numberLen(v uint64) int {
 	if v == 0 {
 		return 0
 	}
-	return 1 + uvarintLen(v)
+	return 1 + protowire.SizeVarint(v)
 }
 
 func appendNumber(dst []byte, tag byte, v uint64) []byte {

@@ -1,6 +1,10 @@
 package protocol
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
 
 // Encoding is how frames are written.
 type Encoding uint8
@@ -31,7 +35,7 @@ func AppendFrame(dst, payload []byte) []byte {
 // soon as the length can be read, so that no memory is reserved for a frame before its
 // bytes arrive.
 func NextFrame(buf []byte, limit int) (frame, rest []byte, err error) {
-	longest := uvarintLen(uint64(limit))
+	longest := protowire.SizeVarint(uint64(limit))
 	size, n := binary.Uvarint(buf[:min(len(buf), longest)])
 	switch {
 	case n == 0 && len(buf) < longest:
@@ -49,12 +53,4 @@ func NextFrame(buf []byte, limit int) (frame, rest []byte, err error) {
 	}
 	end := n + int(size)
 	return buf[n:end:end], buf[end:], nil
-}
-
-func uvarintLen(v uint64) int {
-	n := 1
-	for ; v >= 0x80; v >>= 7 {
-		n++
-	}
-	return n
 }

@@ -205,6 +205,22 @@ func (p *Published) Decode(frame []byte) bool {
 	return w.ok
 }
 
+// AppendPublishProto appends a publish command in the Proto encoding. Unlike AppendClient
+// it allocates nothing, and does not check that strings are valid UTF-8.
+func AppendPublishProto(dst []byte, id uint64, p *wire.Publish) []byte {
+	size := fieldLen(len(p.Room)) + fieldLen(len(p.Key)) + fieldLen(len(p.Kind)) + fieldLen(len(p.Text)) + fieldLen(len(p.Data)) +
+		numberLen(p.Order) + numberLen(uint64(p.TimeoutMs)) + fieldLen(len(p.Traceparent))
+	dst = appendFrameHead(dst, id, publishTag, size)
+	dst = appendField(dst, publishRoomTag, p.Room)
+	dst = appendField(dst, publishKeyTag, p.Key)
+	dst = appendField(dst, publishKindTag, p.Kind)
+	dst = appendField(dst, publishTextTag, p.Text)
+	dst = appendField(dst, publishDataTag, p.Data)
+	dst = appendNumber(dst, publishOrderTag, p.Order)
+	dst = appendNumber(dst, publishTimeoutTag, uint64(p.TimeoutMs))
+	return appendField(dst, publishTraceTag, p.Traceparent)
+}
+
 // AppendPublished appends the acknowledgement of the publish with this id. verdict and
 // text are empty if the filter did not change the message.
 func AppendPublished(
@@ -223,10 +239,7 @@ func AppendPublished(
 	if duplicate {
 		size += 2
 	}
-	dst = binary.AppendUvarint(dst, uint64(numberLen(id)+1+uvarintLen(uint64(size))+size))
-	dst = appendNumber(dst, idTag, id)
-	dst = append(dst, publishedTag)
-	dst = binary.AppendUvarint(dst, uint64(size))
+	dst = appendFrameHead(dst, id, publishedTag, size)
 	dst = appendField(dst, publishedRoomTag, room)
 	dst = appendNumber(dst, publishedSeqTag, seq)
 	dst = appendNumber(dst, publishedTimeTag, uint64(timeMS))

@@ -54,15 +54,6 @@ func BodySize[T string | []byte](sender, name string, kind, text T, data []byte)
 	return fieldLen(len(sender)) + fieldLen(len(name)) + fieldLen(len(kind)) + fieldLen(len(text)) + fieldLen(len(data))
 }
 
-func appendField[T string | []byte](dst []byte, tag byte, value T) []byte {
-	if len(value) == 0 {
-		return dst
-	}
-	dst = append(dst, tag)
-	dst = binary.AppendUvarint(dst, uint64(len(value)))
-	return append(dst, value...)
-}
-
 // AppendRecord appends a committed message: seq, its time in Unix milliseconds, and body.
 // seq must not be 0.
 func AppendRecord(dst []byte, seq uint64, timeMS int64, body []byte) []byte {
@@ -72,19 +63,12 @@ func AppendRecord(dst []byte, seq uint64, timeMS int64, body []byte) []byte {
 // appendRecordHead appends tag, length, seq and time of a record. rest is the size of its
 // mark and body.
 func appendRecordHead(dst []byte, seq uint64, timeMS int64, rest int) []byte {
-	size := 1 + uvarintLen(seq) + rest
-	if timeMS != 0 {
-		size += 1 + uvarintLen(uint64(timeMS))
-	}
+	size := 1 + protowire.SizeVarint(seq) + numberLen(uint64(timeMS)) + rest
 	dst = append(dst, recordTag)
 	dst = binary.AppendUvarint(dst, uint64(size))
 	dst = append(dst, seqTag)
 	dst = binary.AppendUvarint(dst, seq)
-	if timeMS != 0 {
-		dst = append(dst, timeTag)
-		dst = binary.AppendUvarint(dst, uint64(timeMS))
-	}
-	return dst
+	return appendNumber(dst, timeTag, uint64(timeMS))
 }
 
 // NextRecord cuts the first record off a run. message is the record without tag and

@@ -22,3 +22,10 @@ func TestAppendPublishWritesWhatTheSchemaSays(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendPublishAllocatesNothing(t *testing.T) {
+	dst, m := make([]byte, 0, 100), Message{Key: "k", Text: "t"}
+	if n := testing.AllocsPerRun(100, func() { codec{enc: protocol.Proto}.appendPublish(dst, 1, "lobby", &m, 1, 1) }); n != 0 {
+		t.Errorf("%v allocations, want 0", n)
+	}
+}
