@@ -1,6 +1,9 @@
 // Package canary sends test messages through every region of a fleet and checks their
 // delivery. Each message must be acknowledged, and must arrive once and in time at a
 // client in the same region and at a client in another region.
+//
+// Unlike protocol/history, which judges a finished run, it judges one region while
+// messages are still on their way, so a message counts as lost only after a deadline.
 package canary
 
 import (

@@ -3,6 +3,10 @@
 // (C2), and are not lost once acknowledged (C4); everybody agrees on who is in a room
 // (C3). The numbers are those of the project's fault matrix.
 //
+// It keeps every event, so that it can compare clients with each other and with the log,
+// and show the evidence; the ledger of "barrage bench" only counts, for loads that are too
+// large to record.
+//
 // The package does no I/O except through the readers and writers that it is given,
 // and does not depend on how the history was recorded.
 package history

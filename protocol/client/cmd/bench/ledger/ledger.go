@@ -1,6 +1,9 @@
 // Package ledger checks every message of a benchmark: what was sent, how it was answered,
 // and what each member received. It does no I/O and does not depend on a protocol, so
 // that Barrage and the servers it is compared with are checked in the same way.
+//
+// It only counts, with one bit for each message and one position for each member and
+// publisher; protocol/history proves more, but keeps every delivery in memory.
 package ledger
 
 import (
