@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -134,29 +135,21 @@ func benchmarkSends(b *testing.B, w *crowd, send func(int) error) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	var cpu time.Duration
-	begin := cpuTime()
+	begin := proc.CPUTime()
 	for i := range b.N {
 		if i%between == between-1 {
 			b.StopTimer()
-			cpu += cpuTime() - begin
+			cpu += proc.CPUTime() - begin
 			w.drain(buf)
-			begin = cpuTime()
+			begin = proc.CPUTime()
 			b.StartTimer()
 		}
 		if err := send(i % 1000); err != nil {
 			b.Fatal(err)
 		}
 	}
-	cpu += cpuTime() - begin
+	cpu += proc.CPUTime() - begin
 	b.ReportMetric(float64(cpu.Nanoseconds())/float64(b.N), "cpu-ns/op")
-}
-
-// cpuTime returns the CPU time of this process, so that other processes do not affect the
-// result.
-func cpuTime() time.Duration {
-	var r syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r)
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
 // TestAnIdleConnectionIsSmall measures the memory of connections that have received one
@@ -201,10 +194,10 @@ func checkIdle(t *testing.T, w *crowd, before int64, frame []byte, n int) {
 			t.Fatalf("%d of %d frames arrived", handled.Load(), n)
 		}
 	}
-	per := (resident() - before) / int64(n)
+	per := (transport.InUse() - before) / int64(n)
 	// The last handlers may not have released their stacks yet.
 	for deadline := time.Now().Add(5 * time.Second); per > idleBytes && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		per = (resident() - before) / int64(n)
+		per = (transport.InUse() - before) / int64(n)
 	}
 	t.Logf("heap and stacks: %d bytes per connection", per)
 	if per > idleBytes {
@@ -244,12 +237,4 @@ func newWebSocketCrowd(t *testing.T, n int) *crowd {
 		}
 	}
 	return w
-}
-
-// resident returns the memory of heap objects and stacks.
-func resident() int64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc + m.StackInuse)
 }

@@ -1,4 +1,4 @@
 package transport
 
-// SettledUse is for the tests outside of the package.
-var SettledUse = settledUse
+// These are for the tests outside of the package.
+var SettledUse, InUse = settledUse, inUse

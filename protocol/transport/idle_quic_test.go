@@ -6,11 +6,17 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"runtime"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/quic-go/quic-go"
+	"github.com/quic-go/quic-go/http3"
+	"github.com/quic-go/webtransport-go"
 )
 
 // Clients over QUIC need as much memory as the server's ends. So they run in a separate
@@ -45,51 +51,120 @@ func (g guest) OnFrame([]byte) { g <- struct{}{} }
 func (guest) OnWritable()      {}
 func (guest) OnClose(error)    {}
 
+// idleLimits bound the memory of an idle connection, in bytes.
+var idleLimits = map[string]int64{"quic": 48_000, "wt": 85_000}
+
 // TestAnIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against
 // a limit: about thirty times that of a TCP connection. Operators need to know this number.
 func TestAnIdleQUICConnectionIsBounded(t *testing.T) {
 	if testing.Short() || RaceDetector {
 		t.Skip("measures memory, with hundreds of connections; the race detector needs extra memory")
 	}
-	for name, limit := range map[string]int64{"quic": 48_000, "wt": 85_000} {
+	for name, limit := range idleLimits {
 		t.Run(name, func(t *testing.T) {
 			came := make(guest, guests)
 			r := newRig(t, name, Options{HandshakeTimeout: time.Minute}, func(Conn) Handler { return came })
-			before := settledUse()
-			clients := exec.CommandContext(t.Context(), os.Args[0])
-			clients.Env = append(os.Environ(), guestsOf+"="+r.url)
-			clients.Stderr = os.Stderr
-			in, err := clients.StdinPipe()
-			if err != nil {
-				t.Fatal(err)
-			}
-			out, err := clients.StdoutPipe()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := clients.Start(); err != nil {
-				t.Fatal(err)
-			}
-			if line, err := bufio.NewReader(out).ReadString('\n'); line != "there\n" {
-				t.Fatalf("the client process printed %q, %v", line, err)
-			}
-			for range guests {
-				wait(t, "a frame from every client", came)
-			}
-			per := (inUse() - before) / guests
-			for deadline := time.Now().Add(10 * time.Second); per > limit && time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
-				per = (inUse() - before) / guests
-			}
-			t.Logf("heap and stacks: %d bytes per connection", per)
-			if per > limit || per < 10<<10 {
+			if per := idleUse(t, r.url, came, limit); per > limit || per < 10<<10 {
 				t.Errorf("an idle connection takes %d bytes; want 10,240 to %d", per, limit)
-			}
-			_ = in.Close()
-			if err := clients.Wait(); err != nil {
-				t.Errorf("the client process failed: %v", err)
 			}
 		})
 	}
+}
+
+// BenchmarkIdleBareQUIC measures the same for servers that use only quic-go or
+// webtransport-go. "make bench" shows it beside the figures of this package.
+func BenchmarkIdleBareQUIC(b *testing.B) {
+	for name, scheme := range map[string]string{"quic": "quic://", "wt": "https://"} {
+		b.Run(name, func(b *testing.B) {
+			came := make(guest, guests)
+			b.ReportMetric(float64(idleUse(b, scheme+serveBare(b, came), came, idleLimits[name])), "B/connection")
+		})
+	}
+}
+
+// serveBare starts a server that opens one stream on each connection and reads another.
+// It returns the address.
+func serveBare(b *testing.B, came guest) string {
+	b.Helper()
+	config, _ := certificates(b)
+	config.NextProtos = []string{ALPN, http3.NextProtoH3}
+	ln, err := quic.ListenAddr("127.0.0.1:0", config, quicConfig(time.Minute))
+	if err != nil {
+		b.Fatal(err)
+	}
+	var running sync.WaitGroup
+	read := func(c carrier) {
+		_, _ = c.open()
+		in, err := c.accept()
+		if err == nil {
+			came.OnFrame(nil)
+		}
+		for buffer := make([]byte, 64); err == nil; {
+			_, err = in.Read(buffer)
+		}
+	}
+	web := &webtransport.Server{H3: &http3.Server{}}
+	web.H3.Handler = http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if session, err := web.Upgrade(rw, r); err == nil {
+			running.Go(func() { read(webCarrier{Session: session}) })
+		}
+	})
+	running.Go(func() {
+		for {
+			conn, err := ln.Accept(b.Context())
+			if err != nil {
+				return
+			}
+			defer quicCarrier{conn}.shut()
+			if conn.ConnectionState().TLS.NegotiatedProtocol == ALPN {
+				running.Go(func() { read(quicCarrier{conn}) })
+			} else {
+				running.Go(func() { _ = web.ServeQUICConn(conn) })
+			}
+		}
+	})
+	b.Cleanup(func() {
+		running.Wait()
+		_, _ = web.Close(), ln.Close()
+	})
+	return ln.Addr().String()
+}
+
+// idleUse connects the clients to url, and returns the server's memory for each. It waits
+// for a while if that is above limit.
+func idleUse(t testing.TB, url string, came guest, limit int64) int64 {
+	t.Helper()
+	before := settledUse()
+	clients := exec.CommandContext(t.Context(), os.Args[0])
+	clients.Env = append(os.Environ(), guestsOf+"="+url)
+	clients.Stderr = os.Stderr
+	in, err := clients.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := clients.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := clients.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if line, err := bufio.NewReader(out).ReadString('\n'); line != "there\n" {
+		t.Fatalf("the client process printed %q, %v", line, err)
+	}
+	for range guests {
+		wait(t, "a frame from every client", came)
+	}
+	per := (inUse() - before) / guests
+	for deadline := time.Now().Add(10 * time.Second); per > limit && time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+		per = (inUse() - before) / guests
+	}
+	t.Logf("heap and stacks: %d bytes per connection", per)
+	_ = in.Close()
+	if err := clients.Wait(); err != nil {
+		t.Errorf("the client process failed: %v", err)
+	}
+	return per
 }
 
 // settledUse returns inUse once it no longer falls: connections of an earlier test are

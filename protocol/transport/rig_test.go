@@ -248,7 +248,7 @@ func expectClose(t *testing.T, c *ClientConn, s *recorder, code protocol.Code) {
 	}
 }
 
-func wait[T any](t *testing.T, what string, from <-chan T) T {
+func wait[T any](t testing.TB, what string, from <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-from:
@@ -259,7 +259,7 @@ func wait[T any](t *testing.T, what string, from <-chan T) T {
 	}
 }
 
-func certificates(t *testing.T) (server, client *tls.Config) {
+func certificates(t testing.TB) (server, client *tls.Config) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

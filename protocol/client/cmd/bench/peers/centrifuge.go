@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"runtime/debug"
 	"time"
 
@@ -27,12 +26,16 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	node.OnConnecting(func(context.Context, centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {
 		return centrifuge.ConnectReply{Credentials: &centrifuge.Credentials{UserID: "u"}}, nil
 	})
+	var publish centrifuge.PublishOptions
+	if c.History {
+		publish.HistorySize, publish.HistoryTTL = 10_000, time.Hour
+	}
 	node.OnConnect(func(client *centrifuge.Client) {
 		client.OnSubscribe(func(_ centrifuge.SubscribeEvent, reply centrifuge.SubscribeCallback) {
-			reply(centrifuge.SubscribeReply{}, nil)
+			reply(centrifuge.SubscribeReply{Options: centrifuge.SubscribeOptions{EnableRecovery: c.History}}, nil)
 		})
 		client.OnPublish(func(_ centrifuge.PublishEvent, reply centrifuge.PublishCallback) {
-			reply(centrifuge.PublishReply{}, nil)
+			reply(centrifuge.PublishReply{Options: publish}, nil)
 		})
 	})
 	if err := node.Run(); err != nil {
@@ -65,34 +68,44 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	return nil
 }
 
-// measureCentrifuge: fan-out over WebSocket.
+// measureCentrifuge measures fan-out over WebSocket.
 func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "centrifuge protobuf WebSocket", Version: moduleVersion("github.com/centrifugal/centrifuge"), Note: "memory broker, no history"}
 	ports, err := freePorts(1)
 	if err != nil {
 		return result, err
 	}
-	s, err := startServer(ctx, "centrifuge", serverConfig{Name: "c1", Port: ports[0], TLS: o.tls})
+	s, err := startServer(ctx, "centrifuge", serverConfig{Name: "c1", Port: ports[0], TLS: o.tls, History: o.storm})
 	if err != nil {
 		return result, err
 	}
 	defer s.stop()
-	target := &url.URL{Scheme: "ws", Host: fmt.Sprintf("127.0.0.1:%d", ports[0]), Path: centrifugePath}
+	if o.storm {
+		result.Note = "memory broker with history"
+	}
 	d := centrifugeProtobuf
 	if o.json {
 		d, result.Peer = centrifugeJSON, "centrifuge JSON WebSocket"
 	}
-	err = fanout(ctx, o, target, d, []*process{s}, &result)
+	err = fanout(ctx, o, d, []*process{s}, &result)
 	return result, err
 }
 
 var centrifugeProtobuf = dialect{
+	path:        centrifugePath,
 	subprotocol: "centrifuge-protobuf",
 	op:          lean.OpBinary,
 	hello: func(room string) []byte {
 		return commands(
 			&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{}},
 			&protocol.Command{Id: 2, Subscribe: &protocol.SubscribeRequest{Channel: room}},
+		)
+	},
+	resume: func(room string, last uint32) []byte {
+		// A room has one publisher, so the number of a message is also its offset.
+		return commands(
+			&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{}},
+			&protocol.Command{Id: 2, Subscribe: &protocol.SubscribeRequest{Channel: room, Recover: true, Offset: uint64(last)}},
 		)
 	},
 	ready: []byte{0x08, 0x02}, // the reply with id 2
@@ -103,7 +116,8 @@ var centrifugeProtobuf = dialect{
 }
 
 var centrifugeJSON = dialect{
-	op: lean.OpText,
+	path: centrifugePath,
+	op:   lean.OpText,
 	hello: func(room string) []byte {
 		return fmt.Appendf(nil, `{"id":1,"connect":{}}`+"\n"+`{"id":2,"subscribe":{"channel":%q}}`, room)
 	},

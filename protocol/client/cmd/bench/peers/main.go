@@ -41,6 +41,11 @@ type options struct {
 	warmup      time.Duration
 	dir         string
 	sync        bool
+	servers     int
+	scatter     bool
+	remote      bool
+	storm       bool
+	restart     bool
 }
 
 // A Result is the result of one measurement. CPU is that of all server processes
@@ -65,6 +70,15 @@ type Result struct {
 	CPUPerJoin       []float64 `json:"server_cpu_us_per_join,omitempty"`
 	RSSPerConnection float64   `json:"server_rss_bytes_per_connection,omitempty"`
 	ServerRSS        uint64    `json:"server_rss_bytes"`
+
+	Storm struct {
+		LiveMS float64 `json:"all_live_ms"`
+	} `json:"storm,omitzero"`
+
+	// Results of --restart. The memory is that of one room on the follower.
+	KB           float64 `json:"kb,omitempty"`
+	KBLater      float64 `json:"kb_after_restart,omitempty"`
+	ReadySeconds float64 `json:"ready_seconds,omitempty"`
 }
 
 func main() {
@@ -108,11 +122,22 @@ func run(ctx context.Context, args []string) error {
 	flags.DurationVar(&o.warmup, "warmup", 2*time.Second, "how long to load before measuring")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
 	flags.BoolVar(&o.sync, "sync", true, "sync_interval: always (jetstream)")
+	flags.IntVar(&o.servers, "servers", 1, "servers of the cluster; each room is published to at one of them (nats)")
+	flags.BoolVar(&o.scatter, "scatter", false, "spread the members of each room over all servers (nats)")
+	flags.BoolVar(&o.remote, "remote", false, "connect the members of a room to another server than its publisher (nats)")
+	flags.BoolVar(&o.storm, "storm", false, "disconnect all members at once, and let them resume (centrifuge with protobuf)")
+	flags.BoolVar(&o.restart, "restart", false, "publish once to each room, then kill a follower and start it again (jetstream with one stream)")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
-	if o.streams < 1 || o.rooms < o.streams || o.publishers < 1 || o.members < 1 {
-		return errors.New("--streams, --publishers and --members must be at least 1, and --rooms at least --streams")
+	if min(o.servers, o.streams, o.publishers, o.members) < 1 || o.rooms < o.streams {
+		return errors.New("--servers, --streams, --publishers and --members must be at least 1, and --rooms at least --streams")
+	}
+	if o.storm && (args[0] != "centrifuge" || o.json) {
+		return errors.New("--storm needs centrifuge without --json")
+	}
+	if o.restart && (args[0] != "jetstream" || o.streams > 1 || o.outstanding < 1) {
+		return errors.New("--restart needs jetstream with one stream, and --outstanding above 0")
 	}
 	result, err := peers[args[0]](ctx, o)
 	if err != nil {

@@ -27,12 +27,15 @@ const maxPending = 1 << 16
 
 func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 	opts := &server.Options{ServerName: c.Name, Host: "127.0.0.1", Port: c.Port, NoLog: true, NoSigs: true}
-	if c.Cluster {
-		opts.JetStream, opts.StoreDir, opts.SyncAlways = true, c.Dir, c.Sync
+	if c.Route != 0 {
 		opts.Cluster = server.ClusterOpts{Name: "bench", Host: "127.0.0.1", Port: c.Route}
 		for _, port := range c.Routes {
 			opts.Routes = append(opts.Routes, &url.URL{Scheme: "nats", Host: fmt.Sprintf("127.0.0.1:%d", port)})
 		}
+	}
+	if c.JetStream {
+		opts.JetStream, opts.StoreDir, opts.SyncAlways = true, c.Dir, c.Sync
+		opts.HTTPHost, opts.HTTPPort = "127.0.0.1", c.Monitor
 	} else {
 		opts.Port = -1
 		opts.Websocket = server.WebsocketOpts{Host: "127.0.0.1", Port: c.Port, NoTLS: true}
@@ -53,6 +56,13 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 	if !s.ReadyForConnections(10 * time.Second) {
 		return errors.New("not ready for connections after 10 s")
 	}
+	// Core NATS drops messages while a route is missing. Two servers have a pool of routes
+	// between them, and one more route for the system account.
+	for !c.JetStream && s.NumRoutes() < len(c.Routes)*(server.DEFAULT_ROUTE_POOL_SIZE+1) {
+		if err := ledger.Wait(ctx, 10*time.Millisecond); err != nil {
+			return err
+		}
+	}
 	ready()
 	<-ctx.Done()
 	s.Shutdown()
@@ -60,21 +70,29 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 	return nil
 }
 
-// measureNATS: fan-out over WebSocket.
+// measureNATS measures fan-out over WebSocket.
 func measureNATS(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "nats-server WebSocket", Version: server.VERSION, Note: "core NATS: no order across publishers, no history, no acknowledgement"}
-	ports, err := freePorts(1)
+	ports, err := freePorts(2 * o.servers)
 	if err != nil {
 		return result, err
 	}
-	s, err := startServer(ctx, "nats", serverConfig{Name: "n1", Port: ports[0], TLS: o.tls})
-	if err != nil {
-		return result, err
+	var servers []*process
+	for i := range o.servers {
+		config := serverConfig{Name: fmt.Sprintf("n%d", i+1), Port: ports[i], TLS: o.tls}
+		if routes := ports[o.servers:]; o.servers > 1 {
+			config.Route, config.Routes = routes[i], routes[:i]
+		}
+		s, err := startServer(ctx, "nats", config)
+		if err != nil {
+			return result, err
+		}
+		defer s.stop()
+		servers = append(servers, s)
 	}
-	defer s.stop()
-	target := &url.URL{Scheme: "ws", Host: fmt.Sprintf("127.0.0.1:%d", ports[0]), Path: "/"}
-	return result, fanout(ctx, o, target, dialect{
-		op: 0x2,
+	err = fanout(ctx, o, dialect{
+		path: "/",
+		op:   0x2,
 		hello: func(room string) []byte {
 			return []byte("CONNECT {\"verbose\":false,\"pedantic\":false,\"echo\":false,\"protocol\":1}\r\nSUB " + room + " 1\r\nPING\r\n")
 		},
@@ -84,10 +102,11 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 			dst := fmt.Appendf(nil, "PUB %s %d\r\n", room, len(text))
 			return append(append(dst, text...), "\r\n"...)
 		},
-	}, []*process{s}, &result)
+	}, servers, &result)
+	return result, err
 }
 
-// measureJetStream: durable publishes to streams with three replicas.
+// measureJetStream measures durable publishes to streams with three replicas.
 func measureJetStream(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "nats-server JetStream R3 file", Version: server.VERSION, Note: "sync_interval: always; no deduplication"}
 	if !o.sync {
@@ -98,7 +117,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		return result, err
 	}
 	defer os.RemoveAll(dir)
-	ports, err := freePorts(6)
+	ports, err := freePorts(9)
 	if err != nil {
 		return result, err
 	}
@@ -111,7 +130,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	for i := range 3 {
 		name := fmt.Sprintf("n%d", i+1)
 		s, err := startServer(ctx, "nats", serverConfig{
-			Name: name, Dir: filepath.Join(dir, name), Port: ports[i], Route: ports[3+i], Routes: ports[3:], Sync: o.sync, Cluster: true,
+			Name: name, Dir: filepath.Join(dir, name), Port: ports[i], Route: ports[3+i], Routes: ports[3:6], Monitor: ports[6+i], Sync: o.sync, JetStream: true,
 		})
 		if err != nil {
 			return result, err
@@ -128,6 +147,10 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		}
 	}()
 	if err != nil {
+		return result, err
+	}
+	if o.restart {
+		err = fillAndKill(ctx, o, publishers, servers, &result)
 		return result, err
 	}
 	err = measure(ctx, o, l, servers, &result, func(ctx context.Context) {

@@ -23,16 +23,18 @@ const (
 	configVariable = "BARRAGE_PEER_CONFIG"
 )
 
-// serverConfig is one server's.
+// serverConfig is the configuration of one server.
 type serverConfig struct {
-	Name    string
-	Dir     string
-	Port    int
-	Route   int   // JetStream: the cluster port
-	Routes  []int // JetStream: everybody's
-	Sync    bool
-	Cluster bool
-	TLS     string // directory with tls.crt and tls.key; empty: no TLS
+	Name      string
+	Dir       string
+	Port      int
+	Route     int   // NATS: the cluster port; 0: no cluster
+	Routes    []int // NATS: the cluster ports to connect to
+	Monitor   int   // NATS: the port for monitoring; 0: none
+	Sync      bool
+	JetStream bool
+	History   bool   // centrifuge: keep messages, so that members can resume
+	TLS       string // directory with tls.crt and tls.key; empty: no TLS
 }
 
 func (c serverConfig) tlsConfig() (*tls.Config, error) {
@@ -72,8 +74,9 @@ func serve(role string, config serverConfig) error {
 
 // A process is a server that runs as a child process.
 type process struct {
-	cmd   *exec.Cmd
-	stdin interface{ Close() error }
+	config serverConfig
+	cmd    *exec.Cmd
+	stdin  interface{ Close() error }
 }
 
 func startServer(ctx context.Context, role string, config serverConfig) (*process, error) {
@@ -99,7 +102,7 @@ func startServer(ctx context.Context, role string, config serverConfig) (*proces
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	s := &process{cmd: cmd, stdin: stdin}
+	s := &process{config: config, cmd: cmd, stdin: stdin}
 	if line, _ := bufio.NewReader(stdout).ReadString('\n'); line != "ready\n" {
 		s.stop()
 		return nil, fmt.Errorf("%s server %s did not start", role, config.Name)

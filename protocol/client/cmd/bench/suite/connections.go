@@ -68,11 +68,11 @@ var heapLine = regexp.MustCompile(`heap and stacks: (\d+) bytes`)
 
 // quic takes its figures from a test, because the load generator has no QUIC.
 func (s *suite) quic(ctx context.Context) {
-	heap := column{"heap and stacks, KB a connection", 1, func(r result) float64 { return r.kb }}
-	test := func(name, subtest string) *trial {
+	heap := column{"heap and stacks, KB a connection", 1, func(r result) float64 { return r.KB }}
+	test := func(name string, flags ...string) *trial {
 		return &trial{name: name, run: func(ctx context.Context) (result, error) {
-			text, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-v",
-				"-run", "^TestAnIdleQUICConnectionIsBounded$/^"+subtest+"$", "./protocol/transport").CombinedOutput()
+			args := append([]string{"test", "./protocol/transport", "-vet=off", "-count=1", "-v"}, flags...)
+			text, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
 			if err != nil {
 				return result{}, fmt.Errorf("go test (run the suite from the top of the tree): %w\n%s", err, text)
 			}
@@ -81,19 +81,27 @@ func (s *suite) quic(ctx context.Context) {
 				return result{}, fmt.Errorf("the test printed no line %q:\n%s", heapLine, text)
 			}
 			size, err := strconv.ParseFloat(string(found[1]), 64)
-			return result{kb: size / 1e3}, err
+			return result{KB: size / 1e3}, err
 		}}
 	}
-	quic, web := test("QUIC", "quic"), test("WebTransport", "wt")
-	s.inTurns(ctx, quic, web)
-	s.table("An idle connection over QUIC, in the server's transport.", []*trial{quic, web},
+	const own, bare = "-run=^TestAnIdleQUICConnectionIsBounded$/", "-bench=^BenchmarkIdleBareQUIC$/"
+	quic, web := test("Barrage, QUIC", own+"^quic$"), test("Barrage, WebTransport", own+"^wt$")
+	trials := []*trial{quic, web}
+	if s.peers != "none" {
+		trials = append(trials, test("quic-go alone", "-run=^$", bare+"^quic$"), test("webtransport-go alone", "-run=^$", bare+"^wt$"))
+	}
+	s.inTurns(ctx, trials...)
+	s.table("An idle connection over QUIC, in the server's transport. nats-server and centrifuge have no QUIC, so the peers are "+
+		"the libraries that Barrage uses, with the same QUIC settings and one goroutine that reads.", trials,
 		bars{quic: {atMost(quic.median(heap.of), 48, "KB")}, web: {atMost(web.median(heap.of), 80, "KB")}}, heap)
 }
 
 func (s *suite) storm(ctx context.Context) {
-	own := s.own(count(s.members, "member"), usual, fmt.Sprintf("storm --members %d --rate 20", s.members), toEdge)
-	s.inTurns(ctx, own)
+	own := s.own("Barrage, "+count(s.members, "member"), usual, fmt.Sprintf("storm --members %d --rate 20", s.members), toEdge)
+	peer := s.peer("centrifuge, "+count(s.members, "member"), 0, fmt.Sprintf("centrifuge --storm --members %d --rate 20", s.members))
+	s.inTurns(ctx, own, peer)
 	// With a gap, a loss or a duplicate, the trial has failed and the row says so.
-	s.table("All members are cut off at once while 20 messages/s are sent; each resumes from its position.", []*trial{own},
+	s.table("All members are cut off at once while 20 messages/s are sent; each resumes from its position. "+
+		"centrifuge has its history in memory and checks no token.", []*trial{own, peer},
 		bars{own: {"no gap, loss or duplicate: met"}}, column{"all up to date after ms", 0, func(r result) float64 { return r.Storm.LiveMS }})
 }

@@ -5,6 +5,10 @@ import (
 	"fmt"
 )
 
+// afterFirstPing delays a measurement, because nats-server pings each connection two
+// seconds after it has connected.
+const afterFirstPing = "--warmup 2500ms"
+
 // toEdge connects to the edge of the leaders' region, and measures it alone.
 func toEdge(c *cluster) []string { return c.flags(c.ws[:1], c.edges[:1]) }
 
@@ -16,19 +20,21 @@ func (s *suite) webPeers(detail, load string, more ...string) []*trial {
 func (s *suite) quiet(ctx context.Context) {
 	var trials []*trial
 	for i, name := range []string{"member at the leader's edge", "member at a follower's edge"} {
-		trials = append(trials, s.own(name, usual, "fanout --members 1 --rate 5 --publish-only", func(c *cluster) []string {
+		trials = append(trials, s.own("Barrage, "+name, usual, "fanout --members 1 --rate 5 --publish-only", func(c *cluster) []string {
 			return append(c.flags(c.ws[i:i+1], nil), "--publish-server", c.ws[0])
 		}))
 	}
+	const load = "nats --servers 3 --members 1 --rate 5"
+	trials = append(trials, s.peer("nats-server, member at the publisher's server", 0, load), s.peer("nats-server, member at another server", 0, load, "--remote"))
 	s.inTurns(ctx, trials...)
 	later := trials[1].median(deliveryP50.of) - trials[0].median(deliveryP50.of)
-	s.table("A quiet room (5 messages/s, published at the leader's edge): from publish to delivery.", trials,
+	s.table("A quiet room (5 messages/s, published at the leader's edge): from publish to delivery. "+
+		"nats-server is a cluster of three that stores nothing.", trials,
 		bars{trials[1]: {"p50 " + atMost(later, 5, "ms later")}}, deliveryP50, deliveryP99)
 }
 
 func (s *suite) small(ctx context.Context) {
-	// nats-server pings each connection two seconds after it has connected.
-	load := fmt.Sprintf("--rooms %d --members 10 --warmup 2500ms", s.members)
+	load := fmt.Sprintf("--rooms %d --members 10 %s", s.members, afterFirstPing)
 	own := s.own("Barrage edge, acknowledgement included", fresh, "fanout --rate 1 --publish-only --parallel 256 --encoding json "+load, toEdge)
 	trials := append([]*trial{own}, s.webPeers("", fmt.Sprintf("%s --json --rate %d", load, s.members))...)
 	s.inTurns(ctx, trials...)
@@ -53,16 +59,24 @@ func (s *suite) fanout(ctx context.Context) {
 func (s *suite) scale(ctx context.Context) {
 	const each = 10 // rooms for each edge
 	on := func(edges int, detail, flags string) *trial {
-		return s.own(count(edges, "edge")+", "+count(edges*each, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
+		return s.own("Barrage, "+count(edges, "edge")+", "+count(edges*each, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
 			fmt.Sprintf("fanout --rooms %d --connections %d --members 20 --rate 5 --publish-only --parallel 256 %s", edges*each, edges, flags),
 			func(c *cluster) []string { return c.flags(c.ws, c.edges) })
 	}
-	trials := []*trial{on(1, "", ""), on(10, ", each room on one edge", ""), on(10, ", each room on all edges", "--scatter")}
+	nats := func(servers int, detail, flags string) *trial {
+		return s.peer("nats-server, "+count(servers, "server")+", "+count(servers*each, "room")+detail, 0,
+			fmt.Sprintf("nats --servers %d --rooms %d --members 20 --rate %d %s %s", servers, servers*each, 5*servers*each, afterFirstPing, flags))
+	}
+	trials := []*trial{
+		on(1, "", ""), on(10, ", each room on one edge", ""), on(10, ", each room on all edges", "--scatter"),
+		nats(1, "", ""), nats(10, ", each room on one server", ""), nats(10, ", each room on all servers", "--scatter"),
+	}
 	s.inTurns(ctx, trials...)
 	verdicts := bars{}
-	for _, t := range trials[1:] {
+	for _, t := range trials[1:3] {
 		verdicts[t] = []string{atMost(perDelivery.ratio(t, trials[0]), 1.2, "× one edge's cost")}
 	}
-	s.table("Ten times the members and rooms on ten times the edges: rooms of 20 members with 5 messages/s each; processor time of all edges.",
+	s.table("Ten times the members and rooms on ten times the edges: rooms of 20 members with 5 messages/s each; processor time of all edges. "+
+		"nats-server stores nothing.",
 		trials, verdicts, perDelivery, deliveryP50, deliveryP99)
 }

@@ -64,14 +64,7 @@ func (s *suite) publish(ctx context.Context) {
 	own, peers := s.overRooms(usual), []*trial{s.jetStream(0, 1), s.jetStream(0, 16), s.jetStream(0, 200)}
 	alone := s.saturate(usual, 1, 1)
 	trials := slices.Concat([]*trial{alone}, own, peers)
-	for range s.rounds {
-		for _, t := range trials {
-			if t.peer {
-				s.stopCluster() // its compactions would slow the peer
-			}
-			s.once(ctx, t)
-		}
-	}
+	s.inTurnsAlone(ctx, trials...)
 	verdicts := manyRoomsBars(own, 1.5)
 	verdicts[alone], verdicts[own[0]] = oneRoomBars(alone), oneRoomBars(own[0])
 	verdicts[peers[0]], verdicts[peers[1]] = jetStreamBars(own[0], peers[0]), jetStreamBars(own[1], peers[1])
@@ -80,8 +73,10 @@ func (s *suite) publish(ctx context.Context) {
 
 func (s *suite) shards(ctx context.Context) {
 	own := s.overRooms(setup{shards: 8, edges: nodes})
-	s.inTurns(ctx, own...)
-	s.table("Durable publish with eight shards: "+saturated, own, manyRoomsBars(own, 3), rate, perMessage, ackP50, ackP99)
+	trials := slices.Concat(own, []*trial{s.jetStream(0, 8)})
+	s.inTurnsAlone(ctx, trials...)
+	s.table("Durable publish with eight shards: "+saturated+" A stream is one Raft group, as a shard is.",
+		trials, manyRoomsBars(own, 3), rate, perMessage, ackP50, ackP99)
 }
 
 func (s *suite) single(ctx context.Context) {

@@ -13,12 +13,14 @@ import (
 )
 
 func (s *suite) manyRooms(ctx context.Context) {
-	before := column{"resident KB a room", 2, func(r result) float64 { return r.kb }}
-	after := column{"the same after the restart", 2, func(r result) float64 { return r.kbLater }}
-	ready := column{"ready after s", 1, func(r result) float64 { return r.readySeconds }}
-	own := &trial{name: count(s.rooms, "room"), run: s.fillAndKill}
-	s.inTurns(ctx, own)
-	s.table("A core node with one message in each room. It is a follower, killed right after the last message and started again.", []*trial{own}, bars{own: {
+	before := column{"resident KB a room", 2, func(r result) float64 { return r.KB }}
+	after := column{"the same after the restart", 2, func(r result) float64 { return r.KBLater }}
+	ready := column{"ready after s", 1, func(r result) float64 { return r.ReadySeconds }}
+	own := &trial{name: "Barrage, " + count(s.rooms, "room"), run: s.fillAndKill}
+	peer := s.peer("JetStream, one stream of "+count(s.rooms, "subject"), 0, fmt.Sprintf("jetstream --restart --rooms %d --publishers 4 --outstanding 1024", s.rooms))
+	s.inTurnsAlone(ctx, own, peer)
+	s.table("A core node with one message in each room. It is a follower, killed right after the last message and started again. "+
+		"Unlike a room, a subject has no seq, members or message keys of its own.", []*trial{own, peer}, bars{own: {
 		atMost(own.median(before.of), 1.2, "KB"), atMost(own.median(after.of), 1.2, "KB after the restart"), atMost(own.median(ready.of), 4.5, "s"),
 	}}, before, after, ready)
 }
@@ -44,15 +46,15 @@ func (s *suite) fillAndKill(ctx context.Context) (r result, err error) {
 	if err := fill(ctx, c.tcp[0], s.rooms); err != nil {
 		return r, err
 	}
-	if r.kb, err = perRoom(); err != nil {
+	if r.KB, err = perRoom(); err != nil {
 		return r, err
 	}
 	killed := time.Now()
 	if err := c.restart(ctx, node); err != nil {
 		return r, err
 	}
-	r.kbLater, err = perRoom()
-	r.readySeconds = time.Since(killed).Seconds()
+	r.KBLater, err = perRoom()
+	r.ReadySeconds = time.Since(killed).Seconds()
 	return r, err
 }
 

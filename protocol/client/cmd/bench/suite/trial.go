@@ -27,9 +27,10 @@ type result struct {
 	bench.Report
 	Version string `json:"version"` // of a peer
 
-	// The suite measures these itself.
-	readySeconds float64
-	kb, kbLater  float64
+	// "barrage bench" does not report these; for Barrage, the suite measures them itself.
+	KB           float64 `json:"kb"`
+	KBLater      float64 `json:"kb_after_restart"`
+	ReadySeconds float64 `json:"ready_seconds"`
 }
 
 // A trial is one server under one load: a row of a table.
@@ -59,6 +60,19 @@ func (t *trial) median(of func(result) float64) float64 {
 func (s *suite) inTurns(ctx context.Context, trials ...*trial) {
 	for range s.rounds {
 		for _, t := range trials {
+			s.once(ctx, t)
+		}
+	}
+}
+
+// inTurnsAlone is inTurns for loads that write much. It stops the cluster before a peer
+// runs, because its compactions would slow the peer.
+func (s *suite) inTurnsAlone(ctx context.Context, trials ...*trial) {
+	for range s.rounds {
+		for _, t := range trials {
+			if t.peer {
+				s.stopCluster()
+			}
 			s.once(ctx, t)
 		}
 	}
