@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"strconv"
 	"strings"
 )
 
@@ -14,18 +15,48 @@ var errHelp = errors.New("help requested")
 // commands. usage is the first line of the help, such as "room show [flags] ROOM". rest
 // are the arguments that are not flags. The errors are those of Load.
 func Flags(usage string, opts any, args []string) (rest []string, err error) {
+	return fillFromFlags(usage, "", opts, args, loadFlags)
+}
+
+// LenientFlags is Flags for commands that were released with the rules of package flag. A
+// flag may be repeated, and is then set to each value in turn. Booleans and integers may
+// also be written like 1 and 10_000. about is the help text before the flags. Arguments
+// that are not flags are refused.
+func LenientFlags(usage, about string, opts any, args []string) error {
+	rest, err := fillFromFlags(usage, about, opts, args, loadLeniently)
+	if len(rest) > 0 {
+		return Usagef("%q is not a flag; usage: barrage %s", rest[0], usage)
+	}
+	return err
+}
+
+func loadLeniently(fields []field, flags map[string][]string, origins Origins) (problems []error) {
+	for _, f := range fields {
+		for _, text := range flags[f.flag()] {
+			if b, err := strconv.ParseBool(text); err == nil && f.isBool() {
+				text = strconv.FormatBool(b)
+			} else if n, err := strconv.ParseInt(text, 0, 64); err == nil && f.value.Kind() == reflect.Int {
+				text = strconv.FormatInt(n, 10)
+			}
+			problems = append(problems, loadFlags(fields, map[string][]string{f.flag(): {text}}, origins)...)
+		}
+	}
+	return problems
+}
+
+func fillFromFlags(usage, about string, opts any, args []string, load func([]field, map[string][]string, Origins) []error) ([]string, error) {
 	fields := fieldsOf(opts)
 	flags, rest, err := parseFlags(fields, args)
 	if errors.Is(err, errHelp) {
 		var b strings.Builder
-		fmt.Fprintf(&b, "Usage: barrage %s\n\n", usage)
+		fmt.Fprintf(&b, "Usage: barrage %s\n\n%s", usage, about)
 		appendHelp(&b, fields)
 		return nil, &HelpRequested{b.String()}
 	}
 	var problems []error
 	if err != nil {
 		problems = []error{err}
-	} else if problems = loadFlags(fields, flags, Origins{}); len(problems) == 0 {
+	} else if problems = load(fields, flags, Origins{}); len(problems) == 0 {
 		problems = validate(reflect.ValueOf(opts), "")
 	}
 	if len(problems) > 0 {

@@ -4,9 +4,8 @@
 package bench
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"strings"
@@ -16,51 +15,53 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-const usage = `Usage: barrage bench MODE [flags]
-
-Modes
-  fanout   members listen, publishers send at a steady rate
-  publish  publishers keep a number of messages outstanding: durable throughput
-  idle     members connect, join and wait: processor time and memory per connection
-  storm    members are cut all at once and resume while messages flow
-  soak     SDK clients in every region send messages while you test failures of the
-           servers; it has its own flags: barrage bench soak --help
-
-Flags
-`
-
-// modes are the kinds of benchmarks.
-var modes = map[string]func(*run, context.Context) error{
-	"fanout":  (*run).fanout,
-	"publish": (*run).publish,
-	"idle":    (*run).idle,
-	"storm":   (*run).storm,
+// modes returns the kinds of benchmarks. It is not a variable, because the help of each
+// mode refers to it.
+func modes() *ops.Commands[ops.Run] {
+	mode := func(name string, load func(*run, context.Context) error, help string) ops.Command[ops.Run] {
+		return ops.Command[ops.Run]{Name: name, Help: help, Run: func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+			return runMode(ctx, name, load, args, stdout, stderr)
+		}}
+	}
+	return &ops.Commands[ops.Run]{Of: "bench", Head: "Modes\n", Tail: "\nFlags\n", List: []ops.Command[ops.Run]{
+		mode("fanout", (*run).fanout, "members listen, publishers send at a steady rate"),
+		mode("publish", (*run).publish, "publishers keep a number of messages outstanding: durable throughput"),
+		mode("idle", (*run).idle, "members connect, join and wait: processor time and memory per connection"),
+		mode("storm", (*run).storm, "all members are disconnected at once, and resume while messages flow"),
+		{Name: "soak", Help: "SDK clients in every region send messages while you test failures of the\nservers; it has its own flags: barrage bench soak --help", Run: soak.Command},
+	}}
 }
 
 // Run runs one benchmark. It writes progress and a summary to stderr, and the report as
 // JSON to stdout or to the file named by --json.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if len(args) > 0 && args[0] == "soak" {
-		return soak.Command(ctx, args[1:], stdout, stderr, Tokens)
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+		_, err := parse("MODE", args) // --help lists the flags too
+		return cmp.Or(err, ops.Usagef("name a mode first, such as fanout; see barrage bench --help"))
 	}
-	opt, err := parse(args, stderr)
-	if errors.Is(err, flag.ErrHelp) {
-		return nil
-	}
+	command, args, err := modes().Find(args)
 	if err != nil {
-		return &ops.UsageError{Err: err}
+		return err
+	}
+	return command(ctx, args, stdout, stderr)
+}
+
+func runMode(ctx context.Context, mode string, load func(*run, context.Context) error, args []string, stdout, stderr io.Writer) error {
+	opt, err := parse(mode, args)
+	if err != nil {
+		return err
 	}
 	r, err := newRun(opt, stderr)
 	if err != nil {
 		return err
 	}
 	defer r.close()
-	if err := modes[opt.mode](r, ctx); err != nil {
+	if err := load(r, ctx); err != nil {
 		return fmt.Errorf("bench %s: %w", opt.mode, err)
 	}
 	report := r.report()
 	report.print(stderr)
-	if err := ops.SaveJSON(opt.json, stdout, report); err != nil {
+	if err := ops.SaveJSON(opt.JSON, stdout, report); err != nil {
 		return err
 	}
 	if len(report.Problems) > 0 {
@@ -68,3 +69,6 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	return nil
 }
+
+// Tokens makes the issuer of tokens for soak.Run.
+func Tokens(f soak.TokenFlags) (*soak.Issuer, error) { return soak.NewIssuer(f) }

@@ -282,7 +282,8 @@ func TestIdleNeedsNoPublisher(t *testing.T) {
 
 func mustParse(t *testing.T, args string) options {
 	t.Helper()
-	opt, err := parse(strings.Fields(args), io.Discard)
+	words := strings.Fields(args)
+	opt, err := parse(words[0], words[1:])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,9 +291,11 @@ func mustParse(t *testing.T, args string) options {
 }
 
 func TestUsage(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // so that flags that are accepted by mistake start no load
 	for args, want := range map[string]string{
-		"":                         "choose fanout",
-		"fly":                      "choose fanout",
+		"":                         "name a mode",
+		"fly":                      "use fanout",
 		"fanout --rate 0":          "--rate",
 		"fanout --size 10":         "--size",
 		"fanout --server http://x": "begin with ws://",
@@ -307,9 +310,9 @@ func TestUsage(t *testing.T) {
 		"fanout --token a --token-key b":          "give one of them",
 		"publish --publishers 0":                  "--publishers",
 		"fanout --read-back":                      "--read-back",
-		"fanout --duration " + strconv.Quote("x"): "invalid value",
+		"fanout --duration " + strconv.Quote("x"): "not a duration",
 	} {
-		_, err := parse(strings.Fields(args), io.Discard)
+		err := Run(ended, strings.Fields(args), io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("bench %s: %v; want an error about %s", args, err, want)
 		}
@@ -317,7 +320,13 @@ func TestUsage(t *testing.T) {
 	if opt := mustParse(t, "fanout --server ws://h:1"); opt.servers[0].Path != "/v1/ws" {
 		t.Errorf("path %q; want the default", opt.servers[0].Path)
 	}
-	if opt := mustParse(t, "idle"); opt.publishers != 0 || opt.duration != 10*time.Second {
+	if opt := mustParse(t, "idle"); opt.Publishers != 0 || opt.Duration != 10*time.Second {
 		t.Errorf("idle: %+v", opt)
+	}
+}
+
+func TestFlagsMayBeWrittenAsForPackageFlag(t *testing.T) {
+	if opt := mustParse(t, "publish --rooms 2 -rooms 1_000 --read-back=1"); opt.Rooms != 1000 || !opt.ReadBack {
+		t.Errorf("%+v; want 1000 rooms that are read back", opt)
 	}
 }

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/lean"
@@ -36,8 +34,7 @@ type member struct {
 
 	conn *lean.Conn // set by connect, one call at a time
 
-	mu      sync.Mutex // guards the fields below
-	session *session
+	session atomic.Pointer[session]
 }
 
 // A session is one connection of a member, from its join to its end.
@@ -59,8 +56,8 @@ type session struct {
 func (m *member) connect(ctx context.Context) error {
 	opt := &m.run.opt
 	target := opt.servers[m.number%len(opt.servers)]
-	if opt.scatter {
-		room, place := m.number%opt.rooms, m.number/opt.rooms
+	if opt.Scatter {
+		room, place := m.number%opt.Rooms, m.number/opt.Rooms
 		target = opt.servers[(room+place)%len(opt.servers)]
 	}
 	nc, err := m.run.dialer.Dial(ctx, target, m.number)
@@ -85,21 +82,15 @@ func (m *member) connect(ctx context.Context) error {
 		s.resumes = true
 		join.Epoch, join.Since = epoch, &seq
 	}
-	hello, err := s.frames(
+	hello := s.frames(
 		&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: token, Client: "barrage-bench/1"}}},
 		&wire.ClientFrame{Id: 2, Command: &wire.ClientFrame_Join{Join: join}},
 	)
-	if err != nil {
-		nc.Close()
-		return err
-	}
 	if _, err := nc.Write(hello); err != nil {
 		nc.Close()
 		return err
 	}
-	m.mu.Lock()
-	m.session = s
-	m.mu.Unlock()
+	m.session.Store(s)
 	if m.conn, err = m.run.loop.Add(nc, received, s); err != nil {
 		return err
 	}
@@ -115,32 +106,25 @@ func (m *member) connect(ctx context.Context) error {
 
 // cut ends the member's connection from this side and waits until it has ended.
 func (m *member) cut() {
-	m.mu.Lock()
-	s := m.session
-	m.mu.Unlock()
+	s := m.session.Load()
 	s.expected.Store(true)
 	m.conn.Cut()
 	<-s.ended
 }
 
-func (s *session) frames(frames ...*wire.ClientFrame) ([]byte, error) {
-	var out []byte
+func (s *session) frames(frames ...*wire.ClientFrame) (out []byte) {
+	enc := s.m.run.opt.encoding
 	for _, f := range frames {
-		if s.m.run.opt.encoding == protocol.JSON {
-			out = lean.AppendFrame(out, lean.OpText, protocol.AppendClient(nil, protocol.JSON, f))
-			continue
+		switch frame := protocol.AppendClient(nil, enc, f); {
+		case enc == protocol.JSON:
+			out = lean.AppendFrame(out, lean.OpText, frame)
+		case s.websocket:
+			out = lean.AppendFrame(out, lean.OpBinary, frame)
+		default:
+			out = append(out, frame...)
 		}
-		body, err := proto.Marshal(f)
-		if err != nil {
-			return nil, err
-		}
-		body = protocol.AppendFrame(nil, body)
-		if s.websocket {
-			body = lean.AppendFrame(nil, lean.OpBinary, body)
-		}
-		out = append(out, body...)
 	}
-	return out, nil
+	return out
 }
 
 // Consume implements lean.Handler.
@@ -226,8 +210,8 @@ func (s *session) deliver(field []byte) error {
 }
 
 func (s *session) message(m []byte) error {
-	var d ledger.Delivery
-	known := false
+	var seq uint64
+	var text []byte
 	for len(m) > 0 {
 		num, typ, n := protowire.ConsumeTag(m)
 		if n < 0 {
@@ -239,18 +223,14 @@ func (s *session) message(m []byte) error {
 		}
 		switch num {
 		case fieldSeq:
-			d.Seq, _ = protowire.ConsumeVarint(m)
+			seq, _ = protowire.ConsumeVarint(m)
 		case fieldText:
-			text, _ := protowire.ConsumeBytes(m)
-			d.Publisher, d.N, d.Sent, known = ledger.ParseMarker(text)
+			text, _ = protowire.ConsumeBytes(m)
 		default: // other fields are not needed
 		}
 		m = m[n:]
 	}
-	if !known {
-		d.Publisher = -1 // from another sender; its seq still counts
-	}
-	s.m.batch = append(s.m.batch, d)
+	s.m.batch = append(s.m.batch, ledger.DeliveryOf(seq, text))
 	return nil
 }
 
@@ -270,11 +250,7 @@ func (s *session) control(c *lean.Conn, frame []byte) error {
 	case *wire.ServerFrame_Gap:
 		s.m.track.Gap(body.Gap.GetLast())
 	case *wire.ServerFrame_Heartbeat:
-		ack, err := s.frames(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{}}})
-		if err != nil {
-			return err
-		}
-		return c.Write(ack)
+		return c.Write(s.frames(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{}}}))
 	}
 	return nil
 }
@@ -289,12 +265,7 @@ func (s *session) onJoined(j *wire.Joined) {
 		s.m.track.Gap(g.GetLast())
 	}
 	for _, m := range j.GetMessages() {
-		d := ledger.Delivery{Seq: m.GetSeq()}
-		var known bool
-		if d.Publisher, d.N, d.Sent, known = ledger.ParseMarker([]byte(m.GetText())); !known {
-			d.Publisher = -1
-		}
-		s.m.batch = append(s.m.batch, d)
+		s.m.batch = append(s.m.batch, ledger.DeliveryOf(m.GetSeq(), []byte(m.GetText())))
 	}
 }
 
@@ -319,9 +290,7 @@ func (s *session) Closed(err error) {
 
 // leave ends the member's connection permanently, without counting it as broken.
 func (m *member) leave() {
-	m.mu.Lock()
-	s := m.session
-	m.mu.Unlock()
+	s := m.session.Load()
 	if s != nil {
 		s.expected.Store(true)
 	}

@@ -31,19 +31,15 @@ func scanBatch(dst []ledger.Delivery, frame []byte) []ledger.Delivery {
 	for more {
 		var message []byte
 		message, rest, more = bytes.Cut(rest, start)
-		var d ledger.Delivery
+		var seq uint64
 		for _, digit := range message {
 			if digit < '0' || digit > '9' {
 				break
 			}
-			d.Seq = d.Seq*10 + uint64(digit-'0')
+			seq = seq*10 + uint64(digit-'0')
 		}
 		_, text, _ := bytes.Cut(message, []byte(`,"text":"`))
-		var known bool
-		if d.Publisher, d.N, d.Sent, known = ledger.ParseMarker(text); !known {
-			d.Publisher = -1
-		}
-		dst = append(dst, d)
+		dst = append(dst, ledger.DeliveryOf(seq, text))
 	}
 	return dst
 }

@@ -20,7 +20,7 @@ func (r *run) fanout(ctx context.Context) error {
 	if err := r.open(ctx); err != nil {
 		return err
 	}
-	return r.load(ctx, func(ctx context.Context) { pace(ctx, r.publishers, r.opt.rate*float64(r.opt.rooms)) })
+	return r.load(ctx, func(ctx context.Context) { pace(ctx, r.publishers, r.opt.Rate*float64(r.opt.Rooms)) })
 }
 
 // publish sends as fast as the limit of outstanding messages allows.
@@ -35,7 +35,7 @@ func (r *run) publish(ctx context.Context) error {
 	return r.load(ctx, func(ctx context.Context) {
 		var all sync.WaitGroup
 		for i, c := range r.clients {
-			each := max(1, (r.opt.outstanding+i)/len(r.clients)) // these add up to --outstanding
+			each := max(1, (r.opt.Outstanding+i)/len(r.clients)) // these add up to --outstanding
 			all.Go(func() { saturate(ctx, byClient[c], each) })
 		}
 		all.Wait()
@@ -55,7 +55,7 @@ func (r *run) idle(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(r.stderr, "%6.1fs  %d connected, waiting\n", time.Since(r.began).Seconds(), len(r.members))
-	if err := ledger.Wait(ctx, r.opt.settle+r.opt.duration); err != nil {
+	if err := ledger.Wait(ctx, r.opt.Settle+r.opt.Duration); err != nil {
 		return err
 	}
 	if r.after, err = r.measure(); err != nil {
@@ -81,7 +81,7 @@ func (r *run) measureJoins(ctx context.Context) error {
 	if err := r.open(ctx); err != nil {
 		return err
 	}
-	if err := ledger.Wait(ctx, r.opt.warmup); err != nil {
+	if err := ledger.Wait(ctx, r.opt.Warmup); err != nil {
 		return err
 	}
 	for i, pid := range r.opt.pids {
@@ -103,8 +103,8 @@ func (r *run) storm(ctx context.Context) error {
 	var failed error
 	err := r.load(ctx, func(loading context.Context) {
 		var all sync.WaitGroup
-		all.Go(func() { pace(loading, r.publishers, r.opt.rate*float64(r.opt.rooms)) })
-		if ledger.Wait(loading, r.opt.warmup+r.opt.duration/4) == nil {
+		all.Go(func() { pace(loading, r.publishers, r.opt.Rate*float64(r.opt.Rooms)) })
+		if ledger.Wait(loading, r.opt.Warmup+r.opt.Duration/4) == nil {
 			failed = r.cutAndResume(ctx) // may take longer than the load
 		}
 		all.Wait()

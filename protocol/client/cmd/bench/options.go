@@ -1,130 +1,96 @@
 package bench
 
 import (
-	"flag"
+	"cmp"
 	"fmt"
-	"io"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
+	"github.com/barrage-im/barrage/protocol/client/cmd/bench/soak"
+	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-// options of a run.
+// options are the flags of a run.
 type options struct {
-	mode        string
-	servers     []*url.URL
-	publishTo   []*url.URL // the publishers' servers
-	token       string
-	tokenKey    string
-	tokenID     string
-	prefix      string
-	rooms       int
-	members     int // of each room
-	publishers  int // of each room
-	rate        float64
-	size        int
-	outstanding int
-	readBack    bool
-	publishOnly bool
-	connections int               // of all publishers; 0: by mode
-	encoding    protocol.Encoding // of the members
-	scatter     bool
-	settle      time.Duration
-	duration    time.Duration
-	warmup      time.Duration
-	drain       time.Duration
-	parallel    int
-	spread      int
-	pids        []int
-	json        string
+	Server        string `yaml:"server" help:"URLs of edges (ws, wss, tcp, tcps), separated by commas; connections are spread over them"`
+	PublishServer string `yaml:"publish_server" help:"URLs of edges for the publishers (default --server)"`
+
+	Tokens soak.TokenFlags `yaml:",inline"`
+
+	Prefix      string        `yaml:"room" help:"prefix of the rooms' names (default bench- and a random part)"`
+	Rooms       int           `yaml:"rooms" help:"number of rooms"`
+	Members     int           `yaml:"members" help:"members of each room"`
+	Publishers  int           `yaml:"publishers" help:"publishers of each room; they are members too"`
+	Rate        float64       `yaml:"rate" help:"messages per second and room (fanout, storm)"`
+	Size        int           `yaml:"size" help:"bytes of a message's text"`
+	Outstanding int           `yaml:"outstanding" help:"messages without an answer, over all publishers (publish)"`
+	ReadBack    bool          `yaml:"read_back" help:"publishers read the history after the load instead of listening meanwhile; the rooms' policy must retain all of it (publish)"`
+	PublishOnly bool          `yaml:"publish_only" help:"publishers do not join their rooms, so that only --members receive"`
+	Connections int           `yaml:"connections" help:"connections that the publishers share; each sends to its rooms in turn (0: one for each publisher in publish, else one for 200 rooms)"`
+	Encoding    string        `yaml:"encoding" help:"encoding of the members: proto, or json over WebSocket; publishers use proto"`
+	Scatter     bool          `yaml:"scatter" help:"spread the members of each room evenly over all edges of --server"`
+	Settle      time.Duration `yaml:"settle" help:"time for the servers to release memory, in addition to --duration (idle)"`
+	Duration    time.Duration `yaml:"duration" help:"how long to measure"`
+	Warmup      time.Duration `yaml:"warmup" help:"how long to load before measuring"`
+	Drain       time.Duration `yaml:"drain" help:"how long to wait for what is still on its way at the end"`
+	Parallel    int           `yaml:"parallel" help:"connections to open at the same time"`
+	Spread      int           `yaml:"spread" help:"loopback source addresses to use in turn (127.0.0.2 …), for a server that limits connections per address"`
+	ServerPID   string        `yaml:"server_pid" help:"server processes on this machine, separated by commas, whose CPU and memory to report"`
+	JSON        string        `yaml:"json" help:"file for the report; - is standard output"`
+
+	mode string
+
+	// Validate sets these from the flags.
+	servers   []*url.URL
+	publishTo []*url.URL
+	encoding  protocol.Encoding
+	pids      []int
 }
 
 // defaults differ by mode where one number would make no sense for all.
 func defaults(mode string) options {
 	o := options{
-		mode: mode, rooms: 1, members: 100, publishers: 1, rate: 20, size: 128, outstanding: 256,
-		duration: 10 * time.Second, warmup: 2 * time.Second, drain: 15 * time.Second, parallel: 32,
-		encoding: protocol.Proto, settle: idleSettle,
+		mode: mode, Rooms: 1, Members: 100, Publishers: 1, Rate: 20, Size: 128, Outstanding: 256,
+		Duration: 10 * time.Second, Warmup: 2 * time.Second, Drain: 15 * time.Second, Parallel: 32,
+		Server: "ws://127.0.0.1:8080/v1/ws", Encoding: "proto", JSON: "-", Settle: idleSettle,
 	}
 	switch mode {
 	case "publish":
-		o.rooms, o.members = 16, 0
+		o.Rooms, o.Members = 16, 0
 	case "idle":
-		o.members, o.publishers, o.rate = 1000, 0, 0
+		o.Members, o.Publishers, o.Rate = 1000, 0, 0
 	case "storm":
-		o.members = 1000
+		o.Members = 1000
 	}
 	return o
 }
 
-func parse(args []string, stderr io.Writer) (options, error) {
-	mode := ""
-	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-		mode, args = args[0], args[1:]
-	}
+func parse(mode string, args []string) (options, error) {
 	o := defaults(mode)
-	var servers, publishTo, pids, encoding string
-	flags := flag.NewFlagSet("bench "+mode, flag.ContinueOnError)
-	flags.SetOutput(stderr)
-	flags.Usage = func() {
-		fmt.Fprint(stderr, usage)
-		flags.PrintDefaults()
+	err := ops.LenientFlags("bench "+mode+" [flags]", modes().Help(), &o, args)
+	return o, err
+}
+
+// Validate parses the flags that are lists or names, and checks all flags.
+func (o *options) Validate() (err error) {
+	if o.servers, err = parseServers("--server", o.Server); err != nil {
+		return err
 	}
-	flags.StringVar(&servers, "server", "ws://127.0.0.1:8080/v1/ws", "URLs of edges (ws, wss, tcp, tcps), separated by commas; connections are spread over them")
-	flags.StringVar(&publishTo, "publish-server", "", "URLs of edges for the publishers (default --server)")
-	flags.StringVar(&o.token, "token", "", "token to connect with, the same for all connections")
-	flags.StringVar(&o.tokenKey, "token-key", "", "file with the key to sign a token for each connection: an Ed25519 private key as PEM, or an HS256 secret")
-	flags.StringVar(&o.tokenID, "token-key-id", "", "kid of these tokens")
-	flags.StringVar(&o.prefix, "room", "", "prefix of the rooms' names (default bench- and a random part)")
-	flags.IntVar(&o.rooms, "rooms", o.rooms, "rooms")
-	flags.IntVar(&o.members, "members", o.members, "members of each room")
-	flags.IntVar(&o.publishers, "publishers", o.publishers, "publishers of each room; they are members too")
-	flags.Float64Var(&o.rate, "rate", o.rate, "messages per second and room (fanout, storm)")
-	flags.IntVar(&o.size, "size", o.size, "bytes of a message's text")
-	flags.IntVar(&o.outstanding, "outstanding", o.outstanding, "messages without an answer, over all publishers (publish)")
-	flags.BoolVar(&o.readBack, "read-back", false, "publishers read the history after the load instead of listening meanwhile; the rooms' policy must retain all of it (publish)")
-	flags.BoolVar(&o.publishOnly, "publish-only", false, "publishers do not join their rooms, so that only --members receive")
-	flags.IntVar(&o.connections, "connections", 0, "connections that the publishers share; each sends to its rooms in turn (default: one for each publisher in publish, else one for 200 rooms)")
-	flags.StringVar(&encoding, "encoding", "proto", "encoding of the members: proto, or json over WebSocket; publishers use proto")
-	flags.BoolVar(&o.scatter, "scatter", false, "spread the members of each room evenly over all edges of --server")
-	flags.DurationVar(&o.settle, "settle", o.settle, "time for the servers to release memory, in addition to --duration (idle)")
-	flags.DurationVar(&o.duration, "duration", o.duration, "how long to measure")
-	flags.DurationVar(&o.warmup, "warmup", o.warmup, "how long to load before measuring")
-	flags.DurationVar(&o.drain, "drain", o.drain, "how long to wait for what is still on its way at the end")
-	flags.IntVar(&o.parallel, "parallel", o.parallel, "connections to open at the same time")
-	flags.IntVar(&o.spread, "spread", 0, "loopback source addresses to use in turn (127.0.0.2 …), for a server that limits connections per address")
-	flags.StringVar(&pids, "server-pid", "", "server processes on this machine, separated by commas, whose CPU and memory to report")
-	flags.StringVar(&o.json, "json", "-", "file for the report; - is standard output")
-	if err := flags.Parse(args); err != nil {
-		return o, err
+	if o.publishTo, err = parseServers("--publish-server", cmp.Or(o.PublishServer, o.Server)); err != nil {
+		return err
 	}
-	if modes[mode] == nil {
-		flags.Usage()
-		return o, fmt.Errorf("mode %q: choose fanout, publish, idle or storm", mode)
+	if o.pids, err = parsePIDs(o.ServerPID); err != nil {
+		return err
 	}
-	if flags.NArg() > 0 {
-		return o, fmt.Errorf("%q is not a flag; try: barrage bench --help", flags.Arg(0))
+	if o.encoding, err = parseEncoding(o.Encoding, o.servers); err != nil {
+		return err
 	}
-	var err error
-	if o.servers, err = parseServers("--server", servers); err != nil {
-		return o, err
-	}
-	if o.publishTo = o.servers; publishTo != "" {
-		if o.publishTo, err = parseServers("--publish-server", publishTo); err != nil {
-			return o, err
-		}
-	}
-	if o.pids, err = parsePIDs(pids); err != nil {
-		return o, err
-	}
-	if o.encoding, err = parseEncoding(encoding, o.servers); err != nil {
-		return o, err
-	}
-	return o, o.check()
+	return o.check()
 }
 
 func parseEncoding(name string, servers []*url.URL) (protocol.Encoding, error) {
@@ -145,7 +111,7 @@ func parseEncoding(name string, servers []*url.URL) (protocol.Encoding, error) {
 func isWebSocket(u *url.URL) bool { return u.Scheme == "ws" || u.Scheme == "wss" }
 
 // publishersJoin reports whether publishers receive their rooms' messages during the load.
-func (o *options) publishersJoin() bool { return !o.readBack && !o.publishOnly }
+func (o *options) publishersJoin() bool { return !o.ReadBack && !o.PublishOnly }
 
 func parseServers(flag, text string) ([]*url.URL, error) {
 	var list []*url.URL
@@ -184,31 +150,29 @@ func parsePIDs(text string) ([]int, error) {
 }
 
 func (o *options) check() error {
-	all := o.rooms * o.publishers
-	fewest := max(o.publishers, (all+protocol.MaxRooms-1)/protocol.MaxRooms)
+	all := o.Rooms * o.Publishers
+	fewest := max(o.Publishers, (all+protocol.MaxRooms-1)/protocol.MaxRooms)
 	switch {
-	case o.rooms < 1:
-		return fmt.Errorf("--rooms %d: at least 1", o.rooms)
-	case o.members < 0 || o.publishers < 0 || o.outstanding < 1 || o.parallel < 1:
-		return fmt.Errorf("--members, --publishers, --outstanding and --parallel must not be negative")
-	case o.mode != "idle" && o.publishers == 0:
+	case !utf8.ValidString(o.Prefix) || !utf8.ValidString(o.Tokens.Token):
+		return fmt.Errorf("--room and --token must be valid UTF-8")
+	case o.Rooms < 1:
+		return fmt.Errorf("--rooms %d: at least 1", o.Rooms)
+	case o.Outstanding < 1 || o.Parallel < 1:
+		return fmt.Errorf("--outstanding and --parallel must be at least 1")
+	case o.mode != "idle" && o.Publishers == 0:
 		return fmt.Errorf("--publishers 0: %s needs at least 1", o.mode)
-	case o.mode != "idle" && o.mode != "publish" && o.rate <= 0:
-		return fmt.Errorf("--rate %v: must be above 0", o.rate)
-	case o.size < ledger.MarkerSize || o.size > protocol.MaxMessage:
-		return fmt.Errorf("--size %d: between %d and %d, since every message carries a marker", o.size, ledger.MarkerSize, protocol.MaxMessage)
-	case o.rooms*o.publishers > 0xffff:
-		return fmt.Errorf("%d publishers: at most %d", o.rooms*o.publishers, 0xffff)
-	case o.readBack && (o.mode != "publish" || o.members > 0):
+	case o.mode != "idle" && o.mode != "publish" && o.Rate <= 0:
+		return fmt.Errorf("--rate %v: must be above 0", o.Rate)
+	case o.Size < ledger.MarkerSize || o.Size > protocol.MaxMessage:
+		return fmt.Errorf("--size %d: between %d and %d, since every message carries a marker", o.Size, ledger.MarkerSize, protocol.MaxMessage)
+	case o.Rooms*o.Publishers > 0xffff:
+		return fmt.Errorf("%d publishers: at most %d", o.Rooms*o.Publishers, 0xffff)
+	case o.ReadBack && (o.mode != "publish" || o.Members > 0):
 		return fmt.Errorf("--read-back: only publish without --members can read after the load")
-	case o.publishOnly && o.members == 0:
+	case o.PublishOnly && o.Members == 0:
 		return fmt.Errorf("--publish-only: nobody would check the messages; add --members, or use --read-back instead")
-	case o.connections != 0 && (o.connections < fewest || o.connections > all):
-		return fmt.Errorf("--connections %d: between %d and %d, since each has the publishers of 1 to %d different rooms", o.connections, fewest, all, protocol.MaxRooms)
-	case o.settle < 0:
-		return fmt.Errorf("--settle %v: must not be negative", o.settle)
-	case o.token != "" && o.tokenKey != "":
-		return fmt.Errorf("--token and --token-key: give one of them")
+	case o.Connections != 0 && (o.Connections < fewest || o.Connections > all):
+		return fmt.Errorf("--connections %d: between %d and %d, since each has the publishers of 1 to %d different rooms", o.Connections, fewest, all, protocol.MaxRooms)
 	}
-	return nil
+	return o.Tokens.Check()
 }

@@ -47,7 +47,7 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 		Token:          func(context.Context) (string, error) { return r.tokens.Issue(fmt.Sprintf("bench-p%d", n)) },
 		Client:         "barrage-bench/1",
 		PublishTimeout: publishTimeout,
-		MaxPending:     max(r.opt.outstanding*2, 4*protocol.MaxOutstanding),
+		MaxPending:     max(r.opt.Outstanding*2, 4*protocol.MaxOutstanding),
 	})
 	if err != nil {
 		return fmt.Errorf("connect publisher %d: %w", n, reachable(err, "--server"))
@@ -91,12 +91,8 @@ func (p *publisher) readAll(ctx context.Context) error {
 func (p *publisher) receive(messages []client.Message) {
 	p.batch = p.batch[:0]
 	for _, m := range messages {
-		d := ledger.Delivery{Seq: m.Seq}
-		var known bool
-		if d.Publisher, d.N, d.Sent, known = ledger.ParseMarker([]byte(m.Text)); !known {
-			d.Publisher = -1
-		}
-		if p.run.opt.readBack {
+		d := ledger.DeliveryOf(m.Seq, []byte(m.Text))
+		if p.run.opt.ReadBack {
 			d.Sent = 0 // the time of reading does not show the latency
 		}
 		p.batch = append(p.batch, d)
@@ -110,7 +106,7 @@ func (p *publisher) gap(g client.Gap) { p.track.Gap(g.Last) }
 // called when the result is recorded.
 func (p *publisher) send(due int64, done func()) {
 	n := p.run.ledger.Sent(p.id)
-	p.text = ledger.AppendMessage(p.text[:0], p.id, n, due, p.run.opt.size)
+	p.text = ledger.AppendMessage(p.text[:0], p.id, n, due, p.run.opt.Size)
 	answered := func(_ client.Ack, err error) {
 		p.record(n, due, err)
 		if done != nil {
@@ -157,4 +153,4 @@ func saturate(ctx context.Context, publishers []*publisher, outstanding int) {
 }
 
 // roomName is the room with number i.
-func (r *run) roomName(i int) string { return fmt.Sprintf("%s%d", r.opt.prefix, i) }
+func (r *run) roomName(i int) string { return fmt.Sprintf("%s%d", r.opt.Prefix, i) }

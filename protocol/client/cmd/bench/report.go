@@ -49,13 +49,13 @@ type Report struct {
 func (r *run) report() Report {
 	o := &r.opt
 	rep := Report{
-		Mode: o.mode, Began: r.began.UTC(), Rooms: o.rooms, Members: o.members, Publishers: o.publishers,
-		Connections: len(r.members) + len(r.clients), Rate: o.rate, Size: o.size, CPUs: runtime.NumCPU(),
-		Seconds: r.after.at.Sub(r.before.at).Seconds(), UnmeasuredSeconds: o.warmup.Seconds(),
+		Mode: o.mode, Began: r.began.UTC(), Rooms: o.Rooms, Members: o.Members, Publishers: o.Publishers,
+		Connections: len(r.members) + len(r.clients), Rate: o.Rate, Size: o.Size, CPUs: runtime.NumCPU(),
+		Seconds: r.after.at.Sub(r.before.at).Seconds(), UnmeasuredSeconds: o.Warmup.Seconds(),
 		Account: r.ledger.Close(), Storm: r.recovery,
 	}
 	if o.mode == "publish" {
-		rep.Rate, rep.Outstanding = 0, o.outstanding
+		rep.Rate, rep.Outstanding = 0, o.Outstanding
 	}
 	for _, c := range r.clients {
 		rep.RateLimited += c.RateLimited()

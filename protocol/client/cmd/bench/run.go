@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/lean"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
+	"github.com/barrage-im/barrage/protocol/client/cmd/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
@@ -24,7 +25,7 @@ const readers = 4
 // A run is one benchmark from the first connection to the report.
 type run struct {
 	opt    options
-	tokens *issuer
+	tokens *soak.Issuer
 	stderr io.Writer
 	ledger *ledger.Ledger
 	loop   *lean.Loop
@@ -55,10 +56,11 @@ type span struct {
 }
 
 func newRun(opt options, stderr io.Writer) (*run, error) {
-	if opt.prefix == "" {
-		opt.prefix = "bench-" + rand.Text()[:6] + "-"
+	if opt.Prefix == "" {
+		opt.Prefix = "bench-" + rand.Text()[:6] + "-"
 	}
-	tokens, err := newIssuer(opt, opt.prefix+"*")
+	opt.Tokens.Rooms = opt.Prefix + "*"
+	tokens, err := soak.NewIssuer(opt.Tokens)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +70,7 @@ func newRun(opt options, stderr io.Writer) (*run, error) {
 	}
 	return &run{
 		opt: opt, tokens: tokens, stderr: stderr, ledger: ledger.New(), loop: loop,
-		dialer: lean.Dialer{Spread: opt.spread}, began: time.Now(),
+		dialer: lean.Dialer{Spread: opt.Spread}, began: time.Now(),
 	}, nil
 }
 
@@ -85,18 +87,18 @@ func (r *run) close() {
 // open opens the accounts, then connects the members, then the publishers, so that every
 // member receives every message.
 func (r *run) open(ctx context.Context) error {
-	for range r.opt.publishers {
-		for room := range r.opt.rooms {
+	for range r.opt.Publishers {
+		for room := range r.opt.Rooms {
 			r.publishers = append(r.publishers, &publisher{run: r, id: r.ledger.Publisher(room)})
 		}
 	}
-	for n := range r.opt.rooms * r.opt.members {
-		room := n % r.opt.rooms
+	for n := range r.opt.Rooms * r.opt.Members {
+		room := n % r.opt.Rooms
 		r.members = append(r.members, &member{run: r, number: n, room: r.roomName(room), track: r.ledger.Member(room)})
 	}
 	for i, p := range r.publishers {
-		if r.opt.publishersJoin() || r.opt.readBack && i < r.opt.rooms {
-			p.track = r.ledger.Member(i % r.opt.rooms)
+		if r.opt.publishersJoin() || r.opt.ReadBack && i < r.opt.Rooms {
+			p.track = r.ledger.Member(i % r.opt.Rooms)
 		}
 	}
 	if err := r.each(ctx, r.members, "connected", (*member).connect); err != nil {
@@ -106,7 +108,7 @@ func (r *run) open(ctx context.Context) error {
 		n := r.nextClient(first)
 		rooms := make([]string, n)
 		for i := range rooms {
-			rooms[i] = r.roomName((first + i) % r.opt.rooms)
+			rooms[i] = r.roomName((first + i) % r.opt.Rooms)
 		}
 		if err := r.openClient(ctx, len(r.clients), rooms, r.publishers[first:first+n]); err != nil {
 			return err
@@ -119,12 +121,12 @@ func (r *run) open(ctx context.Context) error {
 // nextClient returns how many publishers, from first on, share the next connection.
 func (r *run) nextClient(first int) int {
 	switch {
-	case r.opt.connections > 0:
-		return (len(r.publishers) - first) / (r.opt.connections - len(r.clients))
+	case r.opt.Connections > 0:
+		return (len(r.publishers) - first) / (r.opt.Connections - len(r.clients))
 	case r.opt.mode == "publish":
 		return 1
 	default:
-		return min(roomsPerClient, r.opt.rooms-first%r.opt.rooms)
+		return min(roomsPerClient, r.opt.Rooms-first%r.opt.Rooms)
 	}
 }
 
@@ -140,7 +142,7 @@ func reachable(err error, flag string) error {
 // each calls do for every member, a few at a time, and shows the progress.
 func (r *run) each(ctx context.Context, members []*member, verb string, do func(*member, context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(r.opt.parallel)
+	group.SetLimit(r.opt.Parallel)
 	shown := time.Now()
 	for i, m := range members {
 		if ctx.Err() != nil {
@@ -167,13 +169,13 @@ func (r *run) load(ctx context.Context, send func(context.Context)) error {
 	var senders sync.WaitGroup
 	senders.Go(func() { send(loading) })
 	progress := r.showProgress(loading)
-	err := ledger.Wait(ctx, r.opt.warmup)
+	err := ledger.Wait(ctx, r.opt.Warmup)
 	r.ledger.MeasureFrom(ledger.Now())
 	if err == nil {
 		r.before, err = r.measure()
 	}
 	if err == nil {
-		err = ledger.Wait(ctx, r.opt.duration)
+		err = ledger.Wait(ctx, r.opt.Duration)
 	}
 	if err == nil {
 		r.after, err = r.measure()
@@ -181,7 +183,7 @@ func (r *run) load(ctx context.Context, send func(context.Context)) error {
 	stop()
 	senders.Wait()
 	<-progress
-	if err == nil && r.opt.readBack {
+	if err == nil && r.opt.ReadBack {
 		err = r.readBack(ctx)
 	}
 	if err != nil {
@@ -199,7 +201,7 @@ func (r *run) readBack(ctx context.Context) error {
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
-	for _, p := range r.publishers[:r.opt.rooms] {
+	for _, p := range r.publishers[:r.opt.Rooms] {
 		group.Go(func() error { return p.readAll(ctx) })
 	}
 	return group.Wait()
@@ -207,7 +209,7 @@ func (r *run) readBack(ctx context.Context) error {
 
 // settle waits until done returns true, or until --drain has passed.
 func (r *run) settle(ctx context.Context, done func() bool) error {
-	for deadline := time.Now().Add(r.opt.drain); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(r.opt.Drain); time.Now().Before(deadline); {
 		if done() {
 			// A duplicate would follow the last message: wait a moment for it.
 			return ledger.Wait(ctx, 200*time.Millisecond)

@@ -96,3 +96,11 @@ func TestSoakRefusesWhatItCannotDo(t *testing.T) {
 		}
 	}
 }
+
+func TestEachServerFlagOfSoakIsARegion(t *testing.T) {
+	service := clienttest.New()
+	report, err := soakAt(t, serve(t, service), "--clients 2 --duration 200ms --server "+serve(t, service)+","+serve(t, service))
+	if err != nil || len(report.Regions) != 2 {
+		t.Errorf("%v: %+v; want two regions", err, report)
+	}
+}

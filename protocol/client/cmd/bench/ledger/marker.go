@@ -40,6 +40,16 @@ func ParseMarker(text []byte) (publisher int, n uint32, sent int64, ok bool) {
 	return int(p), uint32(c), int64(t), true
 }
 
+// DeliveryOf returns the Delivery of a message. A text without a marker is from another
+// sender: its Publisher is -1, and only its seq counts.
+func DeliveryOf(seq uint64, text []byte) Delivery {
+	publisher, n, sent, ok := ParseMarker(text)
+	if !ok {
+		publisher = -1
+	}
+	return Delivery{Seq: seq, Publisher: publisher, N: n, Sent: sent}
+}
+
 func appendHex(dst []byte, v uint64, digits int) []byte {
 	for shift := (digits - 1) * 4; shift >= 0; shift -= 4 {
 		dst = append(dst, hexDigits[v>>shift&0xf])

@@ -16,18 +16,15 @@ type Config struct {
 	Room     string
 	Duration time.Duration
 	TLS      *tls.Config
-	Tokens   Tokens
+	Tokens   *Issuer
 }
 
 // Run sends messages until the time is over or ctx ends. It calls beside when every
 // client has joined its room. It returns when both have ended.
 func Run(ctx context.Context, cfg Config, beside func()) (*Report, error) {
 	opt := options{
-		endpoints: cfg.Regions, clients: cfg.Clients * len(cfg.Regions), rooms: 1, rate: cfg.Rate, prefix: cfg.Room,
-		duration: cfg.Duration, patience: defaultPatience, tls: cfg.TLS, tokens: cfg.Tokens, beside: beside,
-	}
-	for _, urls := range cfg.Regions {
-		opt.servers = append(opt.servers, urls[0])
+		Regions: regions{cfg.Regions}, Clients: cfg.Clients * len(cfg.Regions), Rooms: 1, Rate: cfg.Rate, Prefix: cfg.Room,
+		Duration: cfg.Duration, Patience: defaultPatience, tls: cfg.TLS, issuer: cfg.Tokens, beside: beside,
 	}
 	return account(ctx, opt, io.Discard)
 }

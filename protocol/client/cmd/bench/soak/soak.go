@@ -114,13 +114,13 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 	r := &run{opt: opt, stderr: stderr, begin: time.Now()}
 	r.record = history.NewRecorder(func() int64 { return int64(time.Since(r.begin)) })
 	defer r.close()
-	for _, s := range opt.servers {
-		r.homes = append(r.homes, &home{server: s, times: hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)})
+	for _, urls := range opt.Regions.urls {
+		r.homes = append(r.homes, &home{server: urls[0], times: hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)})
 	}
 	if err := r.enter(ctx); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), len(r.members), opt.rooms, len(opt.servers))
+	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), len(r.members), opt.Rooms, len(opt.Regions.urls))
 	if opt.beside != nil {
 		var beside sync.WaitGroup
 		beside.Go(opt.beside)
@@ -134,8 +134,8 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 	defer cancel()
 	r.finish(end)
 	report := r.report(elapsed)
-	if opt.keep != "" {
-		if err := r.save(opt.keep); err != nil {
+	if opt.History != "" {
+		if err := r.save(opt.History); err != nil {
 			return report, err
 		}
 	}
@@ -156,10 +156,10 @@ func (r *run) close() {
 
 // enter connects every client and joins it to its room.
 func (r *run) enter(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, r.opt.patience)
+	ctx, cancel := context.WithTimeout(ctx, r.opt.Patience)
 	defer cancel()
-	r.members = make([]*member, r.opt.clients)
-	errs := make([]error, r.opt.clients)
+	r.members = make([]*member, r.opt.Clients)
+	errs := make([]error, r.opt.Clients)
 	gate := make(chan struct{}, 16)
 	var all sync.WaitGroup
 	for i := range r.members {
@@ -174,12 +174,12 @@ func (r *run) enter(ctx context.Context) error {
 }
 
 func (r *run) member(ctx context.Context, i int) (*member, error) {
-	n := len(r.opt.servers)
-	m := &member{run: r, home: r.homes[i%n], name: fmt.Sprintf("soak-%d", i), room: fmt.Sprintf("%s%d", r.opt.prefix, i/n%r.opt.rooms)}
-	endpoints := slices.Concat(r.opt.endpoints[i%n:], r.opt.endpoints[:i%n])
+	n := len(r.opt.Regions.urls)
+	m := &member{run: r, home: r.homes[i%n], name: fmt.Sprintf("soak-%d", i), room: fmt.Sprintf("%s%d", r.opt.Prefix, i/n%r.opt.Rooms)}
+	endpoints := slices.Concat(r.opt.Regions.urls[i%n:], r.opt.Regions.urls[:i%n])
 	conn, err := client.Dial(ctx, client.Config{
 		Endpoints: slices.Concat(endpoints...), TLS: r.opt.tls, PublishTimeout: protocol.MaxPublishTimeout,
-		Token:   func(context.Context) (string, error) { return r.opt.tokens.Issue(m.name) },
+		Token:   func(context.Context) (string, error) { return r.opt.issuer.Issue(m.name) },
 		OnState: m.state,
 	})
 	if err != nil {
@@ -239,7 +239,7 @@ func (r *run) wrong(format string, args ...any) {
 
 // talk publishes at the configured rate until the time is over.
 func (r *run) talk(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, r.opt.duration)
+	ctx, cancel := context.WithTimeout(ctx, r.opt.Duration)
 	defer cancel()
 	now := time.Now()
 	for _, h := range r.homes {
@@ -247,7 +247,7 @@ func (r *run) talk(ctx context.Context) {
 	}
 	progress := time.NewTicker(time.Second)
 	defer progress.Stop()
-	ticks := time.NewTicker(time.Duration(float64(time.Second) / (r.opt.rate * float64(r.opt.rooms))))
+	ticks := time.NewTicker(time.Duration(float64(time.Second) / (r.opt.Rate * float64(r.opt.Rooms))))
 	defer ticks.Stop()
 	for i := 0; ; {
 		select {
@@ -392,7 +392,7 @@ func poll(ctx context.Context, done func() bool) bool {
 func (r *run) report(elapsed time.Duration) *Report {
 	checked := history.Check(r.record.Events())
 	rep := &Report{
-		Seconds: elapsed.Seconds(), Clients: len(r.members), Rooms: r.opt.rooms,
+		Seconds: elapsed.Seconds(), Clients: len(r.members), Rooms: r.opt.Rooms,
 		Sent: r.sent.Load(), Acknowledged: r.acked.Load(), Delivered: r.delivered.Load(),
 		Reconnects: r.reconnects.Load(), Moves: r.moves.Load(), Errors: []string{}, Broken: []string{},
 	}

@@ -1,0 +1,72 @@
+package soak
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// tokenLife is longer than any run.
+const tokenLife = 24 * time.Hour
+
+// TokenFlags are the flags for making tokens.
+type TokenFlags struct {
+	Token string `yaml:"token" help:"token to connect with, the same for all connections"`
+	Key   string `yaml:"token_key" help:"file with the key to sign a token for each connection: an Ed25519 private key as PEM, or an HS256 secret"`
+	KeyID string `yaml:"token_key_id" help:"kid of these tokens"`
+	Rooms string // pattern of the rooms that signed tokens allow; not a flag
+}
+
+// Check returns an error if the flags contradict each other.
+func (f TokenFlags) Check() error {
+	if f.Token != "" && f.Key != "" {
+		return errors.New("--token and --token-key: give one of them")
+	}
+	return nil
+}
+
+// An Issuer makes the tokens for connections: the same token for all, a signed one for
+// each user, or an anonymous one with the user's name. Without the name, an edge would
+// treat every connection as a new user, and a publish that is retried on the next
+// connection as a new message.
+type Issuer struct {
+	flags     TokenFlags
+	key       any
+	algorithm string
+}
+
+// NewIssuer makes an Issuer. It reads the key file, if the flags name one.
+func NewIssuer(f TokenFlags) (*Issuer, error) {
+	t := &Issuer{flags: f}
+	if f.Key == "" {
+		return t, nil
+	}
+	text, err := os.ReadFile(f.Key)
+	if err != nil {
+		return nil, fmt.Errorf("--token-key: %w", err)
+	}
+	if t.key, t.algorithm, err = token.ParsePrivate(text); err != nil {
+		return nil, fmt.Errorf("--token-key %s: %w", f.Key, err)
+	}
+	return t, nil
+}
+
+// Issue makes a user's token.
+func (t *Issuer) Issue(user string) (string, error) {
+	switch {
+	case t.key != nil:
+	case t.flags.Token != "":
+		return t.flags.Token, nil
+	default:
+		return "anonymous:" + user, nil
+	}
+	return token.Sign(token.Claims{
+		RegisteredClaims: jwt.RegisteredClaims{Subject: user, ExpiresAt: jwt.NewNumericDate(time.Now().Add(tokenLife))},
+		Rooms:            []token.Grant{{Pattern: t.flags.Rooms, Verbs: []string{token.Join, token.Publish, token.History}}},
+	}, t.algorithm, t.key, t.flags.KeyID)
+}
