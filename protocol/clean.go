@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// CleanName makes a valid display name from the name in a directory. It never fails,
+// CleanName makes a valid display name from the name in a user directory. It never fails,
 // because users cannot change what their directory says. White space of any kind becomes
 // single spaces between words, unprintable characters are removed, and a name that is too
 // long is cut after the last whole character that fits into MaxName. Joiners and
@@ -29,7 +29,7 @@ const (
 	zeroWidthNonJoiner = '\u200c' // separates letters that would otherwise be joined, as in Persian
 	blackFlag          = '\U0001f3f4'
 	cancelTag          = '\U000e007f'
-	maxFlagTags        = 6 // a country and its part, such as gbeng
+	maxFlagTags        = 6 // a country and its subdivision, such as gbeng
 )
 
 // flagTags returns how many bytes after a black flag turn it into another flag, such as
@@ -54,7 +54,7 @@ type cleaner struct {
 	out    []byte
 	begin  int    // start of the last visible character in out
 	space  bool   // white space has followed it
-	joiner string // or a joiner, which is kept only between two characters
+	joiner string // a joiner has followed it; kept only between two characters
 	marks  int    // combining marks in a row
 	region bool   // the last code point is the first half of a flag
 	full   bool

@@ -131,8 +131,8 @@ func FromWire(e *wire.Error) *Error {
 	}
 }
 
-// appendFrameHead appends all that comes before the body of a frame: the frame's length,
-// its id unless that is 0, and the tag and size of the body.
+// appendFrameHead appends everything that comes before the body of a frame: the frame's
+// length, its id unless that is 0, and the tag and size of the body.
 func appendFrameHead(dst []byte, id, tag uint64, size int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(numberLen(id)+protowire.SizeVarint(tag)+protowire.SizeBytes(size)))
 	dst = appendNumber(dst, idTag, id)

@@ -12,7 +12,7 @@ type Encoding uint8
 // The encodings.
 const (
 	Proto Encoding = iota // protobuf, each frame preceded by its length
-	JSON                  // one JSON object a line
+	JSON                  // one JSON object per line
 )
 
 func (e Encoding) String() string {

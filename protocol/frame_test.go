@@ -104,7 +104,7 @@ func TestWhatClientsMustNotSend(t *testing.T) {
 }
 
 // Invalid content in a well-formed frame must fail only its command and not end the
-// connection. The frame beside the error identifies the command.
+// connection. The frame that is returned with the error identifies the command.
 func TestAnUnusableCommandKeepsItsID(t *testing.T) {
 	publish := func(rest string) string { return `{"id":7,"publish":{"room":"lobby","order":3,` + rest + `}}` }
 	for why, c := range map[string]struct {

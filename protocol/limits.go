@@ -9,7 +9,7 @@ import "time"
 // in the edge's configuration, but none can be raised above these values.
 const (
 	// MaxClientFrame bounds a frame from a client, in bytes. It holds one message of
-	// MaxMessage with room for names and a token, and keeps the memory small that an
+	// MaxMessage with room for names and a token, and limits the memory that an
 	// unauthenticated client can use.
 	MaxClientFrame = 64 << 10
 	// MaxServerFrame bounds a frame to a client, in bytes. A batch, a history

@@ -23,11 +23,11 @@ const (
 // RecordMark is a record's mark. It is zero for a plain message.
 type RecordMark struct {
 	Retracts uint64 // the seq of the earlier message that this one retracts
-	Gone     string // why the message has no content; empty: it has
+	Gone     string // why the message has no content; empty if it has content
 	Shadow   bool   // visible only to its sender and moderators
-	// Purge is the user whose earlier messages this one retracts, all of them. Retracts is
-	// then one of them, or the message's own seq: readers that do not know Purge must not
-	// take the reason for an ordinary message.
+	// Purge is the user whose earlier messages are all retracted by this one. Retracts is
+	// then the seq of one of them, or the message's own seq, so that readers that do not
+	// know Purge do not mistake the reason for an ordinary message.
 	Purge string
 	// Moderator: its sender was a moderator or an owner. A shadow message never has this mark.
 	Moderator bool

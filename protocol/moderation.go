@@ -109,9 +109,9 @@ func CheckModerate(action, user string, seq, durationMS uint64, reason string) e
 	return nil
 }
 
-// CheckModeration is CheckModerate for a command that may have purge: then it also removes
-// everything that its user has written. Only a ban can, and its seq may name the message
-// that made the moderator act.
+// CheckModeration is CheckModerate for a command with the option purge, which also
+// removes everything that the user has written. Only a ban may have this option. Its seq
+// may then name the message that made the moderator act.
 func CheckModeration(action, user string, purge bool, seq, durationMS uint64, reason string) error {
 	if !purge {
 		return CheckModerate(action, user, seq, durationMS, reason)

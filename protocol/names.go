@@ -9,19 +9,19 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// maxMarks bounds combining marks in a row. Written languages need up to four; longer
-// rows only cover the neighbouring lines.
+// maxMarks bounds consecutive combining marks. Written languages need up to four; more
+// only overlap the neighbouring lines.
 const maxMarks = 4
 
 const (
 	roomPunctuation = "-_.:~@+="
-	// userPunctuation has more signs, because identity providers use them in ids:
+	// userPunctuation allows more characters, because identity providers use them in ids:
 	// "auth0|…", mail addresses with an apostrophe, base64 and SPIFFE ids with "/",
 	// DOMAIN\user, guests of Entra with "#EXT#", and "!" between the parts of a
 	// persistent id of SAML.
 	userPunctuation = roomPunctuation + `|'/\!#`
-	// userBegins are the signs that a user id may begin with. They occur in base64 from
-	// id generators, in telephone numbers and in Matrix ids.
+	// userBegins are the punctuation characters that a user id may begin with. They occur
+	// in base64 from id generators, in telephone numbers and in Matrix ids.
 	userBegins = "_-+@/"
 	// processes is the prefix of the names of Barrage processes in the audit log (package
 	// pki). User ids must not begin with it, so that no user can pass for a process.
@@ -114,7 +114,7 @@ func CheckKind[T string | []byte](kind T) error {
 }
 
 // checkName returns what is wrong with a name, or "". Its cost is bounded by limit,
-// however long name is. begins are the signs that the name may begin with, besides
+// however long name is. begins are the characters that the name may begin with, besides
 // letters and digits.
 func checkName(name string, limit int, punctuation, begins string) string {
 	switch {
@@ -148,8 +148,8 @@ func checkName(name string, limit int, punctuation, begins string) string {
 	return ""
 }
 
-// countMarks returns how many combining marks in a row end with r, if there were before
-// of them already.
+// countMarks returns the number of consecutive combining marks up to and including r.
+// before is that number for the previous character.
 func countMarks(before int, r rune) int {
 	if r >= utf8.RuneSelf && unicode.IsMark(r) {
 		return before + 1

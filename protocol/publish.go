@@ -11,8 +11,8 @@ import (
 )
 
 // Publishes and their acknowledgements are most of the traffic between clients and edges.
-// This file reads and writes both without building a protobuf message. A frame that does
-// not have the usual form is left to DecodeClient and DecodeServer.
+// This file reads and writes both by hand, without the protobuf library's reflection. A
+// frame that does not have the usual form is left to DecodeClient and DecodeServer.
 
 // A Publish is a publish command. Its byte slices are parts of the frame that it was
 // decoded from.

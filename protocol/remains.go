@@ -32,8 +32,8 @@ func remains(enc Encoding, frame []byte) *wire.ClientFrame {
 	return f
 }
 
-// remainsJSON reads a frame that checkJSON found whole. Fields that cannot be read stay
-// zero.
+// remainsJSON reads a frame that checkJSON found to be well formed. Fields that cannot be
+// read stay zero.
 func remainsJSON(frame []byte) (id uint64, room string, order uint64, publish bool) {
 	var top, command map[string]json.RawMessage // maps, because struct fields match names in any case
 	_ = json.Unmarshal(frame, &top)

@@ -75,15 +75,16 @@ func SampleRecords(records []byte, keep, size int) (Sample, error) {
 	return s, err
 }
 
-// essential reports whether every sample has the record. A purge has Retracts too.
+// essential reports whether every sample must include the record. A purge has Retracts
+// too.
 func (m *RecordMark) essential() bool { return m.Retracts != 0 || m.Moderator && m.Gone == "" }
 
 // ordinary reports whether the record competes for a place in a sample. One without content
 // does not, so hidden messages never displace visible ones.
 func (m *RecordMark) ordinary() bool { return m.Gone == "" && !m.essential() }
 
-// countRepeats counts the ordinary messages of a checked run that have one of the contents,
-// which it sorts.
+// countRepeats counts the ordinary messages of a checked run whose content is in the
+// given list. It sorts the list.
 func countRepeats(records []byte, contents [][]byte) (n uint64) {
 	slices.SortFunc(contents, bytes.Compare)
 	_ = ForEachMarkedRecord(records, func(_ uint64, mark RecordMark, record []byte) bool {

@@ -71,7 +71,7 @@ func readLines(t *testing.T, path string) []line {
 	return lines
 }
 
-// unfold replaces each line that plays a part by the lines of that part.
+// unfold replaces each line that refers to a shared part with the lines of that part.
 func unfold(t *testing.T, lines []line, parts map[string][]line) []line {
 	t.Helper()
 	var out []line

@@ -95,13 +95,13 @@ type Client struct {
 	next       *connection // being prepared to take over (make before break)
 	dialing    bool        // a dial is running; there is only one at a time
 	dialAt     time.Time   // when to dial next; zero: no need
-	hedging    bool        // the dial is a precaution, because current may be lost
+	hedging    bool        // the dial is a precaution, because the current connection may be broken
 	draining   bool        // next waits only for current's last answers
 	takeOverAt time.Time   // when next takes over even if current still owes answers
 	renewAt    time.Time   // when to refresh current's token; zero: never
 	home       string      // region of the first endpoint; empty: not known yet
 	homeAt     time.Time   // when to try to return home; zero: already there, or disconnected
-	wakeAt     time.Time   // when manage's timer fires; zero: never
+	wakeAt     time.Time   // when the timer of manage fires; zero: never
 
 	network     string     // hint; see Config.Network
 	background  bool       // the application is in the background
@@ -109,7 +109,7 @@ type Client struct {
 	crossed     time.Time  // when the network changed last
 	lost        *loss      // how the last connection ended, for the server; nil: already reported, or of no interest
 	trying      bool       // a second connection is measuring a silence
-	tryingSince time.Time  // the first attempt to connect since there was a connection
+	tryingSince time.Time  // when the first attempt after the last connection began
 
 	rooms map[string]*Room
 	calls map[*call]struct{}
@@ -218,9 +218,9 @@ func (c *Client) Session() Info {
 	return c.current.info
 }
 
-// RateLimited returns how often the server refused a publish because its user or its room
-// had reached a rate limit. The client retries these publishes, so they arrive later but
-// are not lost.
+// RateLimited returns how many times the server refused a publish because its user or its
+// room had reached a rate limit. The client retries these publishes, so they arrive later
+// but are not lost.
 func (c *Client) RateLimited() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -48,10 +48,10 @@ type connection struct {
 	others   []string // other endpoints from the server's answer
 	lastID   uint64
 	answers  map[uint64]answer
-	inFlight int    // publishes among answers
+	inFlight int    // how many of the awaited answers are for publishes
 	out      []byte // encoded frames to be written
 	heard    time.Time
-	owed     time.Time     // since when answers has not been empty
+	owed     time.Time     // since when the client has been waiting for answers
 	lookAt   time.Time     // when to check for overdue answers; zero: none were expected at the last check
 	asked    time.Time     // when the last ping was sent
 	epoch    string        // of the last acknowledgement
@@ -92,7 +92,7 @@ func (c *Client) read(l *connection) {
 		if c.queue.full() {
 			c.queue.waitRoom()
 			c.mu.Lock()
-			l.heard = time.Now() // not the server was silent: the client did not read
+			l.heard = time.Now() // the client was not reading, so the server does not count as silent
 			c.mu.Unlock()
 		}
 	}

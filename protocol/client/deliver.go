@@ -45,8 +45,8 @@ func (r *Room) changeEpochLocked(epoch string, start uint64) {
 	r.gapEventLocked(gap)
 }
 
-// deliverLocked passes on the new ones of consecutive messages. explained is how many
-// messages the server left out on purpose.
+// deliverLocked takes consecutive messages and passes on those that are new. explained is
+// how many messages the server left out on purpose.
 func (r *Room) deliverLocked(ms []*wire.Message, explained uint64, size int) error {
 	for len(ms) > 0 && ms[0].GetSeq() <= r.pos.Seq && !r.startUnknown {
 		ms = ms[1:]

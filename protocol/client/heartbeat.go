@@ -131,7 +131,7 @@ func (c *Client) recordLossLocked(l *connection, err error) {
 		end.how = lossSilent
 	case l.waits():
 		end.how = lossReset
-	case quiet >= l.beat/2: // shorter silences are proven: the server at most doubles the interval
+	case quiet >= l.beat/2: // shorter silences are known to work: the server at most doubles the interval
 		end.how, end.interval = lossClosed, min(quiet, l.beat)
 	default:
 		return

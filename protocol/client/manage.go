@@ -54,7 +54,7 @@ func (c *Client) tickLocked(now time.Time) {
 			continue
 		}
 		if c.queue.full() {
-			l.heard = now // it is us who do not listen
+			l.heard = now // the client itself is not reading
 		} else {
 			c.dropLocked(l, errSilent)
 		}
@@ -291,8 +291,9 @@ func (c *Client) lostLocked(l *connection) {
 	case c.next:
 		c.next, c.draining = nil, false
 		for _, r := range c.rooms {
-			// The client ignored what current sent to rooms that had moved to next. They
-			// resume on the connection that is dialled now.
+			// The client ignored what the current connection sent for rooms that had
+			// moved to the next one. These rooms resume on the connection that is dialled
+			// now.
 			r.forgetLocked(l)
 		}
 		c.againLocked(l.endpoint, l.err, false)

@@ -27,7 +27,7 @@ type Moderation struct {
 // Moderated is the result of a Moderation.
 type Moderated struct {
 	Seq   uint64    // retract, purge: seq of the retraction; approve: seq of the published message
-	Until time.Time // mute, ban: when it ends; zero: not until it is lifted
+	Until time.Time // mute, ban: when it ends; zero: it lasts until it is lifted
 }
 
 // Sanction tells the user about a mute or ban, or that a mute has been lifted.
@@ -48,7 +48,7 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 	}
 	ms := uint64(max(m.Duration, 0).Milliseconds())
 	if m.Duration > 0 && ms == 0 {
-		ms = 1 // 0 would mean without an end
+		ms = 1 // 0 would mean permanent
 	}
 	if err := protocol.CheckModeration(m.Action, m.User, m.Purge, m.Seq, ms, m.Reason); err != nil {
 		return fail(err)

@@ -210,8 +210,8 @@ func TestAMaskedPublishSaysSo(t *testing.T) {
 	})
 }
 
-// If a new token or policy removes the right to join, the client is notified as of a ban.
-// The reason is the one that a new join would get.
+// If a new token or policy removes the right to join, the client is notified as it would
+// be of a ban. The reason is the one that a new join would get.
 func TestALostRightEndsTheRoom(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		ann := dial(t, s, as("ann"))

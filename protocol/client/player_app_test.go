@@ -177,7 +177,7 @@ type dialled struct {
 	p        *player
 	endpoint string
 	at       time.Time
-	cond     sync.Cond // its lock is the player's
+	cond     sync.Cond // guarded by the player's lock
 
 	answer   chan bool // until the player has answered
 	accepted bool
@@ -281,7 +281,7 @@ func (d *dialled) end() {
 	d.cond.Broadcast()
 }
 
-// Close is the client's.
+// Close is called by the client.
 func (d *dialled) Close() error {
 	d.p.mu.Lock()
 	defer d.p.mu.Unlock()

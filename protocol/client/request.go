@@ -61,8 +61,8 @@ func (c *Client) awaitReply(ctx context.Context, cl *call) (*wire.ServerFrame, e
 	}
 }
 
-// valid makes a string from the application encodable. The server refuses it if it is not
-// one of its own.
+// valid replaces invalid UTF-8 in a string from the application, so that it can be
+// encoded. The server checks the value.
 func valid(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
 
 func checkRoom(room string) error {

@@ -11,12 +11,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// futureTries is how often a join is repeated while the edge's replica lacks messages
-// that this client has already seen. That takes about 10 s. After that the missing
-// messages count as lost.
+// futureTries is how many times a join is repeated while the edge's replica lacks
+// messages that this client has already seen. That takes about 10 s. After that the
+// missing messages count as lost.
 const futureTries = 8
 
-// leftTries is how often a join is repeated while the server has not finished the
+// leftTries is how many times a join is repeated while the server has not finished the
 // previous leave.
 const leftTries = 10
 

@@ -22,7 +22,7 @@ type roomQueue struct {
 	hold       time.Time // nothing is sent before this time
 	refusals   int       // temporary refusals in a row
 	open       int       // attempts on the current connection without an answer
-	window     int       // maximum of open; 0: the server's limit
+	window     int       // limit for the field open; 0: the server's limit
 	threshold  int       // window grows fast below this value and slowly above it
 	grown      int       // acknowledgements since window last grew
 	listed     bool      // in Client.sendable
@@ -183,7 +183,8 @@ func (c *Client) restartQueuesLocked() {
 	}
 }
 
-// trim removes finished publishes that await no answer from the head.
+// trim removes publishes from the head of the queue if they are finished and await no
+// answer.
 func (ln *roomQueue) trim() {
 	for ln.head < len(ln.queue) && ln.queue[ln.head].done && ln.queue[ln.head].open == 0 {
 		ln.queue[ln.head] = nil

@@ -13,7 +13,7 @@ import (
 const (
 	minTrialSlack = time.Second
 	maxTrialSlack = 10 * time.Second
-	// trialLeast is how much of the silence must have passed, in percent. It is below 100
+	// trialLeast is the percentage of the silence that must have passed. It is below 100
 	// because the edge starts to count a moment before the client.
 	trialLeast = 95
 )

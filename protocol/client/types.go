@@ -48,8 +48,8 @@ type Message struct {
 	// Retracts is the seq of an earlier message that this one retracts: stop showing it.
 	// Text is the reason.
 	Retracts uint64
-	// Purge is a user whose earlier messages this one retracts, all of them: stop showing
-	// these. Retracts is then one of them, or Seq.
+	// Purge is a user whose earlier messages are all retracted by this one: stop showing
+	// them. Retracts is then the seq of one of them, or equal to Seq.
 	Purge string
 	// Gone says why the message has no content: protocol.GoneRetracted, or
 	// protocol.GoneWithheld for a message that this user may not see. Do not show a
@@ -58,7 +58,8 @@ type Message struct {
 	// Shadow: only the sender and moderators receive the message, and this user is one of
 	// them.
 	Shadow bool
-	// Moderator: the sender was a moderator or an owner. Every sample has such a message.
+	// Moderator: the sender was a moderator or an owner. Samples never leave such a
+	// message out.
 	Moderator bool
 }
 
@@ -83,8 +84,8 @@ type Position struct {
 }
 
 // Gap is a range of messages that the application will not receive. One of them may have
-// retracted a message that is still shown: use History to read the current state.
-// The reason "merged" is that of a sample, which leaves out no retraction.
+// retracted a message that is still shown: use History to read the current state. The
+// reason "merged" comes from a sample, and samples never leave out a retraction.
 type Gap struct {
 	First, Last uint64 // inclusive, in Epoch; Last < First when no seq is known
 	Reason      string // "trimmed", "slow", "epoch", "merged"
@@ -190,7 +191,7 @@ type Limits struct {
 }
 
 // JoinOptions set where a join begins. With Since it continues after that position.
-// Without, it begins at the head, preceded by up to Recent messages.
+// Without Since, it begins at the head, preceded by up to Recent messages.
 type JoinOptions struct {
 	Recent int
 	Since  *Position

@@ -49,7 +49,7 @@ type room struct {
 // reader is one client's view of a room.
 type reader struct {
 	started bool
-	lost    bool // it was told of a gap whose end is not known
+	lost    bool // it was notified of a gap whose end is not known
 	pos     place
 	last    *Event
 	ids     map[string]*Event

@@ -72,7 +72,8 @@ type Event struct {
 	Reason string `json:"reason,omitempty"`
 	Count  uint64 `json:"count,omitempty"`
 
-	// Of what a webhook brings. An event is dropped if Client has had its EventID.
+	// These fields are for events from a webhook. An event is dropped if Client has
+	// already received its EventID.
 	EventID string `json:"event_id,omitempty"`
 	Queue   string `json:"queue,omitempty"`
 }

@@ -13,10 +13,10 @@ type membership struct {
 	observers map[string]*observer
 }
 
-// An observer is told who joins and leaves, or is asked for its list.
+// An observer is notified of who joins and leaves, or reports a list of members.
 type observer struct {
 	told   map[string]*Event // by user: the last Joined or Left
-	lost   bool              // events were lost, so nothing is known about users who are not in told
+	lost   bool              // events were lost, so nothing is known about users without an entry in the map told
 	listed map[string]*Event // by user: the list that the next Roster ends
 }
 

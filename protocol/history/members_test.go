@@ -10,7 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/history"
 )
 
-// finds fails unless the checker finds exactly this promise broken, or none if it is empty.
+// finds fails the test unless the checker reports exactly this promise as broken. An
+// empty promise means that all must hold.
 func finds(t *testing.T, events []history.Event, want history.Promise) {
 	t.Helper()
 	report := history.Check(events)

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// asReceived reads a history as the receiver of a webhook has to. It drops events whose id
-// the receiver has had. It turns the loss in a queue into one Lost for each room that may be
-// in that queue.
+// asReceived reads a history as the receiver of a webhook must. It drops events whose id
+// was already received. It turns a loss in a queue into one Lost for each room that may
+// be in that queue.
 func asReceived(report *Report, events []Event) iter.Seq[*Event] {
 	return func(yield func(*Event) bool) {
 		type key struct{ client, id string }
@@ -45,7 +45,8 @@ func asReceived(report *Report, events []Event) iter.Seq[*Event] {
 	}
 }
 
-// checkRepetition checks that a receiver loses nothing when it drops again.
+// checkRepetition checks that a receiver loses nothing by dropping an event with a
+// repeated id.
 func checkRepetition(report *Report, first, again Event) {
 	report.Repeated++
 	both := []Event{first, again}

@@ -4,9 +4,9 @@ import "time"
 
 // The estimate of a class.
 const (
-	// exceptions is the share of connections that may survive less than the estimate of
-	// their class. Some are behind a second NAT, at home or at work; clients detect that
-	// themselves.
+	// exceptions is the share of connections that may break after a shorter silence than
+	// the estimate of their class. Some are behind a second NAT, at home or at work;
+	// clients detect that themselves.
 	exceptions = 4 // one in four
 	// enough is the weight that an estimate needs: a quarter of a new observation.
 	enough = Unit / 4

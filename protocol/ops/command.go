@@ -18,7 +18,7 @@ type Commands[R any] struct {
 	List []Command[R]
 
 	// Head and Tail are the help text before and after the list. Tabs separate columns,
-	// which are aligned. Without a Head, it is a usage line.
+	// which are aligned. The default Head is a usage line.
 	Head, Tail string
 	// Unknown makes the error for an unknown word. similar is "; did you mean x?" if a
 	// command has a similar name. Without Unknown, the error says which names there are.
@@ -61,7 +61,7 @@ func (c *Commands[R]) Help() string {
 	if head == "" {
 		head = "Usage: barrage " + c.Of + " COMMAND [flags]\n\n"
 	}
-	_, _ = io.WriteString(w, head) // a strings.Builder takes everything
+	_, _ = io.WriteString(w, head) // writing to a strings.Builder cannot fail
 	for _, one := range c.List {
 		if one.Help != "" {
 			_, _ = fmt.Fprintf(w, "  %s\t%s\n", one.Name, strings.ReplaceAll(one.Help, "\n", "\n  \t"))

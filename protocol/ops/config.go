@@ -62,7 +62,7 @@ func (*HelpRequested) Error() string { return "help requested" }
 // variables in cfg's sections that match no key. If there are none, it calls the
 // Validate() error method of each section that has one, and then that of cfg. Every error
 // is a *UsageError, or *HelpRequested. If only a Validate method failed, cfg is filled,
-// and origins and rest are returned beside the error.
+// and origins and rest are returned together with the error.
 func Load(name string, cfg any, args, environ []string) (Origins, []string, error) {
 	fields := fieldsOf(cfg)
 	origins := Origins{}

@@ -19,9 +19,9 @@ func Flags(usage string, opts any, args []string) (rest []string, err error) {
 }
 
 // LenientFlags is Flags for commands that were released with the rules of package flag. A
-// flag may be repeated, and is then set to each value in turn. Booleans and integers may
-// also be written like 1 and 10_000. about is the help text before the flags. Arguments
-// that are not flags are refused.
+// flag may be repeated, and is then set to each value in turn. A boolean may also be
+// written as 1 or 0, and an integer as in Go, such as 10_000. about is the help text
+// before the flags. Arguments that are not flags are refused.
 func LenientFlags(usage, about string, opts any, args []string) error {
 	rest, err := fillFromFlags(usage, about, opts, args, loadLeniently)
 	if len(rest) > 0 {
@@ -68,8 +68,8 @@ func fillFromFlags(usage, about string, opts any, args []string, load func([]fie
 // Unlimited allows any number of Arguments.
 const Unlimited = math.MaxInt
 
-// Arguments is Flags for a command that takes from least to most arguments that are not
-// flags.
+// Arguments is Flags for a command that limits the number of its other arguments: least
+// is the minimum, and most the maximum.
 func Arguments(usage string, opts any, args []string, least, most int) ([]string, error) {
 	rest, err := Flags(usage, opts, args)
 	if err == nil && (len(rest) < least || len(rest) > most) {

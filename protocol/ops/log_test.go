@@ -35,7 +35,7 @@ func TestOneRecordIsOnePrintableLine(t *testing.T) {
 		for _, value := range hostile {
 			var out bytes.Buffer
 			log := ops.NewLogger(&out, ops.LogConfig{Format: format})
-			log.With("user", value).WithGroup("g").Info("msg "+value, //nolint:sloglint // a message that is not constant is the case
+			log.With("user", value).WithGroup("g").Info("msg "+value, //nolint:sloglint // the test is about a message that is not constant
 				"room", value, value, 1, "err", errors.New(value), "any", []string{value})
 			line := out.String()
 			if strings.Count(line, "\n") != 1 || !strings.HasSuffix(line, "\n") {

@@ -27,7 +27,7 @@ const (
 	idleTimeout   = 2 * time.Minute
 	closeTimeout  = 2 * time.Second  // time for a running scrape to finish
 	maxScrapes    = 4                // concurrent; further ones are refused with 503
-	startLasts    = 15 * time.Second // from the first time that the process is ready until it only does its usual work
+	startLasts    = 15 * time.Second // how long after it first becomes ready a process has finished starting up
 )
 
 // Config of the ops listener.

@@ -2,5 +2,5 @@
 
 package ops
 
-// forgetPages does something on Linux only.
+// forgetPages does nothing on systems other than Linux.
 func forgetPages() {}

@@ -69,8 +69,8 @@ func jsonName(f reflect.StructField) (name string, always bool) {
 	return name, !slices.Contains(strings.Split(options, ","), "omitempty")
 }
 
-// decode fills in from the request. It refuses unknown parameters, because a misspelt
-// option must not be ignored.
+// decode fills the input struct from the request. It refuses unknown parameters, because
+// a misspelt option must not be ignored.
 func (f *fields) decode(r *http.Request, in any) error {
 	v := reflect.ValueOf(in).Elem()
 	if len(f.body) > 0 || f.strict { // first, so that it cannot replace a parameter
@@ -105,7 +105,7 @@ func (f *fields) decode(r *http.Request, in any) error {
 			return err
 		}
 		if !inBody.IsZero() && !reflect.DeepEqual(inBody.Interface(), field.Interface()) {
-			return Invalid("body: %s belongs into the %s of the request", p.name, p.in)
+			return Invalid("body: %s belongs in the %s of the request", p.name, p.in)
 		}
 	}
 	for name := range query {
@@ -193,7 +193,7 @@ func memberPath(t reflect.Type, path string) string {
 }
 
 func typeName(t reflect.Type) string {
-	switch t.Kind() { //nolint:exhaustive // requests have no others
+	switch t.Kind() { //nolint:exhaustive // requests have no other kinds
 	case reflect.String:
 		return "a string"
 	case reflect.Bool:

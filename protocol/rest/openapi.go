@@ -10,7 +10,7 @@ import (
 // object is a piece of JSON.
 type object = map[string]any
 
-// An API is what a document says besides its routes.
+// An API holds the parts of an OpenAPI document other than the routes.
 type API struct {
 	Title, Description, Version string
 	Token                       string // what a caller's token needs
@@ -130,7 +130,7 @@ func schema(t reflect.Type, named object) object {
 	case t.Implements(textType), t.Kind() == reflect.String:
 		return object{"type": "string"}
 	}
-	switch t.Kind() { //nolint:exhaustive // the default names what is missing
+	switch t.Kind() { //nolint:exhaustive // the default case reports an unsupported kind
 	case reflect.Bool:
 		return object{"type": "boolean"}
 	case reflect.Int, reflect.Int64, reflect.Uint32, reflect.Uint64:

@@ -18,7 +18,7 @@ type Problem struct {
 
 func (p *Problem) Error() string { return p.Code + ": " + p.Message }
 
-// Invalid makes the problem of a request that no route can accept.
+// Invalid returns the Problem for a request that no route can accept.
 func Invalid(format string, args ...any) *Problem {
 	return &Problem{Status: http.StatusBadRequest, Code: "bad_argument", Message: fmt.Sprintf(format, args...), Hint: "see /v1/openapi.json"}
 }
@@ -32,9 +32,9 @@ func CheckMilliseconds(name string, ms int64) error {
 	return nil
 }
 
-// Unknown returns the problem of a request that no route matches. It distinguishes a wrong
-// method from a wrong path, and sets the header Allow. catchAll is the pattern under which
-// mux has the handler that calls it.
+// Unknown returns the Problem for a request that no route matches. It distinguishes a
+// wrong method from a wrong path, and sets the header Allow. catchAll is the pattern
+// under which mux has the handler that calls it.
 func Unknown(w http.ResponseWriter, r *http.Request, mux *http.ServeMux, catchAll string) *Problem {
 	var methods []string
 	for _, m := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {

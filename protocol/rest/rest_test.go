@@ -49,8 +49,8 @@ func TestARequestFillsItsFields(t *testing.T) {
 
 func TestMistakesAreNamed(t *testing.T) {
 	for _, c := range []struct{ target, body, want string }{
-		{"/rooms/a", `{"text":"hi","room":"b"}`, "room belongs into the path"},
-		{"/rooms/a", `{"text":"hi","Limit":7}`, "limit belongs into the query"},
+		{"/rooms/a", `{"text":"hi","room":"b"}`, "room belongs in the path"},
+		{"/rooms/a", `{"text":"hi","Limit":7}`, "limit belongs in the query"},
 		{"/rooms/a", `{}`, "text is missing"},
 		{"/rooms/a", `{"text":null}`, "text is missing"},
 		{"/rooms/a", `{"text":["hi"]}`, "text must be a string, not a list"},

@@ -1,6 +1,6 @@
-// Package rest makes HTTP APIs from tables of routes. One table gives the handlers, who may
-// call them, and the OpenAPI document, so that the three cannot differ. The package does not
-// know what the operations do, or who their callers are.
+// Package rest makes HTTP APIs from tables of routes. One table defines the handlers, who
+// may call them, and the OpenAPI document, so that the three cannot differ. The package
+// does not know what the operations do, or who their callers are.
 package rest
 
 import (
@@ -15,7 +15,7 @@ type Route struct {
 	Pattern string // METHOD /path/{parameter}
 	Summary string
 	Access  string // who may call it, for the document
-	Public  bool   // everybody may, without a token
+	Public  bool   // anybody may call it, without a token
 	// Serve decodes a request and carries it out.
 	Serve func(ctx context.Context, r *http.Request) (any, error)
 

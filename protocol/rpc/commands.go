@@ -54,7 +54,7 @@ var deadlineField = map[protowire.Number]protowire.Number{
 // SetDeadline replaces the deadline of an encoded Command by ms without changing the
 // command's length. Commands without a deadline stay unchanged. If ms needs more bytes
 // than the old deadline, the deadline becomes 0, which means none; the times of this
-// century all need the same number.
+// century all need the same number of bytes.
 func SetDeadline(command []byte, ms int64) {
 	op, kind, n := protowire.ConsumeTag(command)
 	field, has := deadlineField[op]

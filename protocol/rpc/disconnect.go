@@ -3,8 +3,8 @@ package rpc
 import "time"
 
 const (
-	// DisconnectFor is how long control keeps a disconnect. An edge that hears of it later
-	// does not end connections for it any more, unless their tokens are revoked.
+	// DisconnectFor is how long control keeps a disconnect. An edge that learns of it
+	// later no longer ends the user's connections, unless their tokens are revoked.
 	DisconnectFor = time.Minute
 	// RevokeFor is how long tokens stay revoked. Tokens that live longer are accepted
 	// again after that.

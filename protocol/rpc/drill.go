@@ -2,8 +2,9 @@ package rpc
 
 import "time"
 
-// Bounds for the duration of a drill. The minimum lets everything happen that an outage
-// causes, including the end of leases; the maximum keeps the wait for its end short.
+// Bounds for the duration of a drill. The minimum is long enough for all effects of an
+// outage, including the end of leases. The maximum limits the wait for the end of a
+// drill.
 const (
 	MinDrill = time.Second
 	MaxDrill = 2 * time.Minute

@@ -66,8 +66,8 @@ func NewerDecision(a, b *LevelDecision) *LevelDecision {
 	return a
 }
 
-// LevelAllowed returns the highest level that all nodes support, except removed ones, and
-// that no operator holds back.
+// LevelAllowed returns the highest level that all nodes support and that no operator
+// holds back. Removed nodes do not count.
 func LevelAllowed(nodes []*Node) uint32 {
 	allowed := uint32(0)
 	for _, n := range nodes {

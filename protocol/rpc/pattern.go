@@ -54,8 +54,8 @@ func endsLater(a, b *Sanction) bool {
 }
 
 // In returns a room's moderation together with the sanctions of patterns that cover the
-// room. If there are none, it returns own. A user has at most one sanction of each kind in
-// the result.
+// room. If there are none, it returns the room's own moderation. A user has at most one
+// sanction of each kind in the result.
 func (p *PatternSanctions) In(room string, own *Moderation) *Moderation {
 	var all []*Sanction
 	for _, s := range p.GetSanctions() {

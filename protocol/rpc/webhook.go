@@ -18,14 +18,14 @@ const (
 	EventRoomVacated      = "room.vacated"      // the last member has left, 3 seconds ago or more
 	EventMemberJoined     = "member.joined"     // a user's first session
 	EventMemberLeft       = "member.left"       // a user's last session ended, 3 seconds ago or more
-	EventMembersUnknown   = "members.unknown"   // the room has too many members: who is there is not known from here on
+	EventMembersUnknown   = "members.unknown"   // the room has too many members: joins and leaves are no longer reported
 	EventMessagePublished = "message.published" // one that members see
 	EventMessageRetracted = "message.retracted" // it was taken back
-	EventMessagePurged    = "message.purged"    // everything that a user had written was taken back
+	EventMessagePurged    = "message.purged"    // everything that a user had written was retracted
 	EventMessageHeld      = "message.held"      // the filter holds a message until a moderator approves it
 	EventSanctionGiven    = "sanction.given"    // a mute or a ban
 	EventSanctionEnded    = "sanction.ended"    // it was lifted, or its time is over
-	EventRegionChanged    = "region.changed"    // a region has come into another state
+	EventRegionChanged    = "region.changed"    // the state of a region has changed
 	EventLost             = "events.lost"       // the webhook was behind for too long
 )
 
@@ -48,7 +48,7 @@ const (
 	MaxWebhookName    = 64   // bytes
 	MaxWebhookURL     = 2048 // bytes
 	MaxWebhookRooms   = 64   // patterns
-	maxWebhookMessage = 256  // bytes: why a webhook is off
+	maxWebhookMessage = 256  // bytes of the reason why a webhook is off
 )
 
 // Limits of the events that a shard keeps. Bytes are those of its references to events,
@@ -56,7 +56,7 @@ const (
 const (
 	DefaultEventBytes = 256 << 20
 	MinEventBytes     = 1 << 20
-	MaxEventBytes     = 16 << 30 // a node needs up to a third of it as memory
+	MaxEventBytes     = 16 << 30 // a node needs up to a third of this in memory
 	MaxEventAge       = 24 * time.Hour
 	MaxEventAgeMS     = uint64(MaxEventAge / time.Millisecond)
 )
@@ -64,14 +64,14 @@ const (
 // EventBytes returns how many bytes of events the webhook wants each shard to keep.
 func (w *Webhook) EventBytes() uint64 { return cmp.Or(w.GetKeepBytes(), DefaultEventBytes) }
 
-// WantsRoom reports whether the webhook is about a room.
+// WantsRoom reports whether the webhook wants the events of a room.
 func (w *Webhook) WantsRoom(room string) bool {
 	return len(w.GetRooms()) == 0 || slices.ContainsFunc(w.Rooms, func(pattern string) bool { return protocol.MatchPattern(pattern, room) })
 }
 
 // WantsEvent reports whether the webhook wants events of a type. Every webhook gets
-// events.lost. With members who join or leave it also gets members.unknown, and with
-// messages that are retracted message.purged.
+// events.lost. One that wants joins or leaves also gets members.unknown. One that wants
+// retractions also gets message.purged.
 func (w *Webhook) WantsEvent(kind string) bool {
 	switch {
 	case kind == EventLost:

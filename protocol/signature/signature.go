@@ -29,11 +29,11 @@ const (
 	publicPrefix = "whpk_"  // of a public key
 	hmacVersion  = "v1,"
 	ed25519Mark  = "v1a,"
-	// ed25519Named signatures also contain the webhook's name. They are newer than version
-	// 1.0, and the only ones by Ed25519 that the official libraries verify.
+	// ed25519Named signatures also contain the webhook's name. They are newer than
+	// version 1.0, and the only Ed25519 signatures that the official libraries verify.
 	ed25519Named = "v2a,"
-	// Tolerance is how old or how far ahead a request may be. Somebody who has recorded
-	// it can repeat it for that long.
+	// Tolerance is how far a request's timestamp may be in the past or the future. A
+	// recorded request can be replayed for that long.
 	Tolerance = 5 * time.Minute
 )
 
@@ -44,17 +44,17 @@ type Pair struct {
 	Private ed25519.PrivateKey // nil: only the secret signs
 }
 
-// SecretText is the shared secret as receivers are configured with it.
+// SecretText returns the shared secret in the form for a receiver's configuration.
 func (p Pair) SecretText() string { return secretPrefix + base64.StdEncoding.EncodeToString(p.Secret) }
 
-// PublicText is the public key as receivers are configured with it.
+// PublicText returns the public key in the form for a receiver's configuration.
 func (p Pair) PublicText() string {
 	return publicPrefix + base64.StdEncoding.EncodeToString(p.Private.Public().(ed25519.PublicKey))
 }
 
-// Sign sets the headers of a request. id must not contain a full stop, because it is
-// separated by one from what follows in the signed text. Every pair adds three signatures,
-// or one if it has only a secret.
+// Sign sets the headers of a request. id must not contain a full stop, because full stops
+// separate the parts of the signed text. Every pair adds three signatures, or one if it
+// has only a secret.
 func Sign(header http.Header, id string, at time.Time, body []byte, pairs ...Pair) {
 	seconds := strconv.FormatInt(at.Unix(), 10)
 	text := signed(id, seconds, body)

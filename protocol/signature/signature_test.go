@@ -25,8 +25,8 @@ func key(t *testing.T, text string) signature.Key {
 	return k
 }
 
-// TestTheOfficialLibraryAccepts requests that are signed with the current key and the one
-// before.
+// The official library must accept requests that are signed with the current key and the
+// previous one.
 func TestTheOfficialLibraryAccepts(t *testing.T) {
 	header, body := http.Header{}, []byte(`{"a":"ü"}`)
 	signature.Sign(header, "msg_1", time.Now(), body, pair("b"), pair("a"))
@@ -86,7 +86,7 @@ func TestBadKeys(t *testing.T) {
 	}
 }
 
-// TestASecretAloneSigns, for senders that have no key pair.
+// Senders that have no key pair sign with the secret alone.
 func TestASecretAloneSigns(t *testing.T) {
 	secret, err := signature.ParseSecret(pair("a").SecretText() + "\n")
 	if err != nil {

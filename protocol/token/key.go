@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// MinSecret bounds an HS256 secret from below, in bytes (RFC 7518, section 3.2).
+	// MinSecret is the minimum length of an HS256 secret, in bytes (RFC 7518, section
+	// 3.2).
 	MinSecret = 32
 	// MinRSA and MaxRSA bound an RSA modulus, in bits. Signatures of shorter keys can be
 	// forged (RFC 7518, section 3.3); longer keys make each check so slow that clients

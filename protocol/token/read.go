@@ -46,7 +46,7 @@ func Canonical(algorithm string) string {
 // Algorithms. algorithm is the name in the token's header.
 func Supported(t *jwt.Token) (algorithm string, ok bool) {
 	if t == nil || t.Header == nil {
-		return "", true // the header does not say
+		return "", true // the header names no algorithm
 	}
 	algorithm, _ = t.Header["alg"].(string)
 	return algorithm, slices.Contains(Algorithms(), Canonical(algorithm))

@@ -37,9 +37,10 @@ const (
 	// Trace lets users have their messages traced, as part of their own traces. No role
 	// implies it, because every trace costs the operator something.
 	Trace = "trace"
-	// Speak lets an application's server publish as any user. No role implies it or Manage.
+	// Speak lets an application's server publish as any user. No role implies Speak or
+	// Manage.
 	Speak = "speak"
-	// Manage lets it take users out of rooms and disconnect them.
+	// Manage lets an application's server remove users from rooms and disconnect them.
 	Manage = "manage"
 )
 
@@ -49,8 +50,9 @@ func Verbs() []string { return []string{Join, Publish, History, Members, Moderat
 // ServerVerbs lists the verbs that are only for applications' servers.
 func ServerVerbs() []string { return []string{Speak, Manage} }
 
-// ForServers reports whether one of the grants has a verb of ServerVerbs. Edges refuse such
-// a token on client connections, so it is worth little to somebody who finds it in a page.
+// ForServers reports whether one of the grants has a verb of ServerVerbs. Edges refuse
+// such a token on client connections, which limits the damage if it leaks into a web
+// page.
 func ForServers(grants []Grant) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool {
 		return slices.Contains(g.Verbs, Speak) || slices.Contains(g.Verbs, Manage)
@@ -110,7 +112,7 @@ type Claims struct {
 }
 
 // Check checks the sizes and names in the claims. Display names are not checked: readers
-// of a token use protocol.CleanName of them.
+// of a token pass them through protocol.CleanName.
 func (c *Claims) Check() error {
 	if c.Subject == "" {
 		return errors.New("sub (the user) is missing")

@@ -48,8 +48,8 @@ func Read(b []byte) (c Context, ok bool) {
 	return c, c.Valid()
 }
 
-// Parse reads a traceparent by the W3C's Trace Context, section 3.2. Of later versions
-// than 00 it reads the part that is the same.
+// Parse reads a traceparent by the W3C's Trace Context, section 3.2. For versions after
+// 00 it reads only the fields that 00 has.
 func Parse[T string | []byte](text T) (c Context, ok bool) {
 	s := string(text)
 	if len(s) < parentChars || s[2] != '-' || s[35] != '-' || s[52] != '-' {

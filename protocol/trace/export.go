@@ -39,7 +39,7 @@ type exporter struct {
 }
 
 // newExporter makes an exporter, which connects when it first sends something. If there
-// is an error, the field where is still set.
+// is an error, the field "where" is still set.
 func newExporter(s settings) (exporter, error) {
 	u, err := url.Parse(s.endpoint)
 	if err != nil {

@@ -6,8 +6,8 @@ import "time"
 // OpenTelemetry's semantic conventions for messaging. The conventions are still in
 // development; when they change, change the names here.
 const (
-	// Spans. In the first and the last name, the pattern of the room's policy follows:
-	// there are few patterns, and they do not reveal the room.
+	// Names of spans. The first and the last one are followed by the pattern of the
+	// room's policy: there are few patterns, and they do not reveal the room.
 	SpanPublish = "publish"
 	SpanCommit  = "commit"
 	SpanApply   = "apply"

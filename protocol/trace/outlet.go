@@ -35,8 +35,7 @@ const (
 	retryFirst = 500 * time.Millisecond
 )
 
-// ErrRefused is wrapped by errors after which sending the same batch again would not
-// help.
+// ErrRefused is wrapped by permanent errors: sending the same batch again would not help.
 var ErrRefused = errors.New("refused")
 
 func (o *outlet) open(queue int, met *metrics) {

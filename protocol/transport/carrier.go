@@ -11,7 +11,7 @@ import (
 	"github.com/quic-go/webtransport-go"
 )
 
-// goodbye is how long an announced end of a connection may take: one round trip on most
+// goodbye is how long a graceful close of a connection may take: one round trip on most
 // networks.
 const goodbye = 250 * time.Millisecond
 

@@ -33,7 +33,7 @@ type conn struct {
 	missed  bool       // OnWritable was due before there was a handler
 	closed  bool       // the socket is closed: nothing is written or started
 	cause   *protocol.Error
-	busy    bool   // a goroutine of writers is writing
+	busy    bool   // a background goroutine is writing; see writers
 	pong    []byte // newest pong, to be written after the current image
 	last    []byte // last image, to be written after that; then the write side closes
 	try     rawWrite
@@ -115,7 +115,7 @@ func (c *conn) drain(image []byte) {
 	}
 }
 
-// attend sets the handler, and makes up for an OnWritable that was due before.
+// attend sets the handler, and calls OnWritable if that was due earlier.
 func (c *conn) attend(handler Handler) {
 	c.mu.Lock()
 	c.handler = handler

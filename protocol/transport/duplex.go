@@ -137,8 +137,8 @@ func (d *duplex) SetDeadline(t time.Time) error {
 func (d *duplex) CloseWrite() error { return d.out.Close() }
 
 // Close ends the connection. Bytes that the other side has not received would be lost, so
-// it first gets the time grace to end the connection itself. Servers do that once they
-// have read everything.
+// that side first gets a grace period to end the connection itself. Servers do that once
+// they have read everything.
 func (d *duplex) Close() error {
 	if d.grace > 0 {
 		_ = d.out.Close()

@@ -39,7 +39,7 @@ func openEvents() *events {
 }
 
 // watch reports each arrival on a socket until it is closed, and bytes that are there
-// already. Events carry id instead of the descriptor, which the kernel uses again.
+// already. Events carry id instead of the descriptor, which the kernel reuses.
 func (e *events) watch(socket syscall.RawConn, id uint64) error {
 	var refused error
 	err := socket.Control(func(fd uintptr) {
@@ -54,7 +54,8 @@ func (e *events) report(wake func(id uint64)) {
 	var ready [maxEvents]unix.EpollEvent
 	_ = e.raw.Read(func(fd uintptr) bool {
 		for {
-			// The call does not wait. Telling the scheduler would wake its monitor thread.
+			// The call does not wait. Notifying the scheduler would wake its monitor
+			// thread.
 			n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, fd, uintptr(unsafe.Pointer(&ready[0])), maxEvents, 0, 0, 0)
 			if errno == unix.EINTR {
 				continue

@@ -12,7 +12,7 @@ import (
 )
 
 // MaxHeader bounds a request's headers, in bytes. That is enough for the cookies of a
-// shared domain, and little enough to limit an attack.
+// shared domain, and small enough to limit an attack.
 const MaxHeader = 16 << 10
 
 // NewHTTPServer makes a server for a listener that clients can reach. It accepts only
@@ -53,8 +53,8 @@ func withoutBody(next http.Handler) http.Handler {
 
 func hasBody(r *http.Request) bool { return r.ContentLength != 0 || len(r.TransferEncoding) > 0 }
 
-// heardKey is the key of a request's context for a flag: has the connection brought a
-// valid request?
+// heardKey is the context key of a flag that is set once the connection has sent a valid
+// request.
 type heardKey struct{}
 
 // CountRefused calls refused with "request" for each connection to a server of

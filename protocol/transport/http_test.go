@@ -45,7 +45,8 @@ func (c *counts) expect(t *testing.T, reason string, n int) {
 	}
 }
 
-// sent opens a connection, sends what, and returns the server's bytes until it closes.
+// sent opens a connection, sends the given bytes, and returns the server's bytes until it
+// closes.
 func sent(t *testing.T, address, what string) string {
 	t.Helper()
 	nc, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)

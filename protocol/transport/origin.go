@@ -129,7 +129,7 @@ func mustParseOrigins(opts *Options) origins {
 }
 
 // OriginCheck returns a function that reports whether a request comes from an allowed
-// origin. It panics if Options.Origins is invalid; use CheckOrigins before.
+// origin. It panics if Options.Origins is invalid; call CheckOrigins first.
 func (o Options) OriginCheck() func(*http.Request) bool {
 	allowed := mustParseOrigins(&o)
 	return func(r *http.Request) bool { return allowed.allow(r, withPort) }

@@ -20,8 +20,8 @@ type parking struct {
 	refused bool // the kernel could not watch the socket
 }
 
-// States of parking. The reader sets reading before it looks at the socket, and parks
-// only if the state is still the same. So an event in between is never lost.
+// States of parking. The reader sets the state to reading before it looks at the socket,
+// and parks only if the state is still the same. So an event in between is never lost.
 const (
 	reading int32 = iota
 	woken         // there is a reader, and it must look again

@@ -125,7 +125,7 @@ func TestBlockedHandlersDelayNoParkedConnection(t *testing.T) {
 	}
 }
 
-// corked keeps what is written while on is set.
+// corked buffers writes while its field "on" is set.
 type corked struct {
 	net.Conn
 	on   bool

@@ -33,7 +33,7 @@ func (p *poller) stop() {
 const maxIdleWorkers = 64
 
 // workers run each function at once, on a goroutine that does nothing else meanwhile.
-// Goroutines are used again, because growing a new stack costs more than handling a frame.
+// Goroutines are reused, because growing a new stack costs more than handling a frame.
 type workers struct {
 	mu      sync.Mutex // guards the fields below
 	idle    []chan func()

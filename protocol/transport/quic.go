@@ -100,11 +100,11 @@ func ListenQUIC(addr string, config *tls.Config, o Options) (*QUIC, error) {
 // quicConfig is the configuration of clients and servers.
 func quicConfig(handshake time.Duration) *quic.Config {
 	return &quic.Config{
-		// Both sides do without path MTU discovery. Its probes continue for about 20
-		// round trips after a connection has begun or moved, so the connection is not
-		// silent then. That would falsify measurements of how long a network keeps a
-		// silent connection. The cost is an eighth more packets for long transfers: 1280
-		// instead of 1452 bytes each.
+		// Path MTU discovery is off on both sides. Its probes continue for about 20 round
+		// trips after a connection has begun or moved, so the connection is not silent
+		// then. That would falsify measurements of how long a network keeps a silent
+		// connection. The cost is an eighth more packets for long transfers: 1280 instead
+		// of 1452 bytes each.
 		DisablePathMTUDiscovery:        true,
 		HandshakeIdleTimeout:           handshake / 2, // quic-go allows twice this time
 		MaxIdleTimeout:                 quicIdle,
@@ -114,7 +114,7 @@ func quicConfig(handshake time.Duration) *quic.Config {
 		MaxConnectionReceiveWindow:     quicMaxWindow,
 		MaxIncomingStreams:             quicStreams,
 		MaxIncomingUniStreams:          quicStreams,
-		// WebTransport wants both.
+		// WebTransport requires both.
 		EnableDatagrams: true, EnableStreamResetPartialDelivery: true,
 	}
 }

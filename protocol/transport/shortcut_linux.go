@@ -15,10 +15,10 @@ import (
 
 const (
 	// maxShortcut bounds a handshake that takes the shortcut, in bytes. Browsers send
-	// about 600, and their cookies.
+	// about 600, plus their cookies.
 	maxShortcut = 4 << 10
 	// requestWait is how long the kernel keeps a new connection back while its request
-	// has not arrived, in seconds. It is the smallest value.
+	// has not arrived, in seconds. It is the smallest possible value.
 	requestWait = 1
 )
 
@@ -79,7 +79,7 @@ var hijackers = sync.Pool{New: func() any {
 	return &hijacker{rw: bufio.NewReadWriter(bufio.NewReaderSize(nil, maxShortcut), bufio.NewWriter(io.Discard))}
 }}
 
-// A hijacker is an http.ResponseWriter that is only good for being hijacked.
+// A hijacker is an http.ResponseWriter that supports only Hijack.
 type hijacker struct {
 	nc    *net.TCPConn
 	rw    *bufio.ReadWriter

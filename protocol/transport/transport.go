@@ -47,7 +47,7 @@ func (f Format) Encoding() Encoding {
 
 // Info describes a connection.
 type Info struct {
-	Transport string // "tcp", "tls", "ws", "wss"
+	Transport string // "tcp", "tls", "ws", "wss", "quic", "wt"
 	Format    Format
 	Remote    net.Addr
 	Origin    string // WebSocket only

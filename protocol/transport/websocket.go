@@ -26,7 +26,7 @@ type WebSocket struct {
 }
 
 // NewWebSocket makes a handler whose connections are passed to accept. It panics if
-// Options.Origins is invalid; use CheckOrigins before.
+// Options.Origins is invalid; call CheckOrigins first.
 func NewWebSocket(o Options, accept Accept) *WebSocket {
 	w := &WebSocket{set: newConnSet(o), accept: accept}
 	w.origins = mustParseOrigins(w.set.opts)

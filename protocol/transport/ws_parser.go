@@ -270,7 +270,7 @@ func wsFault(message string) *fault {
 	return broken(protocol.CloseMalformed, statusProtocol, message)
 }
 
-// unmask undoes the mask on b, which begins at bytes into the payload.
+// unmask undoes the mask on b. at is the offset of b in the payload.
 func unmask(b []byte, mask [4]byte, at int) {
 	var key [4]byte
 	for i := range key {

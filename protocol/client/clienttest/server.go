@@ -17,8 +17,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Server is a service. Set its hooks before the first connection. They run with the
-// server locked and must not call it.
+// Server is an in-memory service. Set its hooks before the first connection. They run
+// with the server locked and must not call it.
 type Server struct {
 	// Connect replaces the answer to connect if it returns a frame.
 	Connect func(endpoint string, c *wire.Connect) *wire.ServerFrame

@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// patience only limits a test that fails. So it is long enough for a machine that is
-	// busy with other tests.
+	// patience is the longest wait. Only a failing test reaches it, so it can be long
+	// enough for a machine that is busy with other tests.
 	patience = 90 * time.Second
-	// The pause between two tries grows from the first to the last. A long wait must not
-	// use up the requests that a server allows an address, nor a busy machine's time.
+	// The pause between two tries grows, so that a long wait neither reaches a server's
+	// rate limit nor slows down a busy machine.
 	firstPause = 5 * time.Millisecond
 	lastPause  = 50 * time.Millisecond
 )
 
-// True waits until ok returns true. what is what the test waits for.
+// True waits until ok returns true. The text what describes the condition.
 func True(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	Success(t, what, func() error {

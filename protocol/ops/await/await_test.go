@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// failing records whether a test failed instead of failing.
+// failing records a failure instead of failing the test.
 type failing struct {
 	testing.TB
 	failed bool

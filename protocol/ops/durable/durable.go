@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 )
 
-// Suffix follows the name of a file that is being written. A crash can leave such a
-// file behind; the next one of the same process id replaces it.
+// Suffix ends the name of a file that is being written. A crash can leave such a file
+// behind; the next write by a process with the same id replaces it.
 const Suffix = ".new"
 
 // Write replaces the file at path with the parts, and returns when that is on disk. If

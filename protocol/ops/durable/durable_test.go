@@ -23,7 +23,7 @@ func TestWriteReplacesAFileOrLeavesIt(t *testing.T) {
 			t.Errorf("the file has %q, %v; want %q", b, err, want)
 		}
 	}
-	// A directory cannot be replaced by a file, so that the last step fails.
+	// A directory cannot be replaced by a file, so the last step fails.
 	taken := filepath.Join(dir, "taken")
 	if err := os.MkdirAll(filepath.Join(taken, "inside"), 0o700); err != nil {
 		t.Fatal(err)

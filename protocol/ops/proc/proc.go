@@ -1,6 +1,6 @@
-// Package proc reads the CPU time and resident memory of processes on this machine, which
-// benchmarks divide by their messages. It works on Linux only; on other systems Read
-// succeeds only without processes.
+// Package proc reads the CPU time and resident memory of processes on this machine, from
+// which benchmarks compute the cost of a message. It works on Linux only; on other
+// systems Read succeeds only for an empty list.
 package proc
 
 import (
@@ -14,7 +14,7 @@ import (
 // Usage is the total of one or several processes.
 type Usage struct {
 	CPU time.Duration // user and system, since their start
-	RSS uint64        // resident bytes without the pages of programs' files, which come and go
+	RSS uint64        // resident bytes, without pages of program files, which the kernel may evict at any time
 }
 
 // Read returns the total usage of processes.

@@ -80,7 +80,7 @@ func detect(raw []byte) (Encoding, []byte) {
 	return Unknown, raw
 }
 
-// looked is how much of a file is searched for zeros, in bytes.
+// looked is how many bytes of a file are searched for zeros.
 const looked = 4096
 
 // unmarked recognises UTF-16 without a byte-order mark: in digits, Latin letters and line
@@ -149,8 +149,8 @@ var foreign = []struct{ magic, advice string }{
 	{"PAR1", "it is a Parquet file: export it as CSV"},
 }
 
-// Foreign returns what a file is that is not text, and what to do, or "" if it may be
-// text.
+// Foreign names the format of a file that is not text, and says what to do. It returns ""
+// if the file may be text.
 func Foreign(raw []byte) string {
 	for _, f := range foreign {
 		if bytes.HasPrefix(raw, []byte(f.magic)) {

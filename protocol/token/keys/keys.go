@@ -49,8 +49,8 @@ func split(text string) (algorithm, id, path string, err error) {
 	return algorithm, id, path, nil
 }
 
-// Read reads the key files that files name, and those of a file with a JSON Web Key Set if
-// set is not empty.
+// Read reads the given key files. If set is not empty, it also reads the JSON Web Key Set
+// in the file of that name.
 func Read(files []string, set string, log *slog.Logger) ([]Key, error) {
 	var all []Key
 	for _, text := range files {

@@ -70,5 +70,5 @@ func runMode(ctx context.Context, mode string, load func(*run, context.Context) 
 	return nil
 }
 
-// Tokens makes the issuer of tokens for soak.Run.
+// Tokens makes the token issuer for soak.Run.
 func Tokens(f soak.TokenFlags) (*soak.Issuer, error) { return soak.NewIssuer(f) }

@@ -47,7 +47,7 @@ type session struct {
 	live      chan struct{} // closed when the member has caught up
 	isLive    bool          // Owned by Consume
 	ended     chan struct{} // closed after the last byte
-	err       error         // why; set before ended is closed
+	err       error         // why it ended; set before ended is closed
 	expected  atomic.Bool   // the connection was closed by this side
 }
 

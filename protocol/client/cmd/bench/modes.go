@@ -11,8 +11,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// idleSettle is how long idle servers may release the memory of handshakes before their
-// memory is measured.
+// idleSettle is how long idle servers get to release the memory of handshakes before they
+// are measured.
 const idleSettle = 10 * time.Second
 
 // fanout sends at a steady rate to each room.

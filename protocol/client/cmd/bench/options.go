@@ -52,7 +52,7 @@ type options struct {
 	pids      []int
 }
 
-// defaults differ by mode where one number would make no sense for all.
+// defaults returns the default options of a mode.
 func defaults(mode string) options {
 	o := options{
 		mode: mode, Rooms: 1, Members: 100, Publishers: 1, Rate: 20, Size: 128, Outstanding: 256,

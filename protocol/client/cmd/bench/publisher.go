@@ -15,8 +15,8 @@ import (
 // limit for a session.
 const roomsPerClient = 200
 
-// dialTimeout bounds the connecting of one publisher, which would otherwise retry for
-// ever.
+// dialTimeout is how long a publisher may take to connect. The SDK would otherwise retry
+// for ever.
 const dialTimeout = 15 * time.Second
 
 // publishTimeout bounds a publish, retries included.

@@ -103,7 +103,7 @@ func (rep Report) print(w io.Writer) {
 			rep.Delivered, rep.Expected, rep.Lost, rep.Duplicated, rep.OutOfOrder, rep.Gaps)
 		fmt.Fprintf(w, "  %.0f acknowledged/s, %.0f delivered/s\n", rep.AckedPerSecond, rep.DeliveredPerSecond)
 		printLatency(w, "publish to ack     ", rep.Ack)
-		if rep.Delivery.Max > 0 { // there is none with --read-back
+		if rep.Delivery.Max > 0 { // not measured with --read-back
 			printLatency(w, "publish to delivery", rep.Delivery)
 		}
 	}

@@ -84,8 +84,8 @@ func (r *run) close() {
 	r.loop.Close()
 }
 
-// open opens the accounts, then connects the members, then the publishers, so that every
-// member receives every message.
+// open adds everybody to the ledger. Then it connects the members before the publishers,
+// so that every member receives every message.
 func (r *run) open(ctx context.Context) error {
 	for range r.opt.Publishers {
 		for room := range r.opt.Rooms {

@@ -37,7 +37,7 @@ func TestSoakAccountsThroughBrokenConnections(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %+v", err, report)
 	}
-	// Three readers of each message, and the last words of two rooms.
+	// Three readers of each message, and one final message in each of the two rooms.
 	if report.Sent < 20 || report.Acknowledged != report.Sent || report.Delivered != 3*report.Sent {
 		t.Errorf("sent %d, acknowledged %d, delivered %d", report.Sent, report.Acknowledged, report.Delivered)
 	}

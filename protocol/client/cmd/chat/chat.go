@@ -41,8 +41,8 @@ type options struct {
 	Plain     bool       `yaml:"plain" help:"plain lines, even in a terminal"`
 }
 
-// Run joins a room and chats until in ends, ctx ends, or /quit. A goroutine reads in; it
-// ends when in does, which may be after Run has returned.
+// Run joins a room and chats until the input ends, ctx ends, or the user types /quit. A
+// goroutine reads the input until its end, which may be after Run has returned.
 func Run(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
 	o := options{Server: defaultServer, Room: "lobby"}
 	rest, err := ops.Flags("chat [flags] [ROOM]", &o, args)
@@ -153,7 +153,7 @@ func explain(o options, err error) error {
 // maxLine bounds a line of input, in bytes.
 const maxLine = protocol.MaxMessage
 
-// readLines sends in's lines until it ends or ctx does.
+// readLines sends the lines of the input until the input or ctx ends.
 func readLines(ctx context.Context, in io.Reader, lines chan<- string) {
 	defer close(lines)
 	s := bufio.NewScanner(in)

@@ -232,8 +232,8 @@ func (t *talk) promptLocked() string {
 	return fmt.Sprintf("%s (%d)> ", clean(t.name), t.members)
 }
 
-// connection shows that the connection is lost, and later attempts only if the wait is
-// noticeable.
+// connection shows that the connection is lost. It shows later attempts to connect only
+// if the wait is noticeable.
 func (t *talk) connection(s client.State) {
 	switch s.Phase {
 	case client.Waiting:

@@ -1,6 +1,6 @@
 // Package lean reads thousands of client connections at little cost. It is the client of
-// the load generator: it works on raw frames, needs no goroutine per connection where the
-// system allows that, and one read buffer per loop. It checks only the framing; the
+// the load generator: it works on raw frames and has one read buffer per loop. Where the
+// system allows it, connections need no goroutine. It checks only the framing; the
 // Handler checks the content.
 package lean
 
@@ -16,7 +16,7 @@ import (
 // member in one system call.
 const readBuffer = 256 << 10
 
-// ErrClosed: the loop has been closed.
+// ErrClosed means that the loop has been closed.
 var ErrClosed = errors.New("lean: loop closed")
 
 // A Handler receives the data of a connection. Its methods are never called concurrently.

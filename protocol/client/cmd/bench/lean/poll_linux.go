@@ -42,7 +42,7 @@ func (p *poller) add(c *Conn, nc net.Conn) (bool, error) {
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
-		return false, nil // not backed by a descriptor: the portable way
+		return false, nil // it has no descriptor, so it is read in the portable way
 	}
 	fd := -1
 	if cerr := raw.Control(func(s uintptr) {
@@ -76,7 +76,7 @@ func (p *poller) add(c *Conn, nc net.Conn) (bool, error) {
 
 func (p *poller) stop() {
 	one := [8]byte{1}
-	unix.Write(p.wake, one[:]) //nolint:errcheck // an eventfd with room for 2^64-2 cannot refuse
+	unix.Write(p.wake, one[:]) //nolint:errcheck // the counter of an eventfd cannot overflow here
 }
 
 // run returns when stop was called and the last connection has ended.

@@ -29,7 +29,7 @@ const (
 // the framing is wrong.
 const maxMessage = 16 << 20
 
-// ErrServerClosed: the server sent a WebSocket close frame; the text has its
+// ErrServerClosed means that the server sent a WebSocket close frame. The text has its
 // code.
 var ErrServerClosed = errors.New("server closed")
 
@@ -126,9 +126,9 @@ func parseFrame(data []byte) (op byte, payload []byte, size int, err error) {
 	return op, data[head:size], size, nil
 }
 
-// Messages calls each for the payload of every whole data frame at the front of data, and
-// answers pings through write. It returns the number of bytes used. It does not join
-// fragments: the caller must join frames that span several.
+// Messages calls the function each with the payload of every whole data frame at the
+// front of data, and answers pings through write. It returns the number of bytes used. It
+// does not join fragments: the caller must join frames that span several.
 func Messages(data []byte, write func([]byte) error, each func(payload []byte) error) (int, error) {
 	used := 0
 	for {

@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// ErrDelivery means that not every message of a run was answered, and delivered once and in order.
+// ErrDelivery means that a message of a run was not answered, or was not delivered
+// exactly once and in order.
 var ErrDelivery = errors.New("messages were lost, duplicated, reordered or never answered")
 
 // A Ledger records one run. All methods may be called by any goroutine.
@@ -56,8 +57,8 @@ func (l *Ledger) Publisher(room int) int {
 	return len(l.publishers) - 1
 }
 
-// Member adds a member of a room. Add the publishers of the room first, and send nothing
-// before.
+// Member adds a member of a room. Call it after the room's publishers were added, and
+// before anything is sent.
 func (l *Ledger) Member(room int) *Track {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +90,8 @@ func (l *Ledger) Sent(id int) uint32 {
 	return p.sent
 }
 
-// Acked records an acknowledgement that arrived at now for a message sent at sent.
+// Acked records an acknowledgement. sent is when the message was sent, and now is when
+// the answer arrived.
 func (l *Ledger) Acked(id int, n uint32, sent, now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -146,7 +148,7 @@ type Account struct {
 	Refusals     map[string]uint64 `json:"refusals,omitempty"`
 
 	Expected   uint64 `json:"expected_deliveries"` // acknowledged messages, times the members of their room
-	Delivered  uint64 `json:"delivered"`           // of these, plus those of unknown outcome that arrived
+	Delivered  uint64 `json:"delivered"`           // expected deliveries that arrived, plus those of unknown outcome
 	Lost       uint64 `json:"lost"`                // acknowledged, but missing at a member
 	Phantom    uint64 `json:"phantom"`             // refused, but delivered
 	Duplicated uint64 `json:"duplicated"`
@@ -212,6 +214,6 @@ func (p *publisher) isAcked(n uint32) bool {
 
 var start = time.Now()
 
-// Now returns the time for send times: nanoseconds since this process started, from the
-// monotonic clock.
+// Now returns the time that markers carry: nanoseconds since this process started, from
+// the monotonic clock.
 func Now() int64 { return int64(time.Since(start)) }

@@ -128,7 +128,7 @@ var centrifugeJSON = dialect{
 	},
 }
 
-// commands encodes commands one after the other, each behind its length.
+// commands encodes commands one after the other, each preceded by its length.
 func commands(list ...*protocol.Command) []byte {
 	var out []byte
 	for _, c := range list {

@@ -26,7 +26,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
 )
 
-// options of one measurement.
+// options are the flags of one measurement.
 type options struct {
 	rooms       int
 	streams     int

@@ -19,7 +19,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
 )
 
-// retries is how often a message is sent again, every 250 ms, while its stream has no leader.
+// retries is how many times a message is sent again, every 250 ms, while its stream has
+// no leader.
 const retries = 40
 
 // maxPending bounds the unanswered messages of a connection to JetStream.

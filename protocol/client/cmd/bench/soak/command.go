@@ -71,7 +71,8 @@ func Command(ctx context.Context, args []string, stdout, stderr io.Writer) error
 	return nil
 }
 
-// prepare sets what follows from the flags, and reads the files that they name.
+// prepare sets the fields that are derived from the flags, and reads the files that they
+// name.
 func (o *options) prepare() (err error) {
 	if o.Prefix == "" {
 		o.Prefix = "soak-" + rand.Text()[:6] + "-"

@@ -12,7 +12,7 @@ import (
 type Config struct {
 	Regions  [][]string // URLs of each region
 	Clients  int        // of each region
-	Rate     float64    // messages per second, of all together
+	Rate     float64    // messages per second, of all clients together
 	Room     string
 	Duration time.Duration
 	TLS      *tls.Config

@@ -55,7 +55,7 @@ type Report struct {
 	Regions    []Region `json:"regions"`
 }
 
-// Region is the clients that first connected to one of the named servers.
+// Region is the result for the clients that first connected to one of the named servers.
 type Region struct {
 	Server       string  `json:"server"`
 	Acknowledged int64   `json:"acknowledged"`
@@ -85,7 +85,7 @@ type run struct {
 	unnamed int // number of errors that are not in the report
 }
 
-// home is the clients that first connected to one server.
+// A home is the group of clients that first connected to one server.
 type home struct {
 	server string
 

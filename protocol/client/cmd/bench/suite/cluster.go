@@ -55,7 +55,7 @@ type cluster struct {
 	ready    []string // readiness URLs
 }
 
-// use returns the running cluster if it fits, or else replaces it.
+// use returns the running cluster if it has this setup, and otherwise replaces it.
 func (s *suite) use(ctx context.Context, on setup) (_ *cluster, err error) {
 	if s.cluster == nil || s.cluster.setup != on || on.fresh {
 		s.stopCluster()

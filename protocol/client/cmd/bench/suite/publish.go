@@ -22,7 +22,7 @@ func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.cores) }
 const connections = 20
 
 func (s *suite) saturate(on setup, rooms, clients int) *trial {
-	publishers := 1 // of a room: so many that all connections have the same number
+	publishers := 1 // per room; chosen so that every connection has the same number
 	for rooms*publishers%clients != 0 {
 		publishers++
 	}

@@ -35,7 +35,8 @@ func (s *suite) fillAndKill(ctx context.Context) (r result, err error) {
 	if err != nil {
 		return r, err
 	}
-	// perRoom waits until the node has every room. Only its message creates a room.
+	// perRoom waits until the node has every room. A room exists only once its message
+	// has arrived.
 	perRoom := func() (float64, error) {
 		if err := retry(ctx, func() error { return c.hasRooms(ctx, node, s.rooms) }); err != nil {
 			return 0, err

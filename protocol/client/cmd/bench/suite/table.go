@@ -26,7 +26,7 @@ var (
 // ratio returns a's figure divided by b's.
 func (c column) ratio(a, b *trial) float64 { return a.median(c.of) / b.median(c.of) }
 
-// bars are the verdicts of the rows that have a bar.
+// bars say for each row that has a target whether it was met.
 type bars map[*trial][]string
 
 // table prints a row for each trial, in Markdown.

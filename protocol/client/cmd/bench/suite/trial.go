@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// warmup is the load before each measurement.
+	// warmup is how long the load runs before each measurement.
 	warmup = time.Second
 	// trialTimeout bounds a measurement, in addition to --seconds.
 	trialTimeout = 3 * time.Minute
@@ -65,8 +65,8 @@ func (s *suite) inTurns(ctx context.Context, trials ...*trial) {
 	}
 }
 
-// inTurnsAlone is inTurns for loads that write much. It stops the cluster before a peer
-// runs, because its compactions would slow the peer.
+// inTurnsAlone is inTurns for loads that write a lot. It stops the cluster before a peer
+// runs, because the cluster's compactions would slow the peer.
 func (s *suite) inTurnsAlone(ctx context.Context, trials ...*trial) {
 	for range s.rounds {
 		for _, t := range trials {
@@ -78,7 +78,7 @@ func (s *suite) inTurnsAlone(ctx context.Context, trials ...*trial) {
 	}
 }
 
-// once runs a trial. Those of peers may run at the same time as others.
+// once runs a trial. Trials of peers may run at the same time as others.
 func (s *suite) once(ctx context.Context, t *trial) {
 	if t.run == nil || t.failed {
 		return
@@ -125,7 +125,8 @@ func (s *suite) peer(name string, processors int, load string, more ...string) *
 	return t
 }
 
-// timed splits a load into arguments. The usual times come first, so that it can set others.
+// timed splits a load into arguments. The default --duration and --warmup come first, so
+// that the load can override them.
 func (s *suite) timed(load string) []string {
 	return slices.Insert(strings.Fields(load), 1, "--duration", fmt.Sprintf("%ds", s.seconds), "--warmup", warmup.String())
 }
