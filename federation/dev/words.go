@@ -82,7 +82,7 @@ func heldList(words []string) ([]byte, error) {
 		return nil, fmt.Errorf("%d words: the page holds messages for %d at most; longer lists are for barrage filter push", len(words), heldMost)
 	}
 	var b strings.Builder
-	b.WriteString("%list 1\n%name " + heldSet + "\n%default severity=3 action=hold\n")
+	b.WriteString("%list 1\n%name " + heldSet + "\n%default severity=3\n")
 	for _, word := range words {
 		if word = strings.TrimSpace(word); word == "" || len(word) > heldBytes || strings.ContainsAny(word, "\r\n\t") {
 			return nil, fmt.Errorf("%q: a word has 1 to %d bytes on one line", word, heldBytes)
@@ -93,7 +93,7 @@ func heldList(words []string) ([]byte, error) {
 			}
 			b.WriteRune(letter)
 		}
-		b.WriteByte('\n')
+		b.WriteString("\taction=hold\n") // push never splits or unquotes a line with options
 	}
 	source := []byte(b.String())
 	_, problems := filter.ParseList(heldSet, source)

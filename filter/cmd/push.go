@@ -9,6 +9,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/filter"
@@ -131,21 +132,17 @@ func (o pushOptions) finished(inputs []input) (*parcel, error) {
 
 // lists reads word lists and the key to sign them with. It writes warnings to remarks.
 func (o pushOptions) lists(inputs []input, remarks io.Writer) (*parcel, error) {
-	var lists []*filter.List
+	var read set
 	for _, in := range inputs {
-		list, problems := filter.ParseList(listName(in.path), in.data)
-		var bad []error
-		for _, p := range problems {
-			if p.Fatal {
-				bad = append(bad, fmt.Errorf("%s: %s", in.path, p))
-			} else if _, err := fmt.Fprintf(remarks, "%s: %s\n", in.path, operator.Printable(p.String())); err != nil {
-				return nil, err
-			}
+		if err := read.addList(in.path, in.data); err != nil {
+			return nil, err
 		}
-		if filter.Fatal(problems) {
-			return nil, errors.Join(bad...)
-		}
-		lists = append(lists, list)
+	}
+	if read.fatal > 0 {
+		return nil, errors.New(strings.Join(read.problems, "\n"))
+	}
+	if err := read.writeProblems(remarks); err != nil {
+		return nil, err
 	}
 	path := cmp.Or(o.Key, filepath.Join(o.TLS, filePrivate))
 	text, err := textfile.ReadFile(path, maxKeyFile)
@@ -158,7 +155,7 @@ func (o pushOptions) lists(inputs []input, remarks io.Writer) (*parcel, error) {
 	}
 	set, mode := cmp.Or(o.Set, defaultSet), cmp.Or(o.Mode, bundle.Enforce)
 	return &parcel{set: set, mode: mode, make: func(version uint64) ([]byte, error) {
-		return bundle.Make(bundle.Manifest{Name: set, Version: version, CreatedMS: time.Now().UnixMilli(), Mode: mode}, lists, key)
+		return bundle.Make(bundle.Manifest{Name: set, Version: version, CreatedMS: time.Now().UnixMilli(), Mode: mode}, read.lists, key)
 	}}, nil
 }
 

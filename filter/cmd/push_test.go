@@ -158,6 +158,23 @@ func TestListsArePushedAndFollowed(t *testing.T) {
 	}
 }
 
+func TestPushReadsListsAsPeopleSaveThem(t *testing.T) {
+	for name, text := range map[string]string{
+		"quoted":  "%list 1\n\"badword\",\n\"worse\",\n",
+		"a table": "%list 1\nbadword;3\r\nworse;1\r\n",
+		"UTF-16":  "\xff\xfe" + strings.Join(strings.Split(twoWords, ""), "\x00") + "\x00",
+	} {
+		f := newFakeCore()
+		flags, key := serve(t, f)
+		if err := push(t.Context(), to(io.Discard), append(flags, listFile(t, "rude.txt", text))); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got := mustOpen(t, f.pushed, key).Entries(); len(got) != 2 || got[0].Word != "badword" || got[1].Word != "worse" {
+			t.Errorf("%s: pushed %v", name, got)
+		}
+	}
+}
+
 func TestABundleIsPushedAsItIs(t *testing.T) {
 	f := newFakeCore()
 	flags, key := serve(t, f)
@@ -203,7 +220,7 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 		"no such file":     {[]string{filepath.Join(t.TempDir(), "none")}, "no such file"},
 		"bad mode":         {[]string{"--mode", "try", path}, "use enforce or report"},
 		"bad set":          {[]string{"--set", "a/b", path}, "a/b"},
-		"bad list":         {[]string{listFile(t, "x.txt", "badword\n")}, "x.txt: line 1"},
+		"bad list":         {[]string{listFile(t, "x.txt", "badword\n")}, "x.txt:1: "},
 		"no key":           {[]string{"--key", filepath.Join(t.TempDir(), "none"), text}, "--key"},
 		"not a key":        {[]string{"--key", text, text}, "PEM"},
 		"no time":          {[]string{"--timeout", "0s", path}, "timeout"},

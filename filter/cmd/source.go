@@ -25,6 +25,23 @@ type set struct {
 	bundle   *bundle.Bundle
 }
 
+// addList reads a list as its user has saved it. Mistakes inside it are added to problems.
+func (s *set) addList(path string, data []byte) error {
+	source, notes, err := tidy(data)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	for _, note := range notes {
+		s.problems = append(s.problems, path+": "+note)
+	}
+	l, problems := filter.ParseList(listName(path), source)
+	s.lists, s.files = append(s.lists, l), append(s.files, path)
+	for _, p := range problems {
+		s.problem(path, p)
+	}
+	return nil
+}
+
 // load reads the files. It returns an error if a file cannot be read at all; mistakes
 // inside a list are in problems.
 func load(paths []string, pub string) (*set, error) {
@@ -35,17 +52,8 @@ func load(paths []string, pub string) (*set, error) {
 			return nil, err
 		}
 		if !bundle.Is(data) {
-			source, notes, err := tidy(data)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", path, err)
-			}
-			for _, note := range notes {
-				s.problems = append(s.problems, path+": "+note)
-			}
-			l, problems := filter.ParseList(listName(path), source)
-			s.lists, s.files = append(s.lists, l), append(s.files, path)
-			for _, p := range problems {
-				s.problem(path, p)
+			if err := s.addList(path, data); err != nil {
+				return nil, err
 			}
 			continue
 		}
