@@ -2,7 +2,6 @@ package filter_test
 
 import (
 	"runtime"
-	"runtime/metrics"
 	"slices"
 	"sync"
 	"syscall"
@@ -195,7 +194,9 @@ func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
 	mark := func(enough time.Duration) time.Duration {
 		least := time.Duration(1 << 62)
 		for n := 0; n < tries || n < more && least > enough; n++ {
-			least = min(least, marking(runtime.GC))
+			before := usedCPU() // the runtime's own figures include the time of other processes
+			runtime.GC()
+			least = min(least, usedCPU()-before)
 		}
 		return least
 	}
@@ -207,30 +208,8 @@ func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
 	without := mark(most)
 	runtime.KeepAlive(f)
 	runtime.KeepAlive(entries)
-	t.Logf("marking takes %v with a filter of 100,000 words (%d MB) and %v without", with, memory>>20, without)
+	t.Logf("a collection takes %v with a filter of 100,000 words (%d MB) and %v without", with, memory>>20, without)
 	if with-without > most {
-		t.Errorf("the filter costs a garbage collection %v of marking, want at most %v", with-without, most)
+		t.Errorf("the filter costs a garbage collection %v, want at most %v", with-without, most)
 	}
-}
-
-// marking returns the processor time that the garbage collector spends on marking while f
-// runs.
-func marking(f func()) time.Duration {
-	names := []string{
-		"/cpu/classes/gc/mark/assist:cpu-seconds", "/cpu/classes/gc/mark/dedicated:cpu-seconds", "/cpu/classes/gc/mark/idle:cpu-seconds",
-	}
-	read := func() (sum float64) {
-		samples := make([]metrics.Sample, len(names))
-		for i := range names {
-			samples[i].Name = names[i]
-		}
-		metrics.Read(samples)
-		for _, s := range samples {
-			sum += s.Value.Float64()
-		}
-		return sum
-	}
-	before := read()
-	f()
-	return time.Duration((read() - before) * float64(time.Second))
 }
