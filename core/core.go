@@ -52,7 +52,8 @@ type Core struct {
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	fatal  chan error // capacity 1: the first fatal error
+	work   chan struct{} // capacity 1: the store begins to write or merge files
+	fatal  chan error    // capacity 1: the first fatal error
 	once   sync.Once
 	closed error
 }
@@ -69,6 +70,7 @@ func (f *Fault) ExitCode() int { return 3 }
 
 // Run runs a core node until ctx ends or a fatal error occurs.
 func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
+	relaxTimers()
 	reload := ops.StayUp()
 	log := ops.NewLogger(stdout, cfg.Log)
 	status, err := ops.Start(cfg.Ops, log) // metrics stay available while leadership is transferred
@@ -82,6 +84,11 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
+	var governing sync.WaitGroup
+	defer governing.Wait()
+	governed, cancel := context.WithCancel(ctx)
+	defer cancel()
+	governing.Go(func() { governProcessors(governed, c.work) })
 	tick := time.NewTicker(readyEvery)
 	defer tick.Stop()
 	for {
@@ -158,7 +165,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	ln, opts.Dial = power.Listener(socket.Listener(ln)), power.Dial(opts.Dial)
 	c := &Core{
 		cfg: cfg, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, secure: opts.Credentials,
-		fatal: make(chan error, 1), cancel: func() {},
+		fatal: make(chan error, 1), work: make(chan struct{}, 1), cancel: func() {},
 	}
 	defer func() {
 		if err != nil {
@@ -208,7 +215,7 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 		Bootstrap: first,
 		Node:      self.GetId(), Address: self.GetAddress(), Dir: c.cfg.Data, Shards: c.member.all(),
 		Machine: api.NewMachine, Codec: api.NewCodec, Applied: server.Applied, Restored: server.Restored, Dial: server.DialRaft,
-		LeaderPriority: server.LeaderPriority, Clock: clock,
+		LeaderPriority: server.LeaderPriority, Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
 		CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast)},
 		Fatal: func(err error) { c.fail(&Fault{err}) },

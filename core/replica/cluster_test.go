@@ -154,24 +154,24 @@ func (c *cluster) setCut(id string, cut bool) {
 func (c *cluster) freeze(from, to string, on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	link := from + ">" + to
+	pair := from + ">" + to
 	if on {
-		c.frozen[link] = make(chan struct{})
-	} else if ch := c.frozen[link]; ch != nil {
+		c.frozen[pair] = make(chan struct{})
+	} else if ch := c.frozen[pair]; ch != nil {
 		close(ch)
-		delete(c.frozen, link)
+		delete(c.frozen, pair)
 	}
 }
 
 type freezable struct {
 	net.Conn
 	c    *cluster
-	link string
+	pair string
 }
 
 func (f *freezable) Write(p []byte) (int, error) {
 	f.c.mu.Lock()
-	wait := f.c.frozen[f.link]
+	wait := f.c.frozen[f.pair]
 	f.c.mu.Unlock()
 	if wait != nil {
 		<-wait
@@ -220,7 +220,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 			if _, err = conn.Write(append([]byte{byte(len(id))}, id...)); err != nil {
 				return nil, err
 			}
-			return &freezable{Conn: conn, c: c, link: id + ">" + c.idAt(addr)}, nil
+			return &freezable{Conn: conn, c: c, pair: id + ">" + c.idAt(addr)}, nil
 		},
 		Heartbeat: 300 * time.Millisecond, SegmentBytes: 1 << 20, CacheBytes: 1 << 20,
 		SnapshotInterval: time.Hour,

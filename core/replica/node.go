@@ -109,7 +109,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 		return nil, err
 	}
 	n.disk = newDiskGuard(n)
-	if n.store, err = openStore(cfg.Dir, cfg.CacheBytes, log, n.fatal); err != nil {
+	if n.store, err = openStore(cfg.Dir, cfg.CacheBytes, log, cfg.Work, n.fatal); err != nil {
 		return nil, err
 	}
 	n.counted = n.readClocks()

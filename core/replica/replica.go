@@ -92,6 +92,8 @@ type Config struct {
 	// again. It is called by the apply goroutine, and may be nil.
 	Restored func(shard uint32)
 	Dial     Dialer
+	// Work gets a value, if it has room, when the store begins to write or merge files. It may be nil.
+	Work chan<- struct{}
 
 	// LeaderPriority returns the priority of a node as the leader of a shard. Leadership is transferred to a voter
 	// with a higher priority than the leader's; nil: it is never transferred.

@@ -58,7 +58,13 @@ type position struct {
 	restored   uint64 // the index of the last snapshot that was installed from a peer
 }
 
-func openStore(dir string, cacheBytes int64, log *slog.Logger, fatal func(error)) (*store, error) {
+func openStore(dir string, cacheBytes int64, log *slog.Logger, work chan<- struct{}, fatal func(error)) (*store, error) {
+	announce := func() {
+		select {
+		case work <- struct{}{}:
+		default:
+		}
+	}
 	opts := &pebble.Options{
 		CacheSize:                   cacheBytes,
 		MemTableSize:                memTableBytes,
@@ -70,6 +76,8 @@ func openStore(dir string, cacheBytes int64, log *slog.Logger, fatal func(error)
 		FormatMajorVersion:          storeFormat,
 		Logger:                      pebbleLog{log, fatal},
 		EventListener: &pebble.EventListener{
+			FlushBegin:      func(pebble.FlushInfo) { announce() },
+			CompactionBegin: func(pebble.CompactionInfo) { announce() },
 			BackgroundError: func(err error) { fatal(fmt.Errorf("state store: %w", err)) },
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				fatal(fmt.Errorf("state store %s: %w: %w", i.Path, ErrCorrupt, i.Details))

@@ -1,6 +1,5 @@
-// Package proc reads the CPU time and resident memory of processes on this machine, from
-// which benchmarks compute the cost of a message. It works on Linux only; on other
-// systems Read succeeds only for an empty list.
+// Package proc reads the CPU time and resident memory of processes on this machine.
+// Read works on Linux only; on other systems it succeeds only for an empty list.
 package proc
 
 import (

@@ -1,0 +1,108 @@
+package core
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"runtime/metrics"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+)
+
+// When a node changes between one processor and all of them.
+const (
+	loadEvery = 500 * time.Millisecond
+	// Above highUse of a processor, a node takes all. Below lowUse it returns to one.
+	highUse = 0.75
+	lowUse  = 0.6
+	// A node also takes all if more than lateShare of its goroutines have waited lateWait to run. That happens at
+	// little use when they block on the disk.
+	lateWait  = 4 * time.Millisecond
+	lateShare = 0.25
+	// lateSamples is the smallest number of waits from which a share is calculated.
+	lateSamples = 16
+	// holdChecks is for how many checks the load must stay low, after one processor was too little.
+	holdChecks = 20
+)
+
+// load describes the time between two checks.
+type load struct {
+	use         float64 // in processors
+	waits, late uint64  // sampled waits of goroutines for a processor, and those of lateWait or more
+}
+
+// A governor decides whether a node runs on one processor. An entry passes a dozen goroutines, one after the other.
+// With a second processor, each of these steps wakes a thread that then finds nothing to do (ADR 34).
+type governor struct {
+	single bool
+	hold   int // checks that must show a low load before the node returns to one processor
+}
+
+func (g *governor) check(l load) {
+	queued := l.waits >= lateSamples && float64(l.late) > lateShare*float64(l.waits)
+	switch {
+	case g.single && (l.use > highUse || queued):
+		g.single, g.hold = false, holdChecks
+	case g.single || l.use > lowUse || queued:
+	case g.hold > 0:
+		g.hold--
+	default:
+		g.single = true
+	}
+}
+
+// expectWork takes all processors for at least one whole interval.
+func (g *governor) expectWork() { g.single, g.hold = false, max(g.hold, 1) }
+
+// governProcessors adapts the process's number of processors to its load until ctx ends. work announces a long
+// calculation, for which messages should not wait. An operator who sets GOMAXPROCS keeps that number.
+func governProcessors(ctx context.Context, work <-chan struct{}) {
+	var meter loadMeter
+	if meter.read(); meter.cpu == 0 || os.Getenv("GOMAXPROCS") != "" { // 0: this system does not report the load
+		return
+	}
+	defer runtime.SetDefaultGOMAXPROCS()
+	tick := time.NewTicker(loadEvery)
+	defer tick.Stop()
+	for g := (governor{}); ; {
+		was := g.single
+		select {
+		case <-ctx.Done():
+			return
+		case <-work:
+			g.expectWork()
+		case <-tick.C:
+			g.check(meter.read())
+		}
+		if g.single && !was {
+			runtime.GOMAXPROCS(1)
+		} else if was && !g.single {
+			runtime.SetDefaultGOMAXPROCS()
+		}
+	}
+}
+
+// A loadMeter holds the process's totals at its last reading.
+type loadMeter struct {
+	at          time.Time
+	cpu         time.Duration
+	waits, late uint64
+}
+
+// read returns the load since the last call.
+func (m *loadMeter) read() load {
+	used, _ := proc.Self() // 0 after an error
+	last := *m
+	*m = loadMeter{at: time.Now(), cpu: used.CPU}
+	sample := []metrics.Sample{{Name: "/sched/latencies:seconds"}}
+	metrics.Read(sample)
+	waits := sample[0].Value.Float64Histogram()
+	for i, n := range waits.Counts {
+		m.waits += n
+		if waits.Buckets[i] >= lateWait.Seconds() {
+			m.late += n
+		}
+	}
+	return load{use: float64(m.cpu-last.cpu) / float64(m.at.Sub(last.at)), waits: m.waits - last.waits, late: m.late - last.late}
+}
