@@ -59,7 +59,7 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 	}
 	for _, r := range lab.Regions {
 		plane := l.planeOf(r, out)
-		region := RegionStatus{Name: r.Name, Server: r.Server(), Cut: links.Table.Cut[r.Name], Running: plane.Running()}
+		region := RegionStatus{Name: r.Name, Server: r.Server(), Cut: router.Table.Cut[r.Name], Running: plane.Running()}
 		patient, cancel := context.WithTimeout(ctx, 5*time.Second)
 		ready, err := readyNodes(patient, plane)
 		cancel()

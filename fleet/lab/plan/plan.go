@@ -135,6 +135,9 @@ func (r Region) Services() string { return fmt.Sprintf("10.%d.0.0/16", 150+r.Ind
 // KubernetesIP is the cluster address of the API server.
 func (r Region) KubernetesIP() string { return fmt.Sprintf("10.%d.0.1", 150+r.Index) }
 
+// DNSIP is the cluster address of the region's DNS server. Templates call it.
+func (r Region) DNSIP() string { return fmt.Sprintf("10.%d.0.10", 150+r.Index) }
+
 // Server is the API server's URL.
 func (r Region) Server() string { return fmt.Sprintf("https://%s:%d", r.IP(), APIPort) }
 
