@@ -58,6 +58,18 @@ var targets = []target{
 // the lab's clusters do not.
 var istiod = target{"istiod", "istio.io/istio/pilot/cmd/pilot-discovery", ""}
 
+// unused are libraries that Flux's controllers import and never call in the lab: clients of
+// clouds, code hosts and signing services. They are half of the controllers' source, and
+// compile in two thirds of the time without inlining and debug information. Barrage must
+// import none of them, or they would be compiled twice.
+var unused = []string{
+	"cloud.google.com/go/auth", "cloud.google.com/go/iam", "cloud.google.com/go/kms", "cloud.google.com/go/monitoring",
+	"cloud.google.com/go/pubsub", "cloud.google.com/go/storage", "github.com/Azure/", "github.com/DataDog/datadog-api-client-go",
+	"github.com/alibabacloud-go/", "github.com/aws/", "github.com/cdevents/", "github.com/google/go-github", "github.com/huaweicloud/",
+	"github.com/microsoft/", "github.com/notaryproject/", "github.com/sigstore/", "github.com/tetratelabs/", "gitlab.com/gitlab-org/",
+	"go.mongodb.org/", "google.golang.org/api/",
+}
+
 // An Output has the paths of the results.
 type Output struct {
 	Kube   string            // the combined Kubernetes binary
@@ -218,6 +230,9 @@ func compile(ctx context.Context, dir, cache string, log io.Writer, wanted ...ta
 	}
 	defer os.RemoveAll(part) //nolint:errcheck // the finished binaries have been moved
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", flags(), "-o", part + "/"}
+	for _, prefix := range unused {
+		args = append(args, "-gcflags="+prefix+"...=-l -dwarf=false")
+	}
 	var names []string
 	for _, t := range missing {
 		args, names = append(args, t.source), append(names, t.name)
