@@ -71,3 +71,29 @@ func TestWhatAUserWroteIsErasedInAllRooms(t *testing.T) {
 		t.Errorf("an invalid user: %v, %v", res, err)
 	}
 }
+
+func TestErasingSearchesMoreRoomsThanOnePageHas(t *testing.T) {
+	t.Parallel()
+	const rooms = 520
+	c := startCluster(t, 1)
+	eventually(t, "purges are allowed", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	e := c.attach(c.leads(1), 7, 1)
+	state := e.welcome.GetState()
+	for i := range rooms - 1 {
+		e.publish(roomOf(t, state, 1, fmt.Sprintf("a%d-", i)), "ann", "k", "hello")
+	}
+	last := roomOf(t, state, 1, "z")
+	e.publish(last, "eve", "k", "private")
+	var found []string
+	searched := 0
+	for req := (&rpc.EraseUserRequest{User: "eve"}); searched == 0 || req.Cursor != ""; {
+		res, err := c.operator(c.leads(1)).EraseUser(t.Context(), req)
+		if err != nil || res.GetCode() != 0 {
+			t.Fatalf("%v, %v", res, err)
+		}
+		found, searched, req.Cursor = append(found, res.GetRooms()...), searched+int(res.GetSearched()), res.GetCursor()
+	}
+	if searched != rooms || !slices.Equal(found, []string{last}) {
+		t.Errorf("searched %d rooms and erased in %q; want %d and %q", searched, found, rooms, last)
+	}
+}

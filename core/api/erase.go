@@ -38,6 +38,7 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 		of, feed := protocol.FeedOf(name)
 		return protocol.MatchPattern(pattern, name) || feed && protocol.MatchPattern(pattern, of)
 	})
+	lastPage := len(names) < maxRoomPage
 	for began := time.Now(); len(names) > 0 && (out.Searched == 0 || time.Since(began) < eraseFor); names = names[1:] {
 		targets := names[:1:1]
 		if feed := protocol.FeedRoom(names[0]); !protocol.IsFeed(names[0]) {
@@ -61,7 +62,7 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 		out.Searched++
 		out.Cursor = names[0]
 	}
-	if len(names) == 0 {
+	if lastPage && len(names) == 0 {
 		out.Cursor = ""
 	}
 	return out, nil

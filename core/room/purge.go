@@ -143,14 +143,14 @@ func readPurged(r machine.Reader, info Info, path []byte) (purged, *protocol.Err
 	return out, bad
 }
 
-// Wrote reports whether a user has written anything in a room's history that no purge has retracted yet. It reads all of
-// the history if not.
+// Wrote reports whether a room stores a message of a user that no purge has retracted yet. That includes messages which
+// have left the history but are kept for webhooks. It reads all of the room's blocks if there is none.
 func Wrote(r machine.Reader, info Info, user string) (found bool, err *protocol.Error) {
 	rules, err := readPurged(r, info, appendRoomKey(nil, info.Epoch, info.Room))
 	if err != nil {
 		return false, err
 	}
-	from := max(info.First, rules[user]+1)
+	from := rules[user] + 1
 	err = scan(r, info, 0, info.Head, true, func(b block) (bool, *protocol.Error) {
 		if b.last() < from {
 			return false, nil

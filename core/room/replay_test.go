@@ -160,3 +160,16 @@ func TestAReceiverIsDownForAnHour(t *testing.T) {
 		}
 	}
 }
+
+func TestAMessageThatOnlyAWebhookKeepsIsFoundForErasing(t *testing.T) {
+	r := hookedWith(0, hourMS)
+	r.must(2000, section(2, 1, 1, lease("e", 5000), publish("a", "eve", "k", "private")))
+	r.sayAt(600_000, "a", "this one pushes it out of the history")
+	info, _ := r.Info("a")
+	if info.First != 2 || !strings.Contains(r.events("w"), "private") {
+		t.Fatalf("the history begins at %d, and the events are %s", info.First, r.events("w"))
+	}
+	if found, err := room.Wrote(&r.store, info, "eve"); !found || err != nil {
+		t.Errorf("found: %v, %v", found, err)
+	}
+}
