@@ -19,6 +19,9 @@ const (
 	longestPause = 5 * time.Second
 	// readAhead is more than the batches that core sends without an acknowledgement.
 	readAhead = 16
+	// freshFor is how long after it was read a batch may be sent. An older one is read again,
+	// because its messages may have been retracted or erased since.
+	freshFor = time.Minute
 )
 
 // wait returns how long to wait after some failures in a row. chance is in [0, 1). It
@@ -58,7 +61,9 @@ func (s *sender) run(ctx context.Context) {
 			pause = firstWait / 4
 		}
 		s.target.service.log.Debug("stopped reading events", "webhook", s.target.name, "shard", s.shard, "queue", s.queue, "error", err)
-		sleep(ctx, pause/2+time.Duration(s.target.service.chance()*float64(pause)/2))
+		if !errors.Is(err, errStale) {
+			sleep(ctx, pause/2+time.Duration(s.target.service.chance()*float64(pause)/2))
+		}
 	}
 }
 
@@ -71,6 +76,15 @@ func sleep(ctx context.Context, d time.Duration) {
 
 // errProtocol is returned if core does not answer as events.proto says.
 var errProtocol = errors.New("core did not begin the stream of events with its cursor")
+
+// errStale ends a stream whose next batch is older than freshFor.
+var errStale = errors.New("the events have waited too long, and are read again")
+
+// readEvents are the events of one frame of a stream.
+type readEvents struct {
+	*rpc.RoomEvents
+	at time.Time
+}
 
 // follow delivers the events of one stream, and returns why the stream has ended.
 func (s *sender) follow(life context.Context) (admitted bool, err error) {
@@ -102,7 +116,7 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 	// The stream is read all the time, even while a receiver fails. Otherwise the end of the
 	// stream would go unnoticed, and events that another process has delivered by now would be
 	// sent again.
-	batches := make(chan *rpc.RoomEvents, readAhead)
+	batches := make(chan readEvents, readAhead)
 	reading.Go(func() {
 		for {
 			frame, err := stream.Recv()
@@ -111,7 +125,7 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 				return
 			}
 			select {
-			case batches <- frame.GetEvents():
+			case batches <- readEvents{frame.GetEvents(), time.Now()}:
 			case <-ctx.Done():
 				return
 			}
@@ -135,7 +149,7 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 // deliver repeats a batch until the receiver accepts it. It gives up when the stream ends, but
 // finishes an attempt that has begun: another process may have been admitted because the
 // receiver is slow, and this attempt may be the one that succeeds.
-func (s *sender) deliver(life, stream context.Context, b *rpc.RoomEvents) error {
+func (s *sender) deliver(life, stream context.Context, b readEvents) error {
 	var events []event
 	for _, e := range b.GetEvents() {
 		if !s.delivered[e.GetId()] { // delivered, but core did not get the acknowledgement in time
@@ -155,6 +169,10 @@ func (s *sender) deliver(life, stream context.Context, b *rpc.RoomEvents) error 
 	for {
 		if err := s.target.turn(stream, s); err != nil {
 			return err
+		}
+		if time.Since(b.at) > freshFor {
+			s.target.endTurn()
+			return errStale
 		}
 		out := s.target.post(life, id, body, len(events))
 		s.target.endTurn()

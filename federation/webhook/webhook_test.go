@@ -111,6 +111,34 @@ func TestAReceiverThatFails(t *testing.T) {
 	}
 }
 
+func TestEventsThatHaveWaitedAreReadAgain(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		var down atomic.Bool
+		down.Store(true)
+		shop := n.serve(t, "10.0.0.1", func(w http.ResponseWriter, _ *http.Request, _ int) {
+			if down.Load() {
+				w.WriteHeader(http.StatusInternalServerError)
+			}
+		})
+		core := newFakeCore(hook("shop", shop))
+		process(t, core, n)
+		core.happen("shop", 0, occupied("private"))
+		until(t, "the first attempt", func() bool { return len(shop.deliveries()) > 0 })
+		core.mu.Lock()
+		q := core.queue(queueKey{"shop", 0})
+		erased := occupied("erased")
+		erased.Id = q.events[0].GetId()
+		q.events = []*rpc.RoomEvent{erased}
+		core.mu.Unlock()
+		time.Sleep(freshFor)
+		down.Store(false)
+		until(t, "delivered", func() bool { return core.left("shop") == 0 })
+		if got := shop.deliveries(); !strings.Contains(got[len(got)-1].raw, "erased") {
+			t.Errorf("the receiver got %s", got[len(got)-1].raw)
+		}
+	})
+}
+
 // TestAReceiverThatNeedsASetting: deliveries and tests pass the same guard. Names and
 // connections exist only in memory here.
 func TestAReceiverThatNeedsASetting(t *testing.T) {

@@ -47,7 +47,7 @@ type setOptions struct {
 
 	Rooms  []string `yaml:"rooms" help:"patterns of room names, such as live:*; absent: as before, or all rooms"`
 	Events []string `yaml:"events" help:"types of events; absent: as before, or all but message.*"`
-	NewKey bool     `yaml:"new_key" help:"replace the key that signs; the old one signs too until the next change"`
+	NewKey bool     `yaml:"new_key" help:"replace the key that signs; the old one signs too until the key is replaced again"`
 	Off    string   `yaml:"off" help:"deliver nothing, for this reason; without the flag, the webhook is switched on"`
 
 	KeepBytes ops.Bytes `yaml:"keep_bytes" help:"how much of its events a shard keeps, 1MiB to 16GiB; absent: as before, or 256MiB"`
