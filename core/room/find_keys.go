@@ -56,6 +56,9 @@ func FindKeys(r machine.Reader, info Info, sought []SoughtKey) ([]FoundKey, *pro
 	if more && info.First == 1 { // Nothing was trimmed. But an earlier room of this name may have had the message, if it was dropped since.
 		oldest = info.CreatedMS - int64(info.Policy.GetRetainAgeMs())
 	}
+	if more && info.TrimmedMS != 0 { // The room may have been silent between the last trimmed message and the oldest one.
+		oldest = min(oldest, info.TrimmedMS+1)
+	}
 	for i, k := range sought {
 		found[i].Lost = found[i].Seq == 0 && oldest > k.SinceMS
 	}

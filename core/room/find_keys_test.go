@@ -75,3 +75,37 @@ func TestASearchForKeysIsBounded(t *testing.T) {
 		t.Errorf("found %+v; want the first message to be out of reach, and the last one found", found)
 	}
 }
+
+// TestAQuietRoomKnowsThatItHasTrimmedNothingSince: yesterday's message is trimmed, and the job was made after it.
+func TestAQuietRoomKnowsThatItHasTrimmedNothingSince(t *testing.T) {
+	const old, now = 100 * hourMS, 125 * hourMS
+	for _, c := range []struct {
+		name  string
+		level uint32
+		newer bool // whether the history has a message
+		since int64
+		lost  bool
+	}{
+		{"before the oldest message", 2, true, now - hourMS, false},
+		{"an empty history", 2, false, old + 1, false},
+		{"at the time of the trimmed message", 2, true, old, true},
+		{"the first release stores no such time", 1, true, now - hourMS, true},
+	} {
+		r := newReplica()
+		if c.level > 1 {
+			r.must(old, section(0, 0, 0, raiseLevel(c.level)))
+		}
+		r.must(old, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", IdleMs: 48 * hourMS})))
+		r.sayAt(old, "a", "text")
+		r.must(now, section(0, 0, 0, tick()))
+		if c.newer {
+			r.sayAt(now, "a", "text")
+		}
+		r.reload(t)
+		info, _ := r.Info("a")
+		found, err := room.FindKeys(&r.store, info, []room.SoughtKey{{User: "u", Key: "job", SinceMS: c.since}})
+		if err != nil || info.First != 2 || found[0] != (room.FoundKey{Lost: c.lost}) {
+			t.Errorf("%s: the history begins at %d; found %+v, %v; want Lost to be %v", c.name, info.First, found, err, c.lost)
+		}
+	}
+}

@@ -23,6 +23,7 @@ type room struct {
 	//	first and keys.first never decrease
 	first, head uint64
 	bytes       uint64        // sum of sizes
+	trimmedDay  int64         // time of day of message first-1; 0: unknown, or there is none
 	sizes       queue[uint32] // sizes of records first … head
 	keys        keys          // keys of records keys.first … head
 	blocks      queue[blockInfo]
@@ -178,6 +179,9 @@ func (s *Shard) storeRoom(b machine.Batch, r *room) {
 		flags = 1
 	}
 	v = append(v, flags)
+	if r.trimmedDay != 0 {
+		v = binary.AppendUvarint(v, uint64(r.trimmedDay))
+	}
 	b.Set(k, machine.EndValue(k, v))
 	s.key, s.value = k, v
 }
@@ -191,8 +195,8 @@ func (s *Shard) info(r *room) Info {
 	}
 	return Info{
 		Room: r.name, Epoch: r.epoch, First: r.first, Head: r.head, Members: r.members, Bytes: r.bytes,
-		CreatedMS: s.day.Of(r.created), ActiveMS: s.day.Of(r.active), Policy: policyOf(policy, r.mod), Moderation: r.mod.current(),
-		Reactions: r.reactions,
+		CreatedMS: s.day.Of(r.created), ActiveMS: s.day.Of(r.active), TrimmedMS: r.trimmedDay,
+		Policy: policyOf(policy, r.mod), Moderation: r.mod.current(), Reactions: r.reactions,
 	}
 }
 

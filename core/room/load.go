@@ -139,10 +139,13 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 	r.version = f.uvarint()
 	r.due = int64(f.uvarint())
 	r.fingerprint = f.fixed64()
-	if f.bad || len(f.b) != 1 || r.first == 0 || r.keys.first == 0 || r.first > r.head+1 || r.keys.first > r.head+1 {
+	if f.bad || len(f.b) == 0 || r.first == 0 || r.keys.first == 0 || r.first > r.head+1 || r.keys.first > r.head+1 {
 		return nil, false
 	}
-	r.countsOnly = f.b[0]&1 != 0
+	r.countsOnly, f.b = f.b[0]&1 != 0, f.b[1:]
+	if r.trimmedDay = int64(f.optional()); f.bad || len(f.b) > 0 {
+		return nil, false
+	}
 	r.path = appendRoomKey(nil, r.epoch, r.name)
 	return r, true
 }

@@ -164,8 +164,8 @@ func (r *room) lookup(h keyHash, now int64) (seq, body uint64, ok bool) {
 
 // trim advances first as far as the retention requires. Readers no longer get the messages from then on; sweep
 // deletes the records.
-func (r *room) trim(now int64) {
-	p := r.policy
+func (s *Shard) trim(r *room) {
+	p, now := r.policy, s.time
 	n := 0 // number of records to trim
 	if held := r.sizes.len(); held > int(p.RetainMessages) {
 		n = held - int(p.RetainMessages)
@@ -190,6 +190,9 @@ func (r *room) trim(now int64) {
 	if n > 0 {
 		r.sizes.pop(n)
 		r.first += uint64(n)
+		if s.Level() >= rpc.LevelTrimmed {
+			r.trimmedDay = r.dayOf(r.first-1, s.day.Of(now))
+		}
 	}
 }
 

@@ -133,8 +133,8 @@ func TestReturnedModerationNeverChanges(t *testing.T) {
 	}
 }
 
-// Rooms store the fingerprint of their policy. A new field must change it, and a policy without new fields must keep
-// its old fingerprint.
+// Rooms store the fingerprint of their policy. A new field that this package acts on must change it, and a policy
+// without new fields must keep its old fingerprint.
 func TestPoliciesOfModerationReachTheirRooms(t *testing.T) {
 	r := newReplica()
 	r.must(1000, section(1, 1, 1, lease("e", 600_000), publish("a", "u", "k", "x")))

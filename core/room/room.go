@@ -78,6 +78,7 @@ type Info struct {
 	Bytes     uint64 // size of the retained records
 	CreatedMS int64  // time of day as people see it, like ActiveMS
 	ActiveMS  int64
+	TrimmedMS int64       // time of day of message First-1; 0: unknown, or there is none
 	Policy    *rpc.Policy // effective, with defaults and the moderators' slow mode; shared, read only
 	// Moderation has the sanctions and the slow mode of the room's name; nil: none. It is shared and read only.
 	Moderation *rpc.Moderation

@@ -260,7 +260,7 @@ func (s *Shard) finish() *Effects {
 	}
 	budget := sweepBlocks
 	for _, r := range s.touched {
-		r.trim(s.time)
+		s.trim(r)
 		budget = min(budget, s.sweep(r, budget+2))
 		s.keepRoster(r)
 		if s.outbox.active() || r.isAway() {

@@ -10,7 +10,7 @@ package rpc
 // replica.Shard.Allows before writing it.
 var levels = [...]string{
 	1: "everything that the first release reads",
-	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; marks on moderators' messages, for samples; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
+	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; marks on moderators' messages, for samples; the time of the newest message that a room has trimmed; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
 }
 
 // The levels by feature, for code that checks whether a feature is allowed.
@@ -25,6 +25,7 @@ const (
 	LevelDisconnect = 2 // control knows disconnected users and revoked tokens
 	LevelReactions  = 2 // edges send reactions, and the shards keep their totals
 	LevelSamples    = 2 // records mark moderators' messages, so edges may send samples
+	LevelTrimmed    = 2 // rooms store the time of their newest trimmed message
 )
 
 // Level is the highest level that this version supports.
