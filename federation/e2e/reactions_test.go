@@ -54,13 +54,19 @@ func (f *fan) cheer(ctx context.Context, from time.Time, n int) error {
 	return nil
 }
 
-// 1,000 members on two edges send 10,000 reactions a second: first in a healthy cluster, then while
-// the shard's leader is killed. A busy machine lowers the rate, but none of the bounds depends on it.
-func TestLongReactionsOfACrowd(t *testing.T) {
+func TestReactionsOfACrowd(t *testing.T) {
+	t.Parallel()
+	reactionsOfACrowd(t, 50, 20)
+}
+
+func TestLongReactionsOfACrowd(t *testing.T) { reactionsOfACrowd(t, 1000, 40) }
+
+// Members on two edges send ten reactions a second each: first in a healthy cluster, then while the
+// shard's leader is killed. A busy machine lowers the rate, but none of the bounds depends on it.
+func reactionsOfACrowd(t *testing.T, members, each int) {
 	if testing.Short() {
-		t.Skip("five processes and 1,000 clients")
+		t.Skip("five processes")
 	}
-	const members, each = 1000, 40
 	c := startCluster(t, clusterOptions{regions: []string{"eu", "us", "ap"}})
 	ctx, cancel := context.WithTimeout(t.Context(), 4*settle)
 	defer cancel()
@@ -99,7 +105,9 @@ func TestLongReactionsOfACrowd(t *testing.T) {
 		var cheering errgroup.Group
 		for i := range fans {
 			fans[i].pushes.Store(0)
-			cheering.Go(func() error { return fans[i].cheer(ctx, began.Add(fanPause*time.Duration(i)/members), each) })
+			cheering.Go(func() error {
+				return fans[i].cheer(ctx, began.Add(fanPause*time.Duration(i)/time.Duration(members)), each)
+			})
 		}
 		if kill {
 			c.eventually(t, ctx, "sums are under way", func() error {
@@ -113,7 +121,7 @@ func TestLongReactionsOfACrowd(t *testing.T) {
 		if err := cheering.Wait(); err != nil {
 			t.Fatal(err)
 		}
-		sent += members * each
+		sent += uint64(members * each)
 		sending := time.Since(began)
 		c.eventually(t, ctx, "exact totals", allHaveTheTotal)
 		commands, pushes, took := uint64(logged()-before), uint64(0), time.Since(began)
@@ -121,7 +129,7 @@ func TestLongReactionsOfACrowd(t *testing.T) {
 			pushes = max(pushes, fans[i].pushes.Load())
 		}
 		t.Logf("leader killed: %v; %d reactions at %.0f a second; all totals exact after %.1f s; at most %d pushes to a member; %d commands of %d edges",
-			kill, members*each, members*each/sending.Seconds(), took.Seconds(), pushes, commands, edgeCount)
+			kill, members*each, float64(members*each)/sending.Seconds(), took.Seconds(), pushes, commands, edgeCount)
 		most := uint64(2*took.Seconds()) + 1
 		if pushes > most || commands == 0 || commands > edgeCount*(most+1) { // a lane reset may repeat one
 			t.Errorf("want at most %d pushes, and as many commands of each edge", most)

@@ -76,6 +76,11 @@ try {
   await step("the number of members arrives", async () => {
     await bob.waitForFunction(() => document.getElementById("members").textContent === "2", null, { timeout: 10_000 });
   });
+  await step("everybody sees the total of the hearts", async () => {
+    const hearts = (page, total = "") => page.getByRole("button", { name: `heart: ${total}` });
+    for (const page of [ada, ada, bob]) await hearts(page).click();
+    for (const page of [ada, bob]) await hearts(page, 3).waitFor({ timeout: 10_000 });
+  });
   await step("text stays text", async () => {
     const evil = '<img src=x onerror="document.title=`owned`"><b>bold</b>';
     await say(bob, evil);
