@@ -527,15 +527,15 @@ function showSample(room2) {
   });
 }
 
-// lanes.ts
+// tracks.ts
 var GAP = 28;
-var Lanes = class {
+var Tracks = class {
   last = [];
   resize(count2) {
     this.last = Array.from({ length: count2 }, (_, i) => this.last[i]);
   }
   /**
-   * Finds a lane for something width wide at speed px/s, in a picture of the given breadth,
+   * Finds a track for something width wide at speed px/s, in a picture of the given breadth,
    * at now seconds: its number, or -1 when all are taken.
    */
   place(width, speed, breadth, now) {
@@ -546,9 +546,9 @@ var Lanes = class {
       const gone = tail / before.speed;
       return breadth / speed >= gone || speed <= before.speed;
     };
-    const lane = this.last.findIndex(free);
-    if (lane >= 0) this.last[lane] = { width, speed, began: now };
-    return lane;
+    const track = this.last.findIndex(free);
+    if (track >= 0) this.last[track] = { width, speed, began: now };
+    return track;
   }
 };
 
@@ -569,7 +569,7 @@ var Flying = class {
   context;
   queue = [];
   air = [];
-  lanes = new Lanes();
+  tracks = new Tracks();
   width = 0;
   height = 0;
   ratio = 1;
@@ -585,9 +585,9 @@ var Flying = class {
     this.canvas.height = Math.round(height * this.ratio);
     this.size = width < 560 ? 19 : 27;
     const room2 = (height - top) * (width < 560 ? 0.85 : 0.66);
-    this.lanes.resize(Math.max(2, Math.floor(room2 / this.laneHeight)));
+    this.tracks.resize(Math.max(2, Math.floor(room2 / this.trackHeight)));
   }
-  get laneHeight() {
+  get trackHeight() {
     return this.size * 1.75;
   }
   add(message) {
@@ -633,24 +633,24 @@ var Flying = class {
       const { picture } = next;
       const width = picture.width / this.ratio;
       const speed = (this.width + width) / (this.width < 560 ? 6.5 : 10);
-      const lane = this.still ? this.freeRow() : this.lanes.place(width, speed, this.width, now);
-      if (lane < 0) return;
+      const track = this.still ? this.freeTrack() : this.tracks.place(width, speed, this.width, now);
+      if (track < 0) return;
       this.air.push({
         seq: next.seq,
         picture,
         width,
         speed,
-        lane,
+        track,
         height: picture.height / this.ratio,
-        y: this.top + lane * this.laneHeight,
+        y: this.top + track * this.trackHeight,
         began: now
       });
       this.queue.shift();
     }
   }
-  freeRow() {
-    const taken = new Set(this.air.map((m) => m.lane));
-    return this.lanes.last.findIndex((_, i) => !taken.has(i));
+  freeTrack() {
+    const taken = new Set(this.air.map((m) => m.track));
+    return this.tracks.last.findIndex((_, i) => !taken.has(i));
   }
 };
 function paint({ name, text, colour, mine }, size, ratio) {

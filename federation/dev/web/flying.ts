@@ -1,5 +1,5 @@
 // The flying messages. Each is drawn once, into its own picture, and then only moved.
-import { Lanes } from "./lanes.js";
+import { Tracks } from "./tracks.js";
 import { shorten } from "./page.js";
 
 const MAX_QUEUED = 150; // with more, the oldest only appear in the list
@@ -21,7 +21,7 @@ interface Airborne {
   width: number;
   height: number;
   speed: number;
-  lane: number;
+  track: number;
   y: number;
   began: number;
 }
@@ -30,7 +30,7 @@ export class Flying {
   private context: CanvasRenderingContext2D;
   private queue: (Thrown & { picture?: HTMLCanvasElement })[] = [];
   private air: Airborne[] = [];
-  private lanes = new Lanes();
+  private tracks = new Tracks();
   private width = 0;
   private height = 0;
   private ratio = 1;
@@ -55,10 +55,10 @@ export class Flying {
     this.canvas.height = Math.round(height * this.ratio);
     this.size = width < 560 ? 19 : 27;
     const room = (height - top) * (width < 560 ? 0.85 : 0.66);
-    this.lanes.resize(Math.max(2, Math.floor(room / this.laneHeight)));
+    this.tracks.resize(Math.max(2, Math.floor(room / this.trackHeight)));
   }
 
-  private get laneHeight(): number {
+  private get trackHeight(): number {
     return this.size * 1.75;
   }
 
@@ -110,26 +110,26 @@ export class Flying {
       const { picture } = next;
       const width = picture.width / this.ratio;
       const speed = (this.width + width) / (this.width < 560 ? 6.5 : 10);
-      // A message that does not move keeps its lane for the time that a moving one would need.
-      const lane = this.still ? this.freeRow() : this.lanes.place(width, speed, this.width, now);
-      if (lane < 0) return;
+      // A message that does not move keeps its track for the time that a moving one would need.
+      const track = this.still ? this.freeTrack() : this.tracks.place(width, speed, this.width, now);
+      if (track < 0) return;
       this.air.push({
         seq: next.seq,
         picture,
         width,
         speed,
-        lane,
+        track,
         height: picture.height / this.ratio,
-        y: this.top + lane * this.laneHeight,
+        y: this.top + track * this.trackHeight,
         began: now,
       });
       this.queue.shift();
     }
   }
 
-  private freeRow(): number {
-    const taken = new Set(this.air.map((m) => m.lane));
-    return this.lanes.last.findIndex((_, i) => !taken.has(i));
+  private freeTrack(): number {
+    const taken = new Set(this.air.map((m) => m.track));
+    return this.tracks.last.findIndex((_, i) => !taken.has(i));
   }
 }
 

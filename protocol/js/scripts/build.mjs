@@ -24,8 +24,8 @@ const asRead = (name) => name.replace(/_ms$|_(\w)/g, (_, letter = "") => letter.
  */
 const internal =
   "accepted:E addOlder:J arrive:Z asSent:_ ask:A asked:h asking:i brokeAt:y broken:W call:$ changed:Y checkSilence:G " +
-  "currentLink:m doubtful:O draft:X drop:M emit:q end:a endedBy:r endsAt:z entries:F fail:j heldUntil:R hello:c hide:v " +
-  "interrupt:k joinAgain:N lanes:t lastAt:f lastWord:S leaving:B listen:T lose:L made:n maxOpen:o newHandle:H old:s " +
+  "currentSession:m doubtful:O draft:X drop:M emit:q end:a endedBy:r endsAt:z entries:F fail:j heldUntil:R hello:c hide:v " +
+  "interrupt:k joinAgain:N outbox:t sequences:I lastAt:f lastWord:S leaving:B listen:T lose:L made:n maxOpen:o newHandle:H old:s " +
   "oldest:u open:w openRooms:U owed:e presentRule:g pump:C quiet:K receive:x renewAt:P startedAt:d succeed:Q suspend:p " +
   "tick:b triedUntil:V unanswered:D underWay:l";
 
@@ -33,7 +33,8 @@ const internal =
 const common = "ask call changed drop end entries fail hide open suspend".split(" ");
 
 /** The client's modules, in the order that compresses best. Others follow by themselves. */
-const order = "errors clock message pace room publish bytes read heartbeat connection events list stream page routes token link";
+const order =
+  "errors clock message pace room publish bytes read heartbeat connection events list stream page routes token session";
 
 /** Fails when one of them is a word of the runtime, of the API, of the protocol, or of what two copies of the package say to each other. */
 function shortened() {

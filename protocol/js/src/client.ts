@@ -1,4 +1,4 @@
-// A client: one session with the service, over as many connections as it takes.
+// A client: its rooms and publishes, over as many sessions as it takes.
 import { fromBase64 } from "./bytes.js";
 import { connection } from "./connection.js";
 import type { SharedRoom } from "./core.js";
@@ -22,11 +22,11 @@ export const createClient = (options: ClientOptions = {}): Client => {
       use((options.storage ?? sessionStorage) as StorageLike, `barrage ${options.endpoints ?? options.discover}`);
     } catch {}
   };
-  /** For the page that follows. Only the end of this one hands the session over: a copy of the page must not take it. */
+  /** For the page that follows. Only the end of this one hands the client over: a copy of the page must not take it. */
   const save = (resume?: string) =>
     store((storage, name) => {
       storage.removeItem(name); // an old copy must not stay because the new one does not fit
-      const publishes = [...core.lanes.unanswered].map((p) => [p.asSent, p.triedUntil]);
+      const publishes = [...core.outbox.unanswered].map((p) => [p.asSent, p.triedUntil]);
       storage.setItem(name, JSON.stringify([core.state.user, resume, publishes]));
     });
   store((storage, name) => {
@@ -35,7 +35,7 @@ export const createClient = (options: ClientOptions = {}): Client => {
     for (const [{ room, key, ...draft }, until] of publishes) {
       const timeout = until - Date.now();
       // Its key is remembered no longer than that.
-      if (timeout > 0) core.lanes.add(room, { ...draft, data: draft.data && fromBase64(draft.data) }, { key, timeout }, true);
+      if (timeout > 0) core.outbox.add(room, { ...draft, data: draft.data && fromBase64(draft.data) }, { key, timeout }, true);
     }
     core.resume = resume || undefined; // JSON has only null
     core.state = { ...core.state, user };

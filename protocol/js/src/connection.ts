@@ -5,9 +5,9 @@ import type { Core } from "./core.js";
 import { BarrageError, refusal, temporary as passing, warn } from "./errors.js";
 import type { Events } from "./events.js";
 import { heartbeat } from "./heartbeat.js";
-import { type Link, newLink } from "./link.js";
+import { type Session, newSession } from "./session.js";
 import type { PageClient } from "./page.js";
-import { lanes } from "./publish.js";
+import { outbox } from "./publish.js";
 import type { Frame } from "./read.js";
 import { endpointsOf, merge } from "./routes.js";
 import { besideAfter, longest, patience, stable } from "./times.js";
@@ -15,7 +15,7 @@ import { tokens } from "./token.js";
 import type { ClientEvents, ClientOptions, ConnectionState } from "./types.js";
 
 export interface Connection extends Core, PageClient {
-  /** What makes the next connection continue this session. */
+  /** What makes the next connection continue this client. */
   resume?: string;
   reconnect(): void;
   fail(error: BarrageError): void;
@@ -28,7 +28,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   let first = ""; // the one that the application prefers
   let homeAt = never; // when to return there
   let home: string | undefined; // the region of `first`
-  let dialling: Link | undefined; // without an endpoint as long as there is no token
+  let dialling: Session | undefined; // without an endpoint as long as there is no token
   let urls: readonly string[] = []; // the next one to try first
   let dialAt = 0; // not before
   let tries = 0; // of dialling, since a connection has held
@@ -39,94 +39,94 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     emit("state", (core.state = { ...core.state, error: undefined, retryAt: undefined, ...state }));
 
   const dial = async (endpoint?: string) => {
-    const link = newLink(receive, ended);
-    dialling = link;
-    if (!core.currentLink) setState({ phase: "connecting", error: core.state.error });
+    const session = newSession(receive, ended);
+    dialling = session;
+    if (!core.currentSession) setState({ phase: "connecting", error: core.state.error });
     try {
       if (!first || (options.discover && tries > urls.length)) urls = await endpointsOf(options, urls);
       first ||= urls[0]!;
-      if (dialling !== link) return;
-      link.open(options.WebSocket ?? (globalThis as ClientOptions).WebSocket, endpoint ?? urls[0]!, {
+      if (dialling !== session) return;
+      session.open(options.WebSocket ?? (globalThis as ClientOptions).WebSocket, endpoint ?? urls[0]!, {
         token: await token.get(),
         client: `barrage-js/1.0 ${options.app ?? ""}`.trim(),
         resume: core.resume,
         version: 1,
-        heartbeat: beat.hello(core.currentLink),
+        heartbeat: beat.hello(core.currentSession),
       });
       core.tick();
     } catch (error) {
-      link.end(error instanceof BarrageError ? error : new BarrageError("bad_endpoint", `${error}`));
+      session.end(error instanceof BarrageError ? error : new BarrageError("bad_endpoint", `${error}`));
     }
   };
 
-  const receive = (link: Link, frame: Frame) => {
-    if (frame.close) link.end(refusal(frame.close), frame.close.reconnect);
-    else if (frame.connected) accept(link, frame.connected);
+  const receive = (session: Session, frame: Frame) => {
+    if (frame.close) session.end(refusal(frame.close), frame.close.reconnect);
+    else if (frame.connected) accept(session, frame.connected);
     else if (frame.reconnect) {
-      link.leaving = true;
-      failed(link, refusal({ code: 4000 }), frame.reconnect);
+      session.leaving = true;
+      failed(session, refusal({ code: 4000 }), frame.reconnect);
     } else {
       const room = core.openRooms.get((Object.values(frame)[0] as { room?: string })?.room!);
-      if (!room) beat.listen(link, frame);
-      else if (link === core.currentLink) room.receive(frame);
+      if (!room) beat.listen(session, frame);
+      else if (session === core.currentSession) room.receive(frame);
     }
   };
 
   /** Takes a new connection. The one before it goes on until its last answers are there; rooms are read here from now on. */
-  const accept = (link: Link, connected: Frame["connected"] & {}) => {
+  const accept = (session: Session, connected: Frame["connected"] & {}) => {
     const { user, name = user, region, edge, endpoints = [] } = connected;
     dialling = undefined;
     dialAt = 0;
     token.refused = false;
-    link.hello = connected;
-    link.startedAt = now();
+    session.hello = connected;
+    session.startedAt = now();
     const skew = (connected.time ?? Date.now()) - now();
     core.time = () => now() + skew;
     beat.presentRule = connected.heartbeat ?? {};
     core.resume = connected.resume;
     // What one user has written is not said by another.
-    if (core.state.user && core.state.user !== user) core.lanes.fail(new BarrageError("user_changed"));
+    if (core.state.user && core.state.user !== user) core.outbox.fail(new BarrageError("user_changed"));
     // Those that are known keep their places: the next one may be there since others keep nobody.
-    urls = merge([link.endpoint, ...endpoints.filter((url) => !urls.find((other) => other === url))], urls);
-    if (link.endpoint === first) home = region;
+    urls = merge([session.endpoint, ...endpoints.filter((url) => !urls.find((other) => other === url))], urls);
+    if (session.endpoint === first) home = region;
     // A crowd that had to go returns little by little.
     homeAt = region === home ? never : after(300_000);
     renewIn(connected.expires);
     core.old?.end();
-    core.old = core.currentLink;
-    core.currentLink = link;
-    setState({ phase: "online", user, name, region, edge, endpoint: link.endpoint });
+    core.old = core.currentSession;
+    core.currentSession = session;
+    setState({ phase: "online", user, name, region, edge, endpoint: session.endpoint });
     core.openRooms.forEach((room) => room.joinAgain());
     core.tick();
   };
 
-  const ended = (link: Link, error?: BarrageError, hint?: Frame["reconnect"]) => {
-    const current = link === core.currentLink;
-    if (link === core.old) core.old = error = undefined;
+  const ended = (session: Session, error?: BarrageError, hint?: Frame["reconnect"]) => {
+    const current = session === core.currentSession;
+    if (session === core.old) core.old = error = undefined;
     if (current) {
-      core.currentLink = undefined;
+      core.currentSession = undefined;
       core.openRooms.forEach((room) => room.interrupt());
       core.old?.end(); // rooms that have moved cannot go back
-      link.brokeAt = now();
-      beat.broken = error && !error.status ? link : undefined;
-      if (now() - link.startedAt > stable) tries = 0;
+      session.brokeAt = now();
+      beat.broken = error && !error.status ? session : undefined;
+      if (now() - session.startedAt > stable) tries = 0;
     }
-    if (error && (current || link === dialling)) failed(link, error, hint);
+    if (error && (current || session === dialling)) failed(session, error, hint);
   };
 
   /** What follows the end of a connection or of an attempt: when to dial next, and where, or to give up. */
-  const failed = (link: Link, error: BarrageError, hint: Frame["reconnect"] = {}) => {
+  const failed = (session: Session, error: BarrageError, hint: Frame["reconnect"] = {}) => {
     const { status = 0, retryAfter = 0 } = error;
     const { waitMin = retryAfter, waitMax = 2 * retryAfter } = hint;
     const expired = status > 4199 && status < 4300;
-    const lost = !core.currentLink;
+    const lost = !core.currentSession;
     dialling = undefined;
     token.drop();
     token.refused ||= expired;
     if (lost && (!error.temporary || (expired && typeof options.token === "string"))) return core.fail(error);
     // Whom a stable connection was lost to is tried first, unless it is silent or has sent us away.
-    if (link.endpoint && (tries || link.asked || (status && !expired)))
-      urls = [...urls.filter((url) => url !== link.endpoint), link.endpoint];
+    if (session.endpoint && (tries || session.asked || (status && !expired)))
+      urls = [...urls.filter((url) => url !== session.endpoint), session.endpoint];
     urls = merge(hint.endpoints ?? [], urls);
     chosen = waitMax > 0;
     const round = tries++ / (urls.length || 1);
@@ -156,11 +156,11 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   };
 
   const stop = (state: ConnectionState) => {
-    const link = dialling;
+    const session = dialling;
     dialling = undefined;
     token.drop();
-    link?.end();
-    core.currentLink?.end();
+    session?.end();
+    core.currentSession?.end();
     setState(state);
   };
 
@@ -171,9 +171,9 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
 
     tick() {
       clearTimeout(timer);
-      if (core.endedBy || core.currentLink) waiting.splice(0).forEach((go) => go());
+      if (core.endedBy || core.currentSession) waiting.splice(0).forEach((go) => go());
       if (core.endedBy) return;
-      if (!(core.openRooms.size || core.lanes.unanswered.size || waiting[0] || core.currentLink?.owed)) {
+      if (!(core.openRooms.size || core.outbox.unanswered.size || waiting[0] || core.currentSession?.owed)) {
         return core.state.phase !== "idle" && stop({ phase: "idle" });
       }
       const time = now();
@@ -182,10 +182,10 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
         if (at > time) next = Math.min(next, at);
         return at <= time;
       };
-      if (core.old && (!core.old.owed || core.old.asked || due(core.currentLink!.startedAt + patience))) core.old.end();
-      core.lanes.pump(due);
-      core.currentLink?.checkSilence(due, beat.presentRule);
-      const current = core.currentLink;
+      if (core.old && (!core.old.owed || core.old.asked || due(core.currentSession!.startedAt + patience))) core.old.end();
+      core.outbox.pump(due);
+      core.currentSession?.checkSilence(due, beat.presentRule);
+      const current = core.currentSession;
       if (current && due(token.renewAt)) renew();
       if (!dialling) {
         if (current && due(homeAt)) {
@@ -201,7 +201,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       if (next < never) timer = setTimeout(core.tick, Math.min(next - time, 1e9));
     },
 
-    background: (hidden) => beat.hide(core.currentLink, hidden),
+    background: (hidden) => beat.hide(core.currentSession, hidden),
     offline() {
       beat.moved();
       core.wake();
@@ -223,7 +223,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       if (core.endedBy) return;
       core.endedBy = error;
       stop({ phase: "closed", error });
-      core.lanes.fail(error);
+      core.outbox.fail(error);
       core.openRooms.forEach((room) => room.lose(error));
       core.tick();
       if (error.code !== "closed") warn(error);
@@ -233,7 +233,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
         const go = (refused = core.endedBy, reply?: Frame) => {
           if (refused) reject(refused);
           else if (reply) resolve(reply);
-          else if (core.currentLink) core.currentLink.send(command, go);
+          else if (core.currentSession) core.currentSession.send(command, go);
           else waiting.push(go);
         };
         waiting.push(go);
@@ -241,12 +241,12 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       }),
 
     wake() {
-      core.currentLink?.ask();
+      core.currentSession?.ask();
       // When a network is back everybody comes, but not all in the same moment. `never`: the page was suspended.
       if (!chosen || dialAt === never) dialAt = Math.min(dialAt, now() + between(0, 1000));
       core.tick();
     },
   } as Connection;
-  core.lanes = lanes(core);
+  core.outbox = outbox(core);
   return core;
 };

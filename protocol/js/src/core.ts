@@ -3,7 +3,7 @@ import type { Due } from "./clock.js";
 import type { BarrageError } from "./errors.js";
 import type * as wire from "./frames.js";
 import type { Frame } from "./read.js";
-import type { Link } from "./link.js";
+import type { Session } from "./session.js";
 import type { Ack, ConnectionState, Draft, PublishOptions, Room } from "./types.js";
 
 export interface Core {
@@ -11,10 +11,10 @@ export interface Core {
   /** Why the client has ended. */
   endedBy?: BarrageError;
   /** The connection, and the one before it until nothing is lost by its end. */
-  currentLink?: Link;
-  old?: Link;
+  currentSession?: Session;
+  old?: Session;
   readonly openRooms: Map<string, SharedRoom>;
-  lanes: Lanes;
+  outbox: Outbox;
   /** The server's time of day: ours may be wrong by a day. */
   time(): number;
   /** Looks at the connections, and makes one if there is a need. */
@@ -35,7 +35,7 @@ export interface Publish {
   readonly triedUntil: number;
 }
 
-export interface Lanes {
+export interface Outbox {
   /** The publishes without an outcome, oldest first. */
   readonly unanswered: ReadonlySet<Publish>;
   /** `doubtful`: it may have been sent before. */

@@ -1,6 +1,6 @@
 // How entries other than the main one reach a room's connection. It is not for applications.
 import type * as wire from "./frames.js";
-import type { Answer } from "./link.js";
+import type { Answer } from "./session.js";
 import type { Frame } from "./read.js";
 import type { Off } from "./types.js";
 

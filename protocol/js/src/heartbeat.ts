@@ -2,20 +2,20 @@
 // `onmessage`, which no browser throttles.
 import { now } from "./clock.js";
 import type * as wire from "./frames.js";
-import type { Link } from "./link.js";
+import type { Session } from "./session.js";
 import type { Frame, Read } from "./read.js";
 
 export interface Heartbeat {
   /** The present rule. */
   presentRule: Read<wire.HeartbeatPolicy>;
   /** The last connection, if it broke without a word of the server. */
-  broken?: Link;
+  broken?: Session;
   /** What a new connection tells the server: also of the one before, if that is silent, or broke without a word. */
-  hello(before?: Link): wire.HeartbeatHello;
+  hello(before?: Session): wire.HeartbeatHello;
   /** Answers a heartbeat, and takes a new rule. */
-  listen(link: Link, frame: Frame): void;
+  listen(session: Session, frame: Frame): void;
   /** Nobody looks at the application, or somebody does again. */
-  hide(link: Link | undefined, hidden: boolean): void;
+  hide(session: Session | undefined, hidden: boolean): void;
   /** The device may have come to another network. */
   moved(): void;
 }
@@ -26,7 +26,7 @@ export const heartbeat = (): Heartbeat => {
 
   const self: Heartbeat = {
     presentRule: {},
-    hello({ asked, lastAt, brokeAt } = self.broken ?? ({} as Link)) {
+    hello({ asked, lastAt, brokeAt } = self.broken ?? ({} as Session)) {
       const { interval = 0, timeout = 0, watchdog, server, memory } = self.presentRule;
       const quiet = (brokeAt || now()) - lastAt;
       return {
@@ -45,16 +45,19 @@ export const heartbeat = (): Heartbeat => {
             : undefined,
       };
     },
-    listen(link, { heartbeat, heartbeatPolicy }) {
+    listen(session, { heartbeat, heartbeatPolicy }) {
       if (heartbeat)
-        link.send({
-          heartbeat_ack: { seq: heartbeat.seq, late_ms: heartbeat.seq && Math.max(0, link.quiet - self.presentRule.interval!) },
+        session.send({
+          heartbeat_ack: {
+            seq: heartbeat.seq,
+            late_ms: heartbeat.seq && Math.max(0, session.quiet - self.presentRule.interval!),
+          },
         });
       Object.assign(self.presentRule, heartbeat, heartbeatPolicy);
     },
-    hide(link, hidden) {
+    hide(session, hidden) {
       background = hidden;
-      if (self.presentRule.watchdog) link?.send({ heartbeat_mode: { background } });
+      if (self.presentRule.watchdog) session?.send({ heartbeat_mode: { background } });
     },
     moved() {
       moved = now();

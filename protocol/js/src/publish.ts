@@ -3,7 +3,7 @@
 import { maxPending } from "./bounds.js";
 import { randomKey, size, toBase64 } from "./bytes.js";
 import { after, now } from "./clock.js";
-import type { Core, Lanes, Publish } from "./core.js";
+import type { Core, Outbox, Publish } from "./core.js";
 import { BarrageError, temporary as passing } from "./errors.js";
 import type * as wire from "./frames.js";
 import { maxClientFrame, maxPublishTimeout } from "./limits.js";
@@ -20,7 +20,7 @@ interface Pending extends Publish {
   end(error: BarrageError, outcome?: BarrageError["outcome"]): void;
 }
 
-export const lanes = (core: Core): Lanes => {
+export const outbox = (core: Core): Outbox => {
   const queue = new Set<Pending>(); // oldest first
 
   return {
@@ -56,34 +56,34 @@ export const lanes = (core: Core): Lanes => {
       return p;
     },
     pump(due) {
-      const { currentLink: link, old } = core;
-      let free = link?.hello!.limits?.outstanding ?? 64; // places for unanswered ones
+      const { currentSession: session, old } = core;
+      let free = session?.hello!.limits?.outstanding ?? 64; // places for unanswered ones
       for (const p of queue) {
         if (due(p.endsAt)) p.end(passing("publish_timeout", `No answer. ${p.lastWord ?? ""}`));
         // Publishes to one room must never travel on two connections at once.
         else if (p.underWay) free--;
-        else if (link && !old && free > 0) {
-          const lane = (link.lanes[`${p.room} `] ??= { heldUntil: 0, order: 0, open: 0, maxOpen: maxPending });
-          if (lane.open >= lane.maxOpen || !due(lane.heldUntil)) continue;
-          const order = ++lane.order;
-          lane.open++;
+        else if (session && !old && free > 0) {
+          const sequence = (session.sequences[`${p.room} `] ??= { heldUntil: 0, order: 0, open: 0, maxOpen: maxPending });
+          if (sequence.open >= sequence.maxOpen || !due(sequence.heldUntil)) continue;
+          const order = ++sequence.order;
+          sequence.open++;
           free--;
           p.underWay = true;
-          link.send({ publish: { ...p.asSent, order, timeout_ms: p.endsAt - now() } }, (refused, { published } = {}) => {
+          session.send({ publish: { ...p.asSent, order, timeout_ms: p.endsAt - now() } }, (refused, { published } = {}) => {
             const { status = 0, temporary = !published, retryAfter = 100, message } = refused ?? {};
             p.underWay = false;
-            lane.open--;
+            sequence.open--;
             if (temporary) {
               p.lastWord = message;
               // It may have been accepted.
               p.doubtful ||= !refused || (status > 203 && status < 207);
               // Those behind it are refused too. When all have their answers, and after a pause, they are sent again with it,
               // from its number on: one first, and one more at once with each answer.
-              lane.order = Math.min(lane.order, order - 1);
-              lane.maxOpen = 1 - lane.open;
-              lane.heldUntil = Math.max(lane.heldUntil, after(retryAfter));
+              sequence.order = Math.min(sequence.order, order - 1);
+              sequence.maxOpen = 1 - sequence.open;
+              sequence.heldUntil = Math.max(sequence.heldUntil, after(retryAfter));
             } else {
-              lane.maxOpen++;
+              sequence.maxOpen++;
               if (refused) p.end(refused, status === 110 ? "not_sent" : "refused");
               else {
                 queue.delete(p);

@@ -6,7 +6,7 @@ import { events } from "./events.js";
 import type { Extended } from "./extend.js";
 import type * as wire from "./frames.js";
 import { maxMessage, maxRecent } from "./limits.js";
-import type { Link } from "./link.js";
+import type { Session } from "./session.js";
 import { messageList } from "./list.js";
 import { message } from "./message.js";
 import { type Paced, pace, type Shown } from "./pace.js";
@@ -24,7 +24,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
   let state: RoomState = { phase: "joining", members: 0, ...rules };
   let at: Position | undefined; // how far the room has been read
   let shown: Position | undefined; // how far it has been shown
-  let asked: Link | undefined; // the room was joined there, or is being
+  let asked: Session | undefined; // the room was joined there, or is being
   let pacer: ((arrivals: readonly Arrival<T>[]) => void) | undefined;
   let lost = false; // `at` is beyond what the edge has: it is to say where it is
   let handles = 0;
@@ -87,7 +87,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     for (const m of messages) {
       if (m.seq! <= at!.seq) continue;
       if (m.seq! > at!.seq + 1 && !holes) {
-        core.currentLink!.end(passing("internal", "A message is missing"));
+        core.currentSession!.end(passing("internal", "A message is missing"));
         break;
       }
       arrivals.push(...jump(at!.epoch, m.seq! - 1, "merged"), { message: message(m, at!.epoch, value) });
@@ -112,11 +112,11 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
 
   const self = {
     joinAgain() {
-      const link = core.currentLink;
-      if (!link || asked === link || gone) return;
-      asked = link;
+      const session = core.currentSession;
+      if (!session || asked === session || gone) return;
+      asked = session;
       const since = lost ? undefined : at;
-      link.send(
+      session.send(
         {
           join: {
             room: name,
@@ -129,7 +129,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
         },
         (refused, { joined } = {}) => {
           if (gone) {
-            if (joined) link.send({ leave: { room: name } });
+            if (joined) session.send({ leave: { room: name } });
           } else if (refused) {
             lost = refused.status === 132;
             // Already joined: the leave before this is still under way.
@@ -204,7 +204,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
           return list.entries;
         },
         on: (event, call) => on(event, (value) => left || call(value)),
-        publish: (draft, options) => watch(core.lanes.add(name, typeof draft === "object" ? draft : { text: draft }, options)),
+        publish: (draft, options) => watch(core.outbox.add(name, typeof draft === "object" ? draft : { text: draft }, options)),
         async moderate({ for: duration_ms, ...action }: { action: string; for?: number }) {
           return (await core.call({ moderate: { room: name, duration_ms, ...action } })).moderated!;
         },
@@ -246,11 +246,11 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
           setTimeout(() => {
             if (handles || gone) return;
             close();
-            core.currentLink?.send({ leave: { room: name } });
+            core.currentSession?.send({ leave: { room: name } });
             core.tick();
           }, linger);
         },
-        _send: (command, answer) => core.currentLink!.send(command, answer),
+        _send: (command, answer) => core.currentSession!.send(command, answer),
         [pace](take) {
           pacer = take;
           return { show, replace: list.replace, user: () => core.state.user, now: () => core.time() } as Shown<T>;
@@ -260,7 +260,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     },
   };
   core.openRooms.set(name, self);
-  for (const publish of core.lanes.unanswered) if (publish.room === name) watch(publish);
+  for (const publish of core.outbox.unanswered) if (publish.room === name) watch(publish);
   if (core.endedBy) self.lose(core.endedBy);
   self.joinAgain();
   core.tick();

@@ -1,6 +1,6 @@
 // Tabs of a browser that use one connection. A lock decides which of them has it: when that tab is closed or crashes, the browser
 // gives the lock to another one.
-import { hub, type Take } from "./hub.js";
+import { multiplex, type Take } from "./multiplex.js";
 import type { SocketLike, WebSocketLike } from "./types.js";
 
 /** The parts of a browser that are needed. */
@@ -85,7 +85,7 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
         post(me, 0); // what the server had to say to the others was in a frame
         end(code, reason);
       };
-      take = hub(own, me, first, (tabs, data) => {
+      take = multiplex(own, me, first, (tabs, data) => {
         if (tabs.includes(me)) fire("onmessage", { data });
         if (tabs.some((tab) => tab !== me)) post(me, tabs, data);
       });

@@ -10,7 +10,7 @@ import type { SocketLike, WebSocketLike } from "./types.js";
 export type Answer = (refused?: BarrageError, reply?: Frame) => void;
 
 /** The publishes to a room on one connection. */
-export interface Lane {
+export interface Sequence {
   /** The last one that was given. */
   order: number;
   /** Those without an answer, and how many there may be: one after a refusal for now, and one more with each answer. */
@@ -20,7 +20,7 @@ export interface Lane {
   heldUntil: number;
 }
 
-export interface Link {
+export interface Session {
   endpoint: string;
   /** What the edge said to `connect`; absent until then. */
   hello?: Frame["connected"];
@@ -38,8 +38,8 @@ export interface Link {
   /** When it ended; 0: it lives. */
   brokeAt: number;
   /** By the name of the room and a space, because a room may be called `constructor`. */
-  readonly lanes: Record<string, Lane>;
-  /** Connects, unless the link has ended meanwhile. */
+  readonly sequences: Record<string, Sequence>;
+  /** Connects, unless the session has ended meanwhile. */
   open(Socket: WebSocketLike | undefined, endpoint: string, connect: wire.Connect): void;
   send(command: wire.ClientFrame, answer?: Answer): void;
   /** Asks whether the edge is there. */
@@ -49,75 +49,75 @@ export interface Link {
   end(error?: BarrageError, hint?: Frame["reconnect"]): void;
 }
 
-export const newLink = (
-  receive: (link: Link, frame: Frame) => void,
-  ended: (link: Link, error?: BarrageError, hint?: Frame["reconnect"]) => void,
-): Link => {
+export const newSession = (
+  receive: (session: Session, frame: Frame) => void,
+  ended: (session: Session, error?: BarrageError, hint?: Frame["reconnect"]) => void,
+): Session => {
   const answers = new Map<number | undefined, Answer | undefined>();
   let socket: SocketLike | undefined;
   let id = 0;
   let reason = "";
   let over = false;
 
-  const link: Link = {
+  const session: Session = {
     endpoint: "",
     asked: 0,
     owed: 0,
     lastAt: now(),
     startedAt: now(),
-    lanes: {},
+    sequences: {},
     quiet: 0,
     brokeAt: 0,
     open(Socket, endpoint, connect) {
       if (over) return;
       if (!Socket) throw new BarrageError("no_websocket");
-      link.endpoint = endpoint;
-      link.startedAt = now();
+      session.endpoint = endpoint;
+      session.startedAt = now();
       socket = new Socket(endpoint, "barrage.v1.json");
       socket.onopen = () => {
         // React Native opens sockets that were closed while they connected.
-        if (!over) link.send({ connect }, (refused) => refused && link.end(refused));
+        if (!over) session.send({ connect }, (refused) => refused && session.end(refused));
       };
       socket.onmessage = (event) => {
-        link.quiet = now() - link.lastAt;
-        link.lastAt = now();
-        link.asked = 0;
+        session.quiet = now() - session.lastAt;
+        session.lastAt = now();
+        session.asked = 0;
         for (const line of `${event.data}`.split("\n")) {
           if (!line || over) continue;
           let frame: Frame;
           try {
             frame = read(line);
           } catch {
-            return link.end(temporary("not_barrage", `No Barrage at ${endpoint}`));
+            return session.end(temporary("not_barrage", `No Barrage at ${endpoint}`));
           }
           const answer = answers.get(frame.id);
           answers.delete(frame.id);
-          receive(link, frame);
+          receive(session, frame);
           answer?.(frame.error && refusal(frame.error), frame);
         }
-        link.owed = answers.size && link.lastAt;
+        session.owed = answers.size && session.lastAt;
       };
       socket.onerror = (event) => {
         reason = event.message ?? "";
       };
       socket.onclose = ({ code, reason: message }) =>
-        link.end(code > 3999 ? refusal({ code, message }) : temporary("unreachable", `No answer from ${endpoint} ${reason}`));
+        session.end(code > 3999 ? refusal({ code, message }) : temporary("unreachable", `No answer from ${endpoint} ${reason}`));
     },
     ask() {
-      link.send({ ping: {} });
-      link.asked = link.lastAt;
+      session.send({ ping: {} });
+      session.asked = session.lastAt;
     },
     checkSilence(due, { interval = 0, timeout = 4000, watchdog = interval && interval + timeout }) {
-      if (link.asked) {
-        if (due(link.asked + timeout)) link.end(temporary("unreachable", `No answer from ${link.endpoint}`));
-      } else if ((link.owed && due(link.owed + askAfter)) || (watchdog && due(link.lastAt + watchdog))) link.ask();
+      if (session.asked) {
+        if (due(session.asked + timeout)) session.end(temporary("unreachable", `No answer from ${session.endpoint}`));
+      } else if ((session.owed && due(session.owed + askAfter)) || (watchdog && due(session.lastAt + watchdog))) session.ask();
     },
     send(command, answer) {
-      link.lastAt = now();
+      session.lastAt = now();
       if (!command.heartbeat_ack) {
         command = { id: ++id, ...command };
         answers.set(id, answer);
-        link.owed ||= link.lastAt;
+        session.owed ||= session.lastAt;
       }
       socket!.send(JSON.stringify(command));
     },
@@ -125,10 +125,10 @@ export const newLink = (
       if (over) return;
       over = true;
       socket?.close();
-      ended(link, error, hint);
+      ended(session, error, hint);
       answers.forEach((answer) => answer?.());
     },
   };
 
-  return link;
+  return session;
 };

@@ -29,7 +29,7 @@ const earlier = 100;
  * Connects for the tab `own`, by its first frame. `tell` sends a frame to tabs. `socket.onclose` belongs to the caller, and is called
  * for a dead connection, too.
  */
-export function hub(socket: SocketLike, own: string, connect: string, tell: (tabs: string[], frame: string) => void): Take {
+export function multiplex(socket: SocketLike, own: string, connect: string, tell: (tabs: string[], frame: string) => void): Take {
   const tabs = new Set<string>();
   const rooms = new Map<string, Room>();
   const answers = new Map<number, Answer>();

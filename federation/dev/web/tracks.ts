@@ -1,8 +1,8 @@
-// Lanes keep flying messages from touching. Wide messages are a little faster. A
-// message may enter a lane after the previous one has left the edge, if it cannot
+// Tracks keep flying messages from touching. Wide messages are a little faster. A
+// message may enter a track after the previous one has left the edge, if it cannot
 // catch up with it.
 
-const GAP = 28; // px between two messages of a lane
+const GAP = 28; // px between two messages of a track
 
 interface Flight {
   width: number;
@@ -10,7 +10,7 @@ interface Flight {
   began: number; // seconds
 }
 
-export class Lanes {
+export class Tracks {
   last: (Flight | undefined)[] = [];
 
   resize(count: number): void {
@@ -18,7 +18,7 @@ export class Lanes {
   }
 
   /**
-   * Finds a lane for something width wide at speed px/s, in a picture of the given breadth,
+   * Finds a track for something width wide at speed px/s, in a picture of the given breadth,
    * at now seconds: its number, or -1 when all are taken.
    */
   place(width: number, speed: number, breadth: number, now: number): number {
@@ -29,8 +29,8 @@ export class Lanes {
       const gone = tail / before.speed; // until the previous one has left
       return breadth / speed >= gone || speed <= before.speed;
     };
-    const lane = this.last.findIndex(free);
-    if (lane >= 0) this.last[lane] = { width, speed, began: now };
-    return lane;
+    const track = this.last.findIndex(free);
+    if (track >= 0) this.last[track] = { width, speed, began: now };
+    return track;
   }
 }
