@@ -40,7 +40,7 @@ func RulesFor(t idle.Transport, browser bool, floor, longest time.Duration) Rule
 	if r.Cap <= 0 {
 		r.Cap = DefaultCap
 	}
-	if t == idle.QUIC || t == idle.WebTransport {
+	if t.OverUDP() {
 		r.Cap = min(r.Cap, QUICCap)
 	}
 	r.Floor = min(max(r.Floor, MinFloor), MaxCap)

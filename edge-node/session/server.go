@@ -76,8 +76,8 @@ type Server struct {
 
 	networks     networks
 	classes      *heartbeat.Classes
-	rules        [idle.WebTransport + 1]heartbeat.Rules // by transport
-	browserRules heartbeat.Rules                        // of WebTransport in browsers
+	rules        [idle.NumTransports]heartbeat.Rules // by transport
+	browserRules heartbeat.Rules                     // of WebTransport in browsers
 	seed         maphash.Seed
 	alarmed      atomic.Int64 // steady.Nano: when a class last discarded its estimate
 	alarmPending atomic.Bool  // an alarm was raised, and the sessions have not been scheduled yet

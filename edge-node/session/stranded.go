@@ -48,7 +48,7 @@ func (s *Server) watchCore() {
 	}
 }
 
-func (s *Session) overUDP() bool { return s.transport == "quic" || s.transport == "wt" }
+func (s *Session) overUDP() bool { return transportOf(s.transport).OverUDP() }
 
 // ask asks the client to reconnect elsewhere, after a random time between least and most.
 func (s *Session) ask(reason string, least, most time.Duration) {

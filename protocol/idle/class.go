@@ -29,7 +29,13 @@ const (
 	WebSocket
 	QUIC
 	WebTransport
+
+	// NumTransports is the number of transports.
+	NumTransports = iota
 )
+
+// OverUDP reports whether the transport sends UDP datagrams.
+func (t Transport) OverUDP() bool { return t == QUIC || t == WebTransport }
 
 // Access is the kind of network that the client reports, if it does.
 type Access uint8
