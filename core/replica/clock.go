@@ -48,7 +48,7 @@ type shardClock struct {
 
 	mu       sync.Mutex // guards the fields below
 	known    bool       // false until the shard has its first entry
-	sure     bool       // whether no downtime is missing: see learn
+	sure     bool       // whether the clock includes the time during which this node was down: see learn
 	leads    bool       // whether this node sets the shard's time
 	leapt    bool       // whether the time has moved by more than leap since the last entry
 	zero     int64      // the shard's time when the counter was at 0, in microseconds

@@ -40,9 +40,9 @@ const (
 	paceBytes = 8 << 10
 	// paceSlack delays a paced entry's timer, so that an arriving section usually wakes the proposer first, which is cheaper.
 	paceSlack = time.Millisecond
-	// paceSections is how many sections a paced entry must have for the wait to have paid: about 500 a second.
+	// A wait was useful if the entry has at least paceSections sections: about 500 a second.
 	paceSections = 3
-	// paceCredit bounds the waits in a row that may not pay. The pacer is then off for at least paceRest entries, so
+	// After at most paceCredit useless waits in a row, the pacer is off for at least paceRest entries, so
 	// that its trials delay less than one entry in a hundred.
 	paceCredit = 6
 	paceRest   = 128
@@ -116,11 +116,11 @@ const (
 	clockOff   = 100 * time.Millisecond
 	// settleBeats is the number of heartbeats between two checks whether another node should lead.
 	settleBeats = 5
-	// diskEvery is how often the free disk space is checked.
-	diskEvery = time.Second
 	// settleWaits bounds the number of these checks that are skipped after failed transfers. With the default
 	// heartbeat, that is 80 s.
 	settleWaits = 15
+	// diskEvery is how often the free disk space is checked.
+	diskEvery = time.Second
 	// answerTimeout bounds the wait for the outcome of proposals when a shard closes. A leader without a majority
 	// steps down, and answers, after one heartbeat.
 	answerTimeout = 5 * time.Second

@@ -2,11 +2,12 @@ package replica
 
 import "time"
 
-// A pacer decides whether small entries are kept paceEvery apart. An entry costs the same syncs and messages however
-// little it holds, so that pays when many senders publish independently of each other. It does not pay in a quiet
-// shard, or when the senders wait for their answers. The pacer tells these apart by what waiting has brought.
+// A pacer decides whether small entries are kept paceEvery apart. Every entry costs the same syncs and
+// messages, even a small one. So waiting helps when many senders publish independently of each other. It does not help
+// in a quiet shard, or when the senders wait for their answers. The pacer checks whether recent waits collected more
+// sections.
 type pacer struct {
-	credit int // how many more waits may bring nothing; 0: entries are not paced
+	credit int // how many more useless waits are allowed; 0: entries are not paced
 	rest   int // entries until the next trial
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 // A Move converts a stored pair of a shard's machine for a re-created cluster. There, the index of every log entry is
-// higher by by, modulo 2^64.
-type Move func(shard uint32, by uint64, key, value []byte) (k, v []byte, err error)
+// higher by offset, modulo 2^64.
+type Move func(shard uint32, offset uint64, key, value []byte) (k, v []byte, err error)
 
 // Renew creates the first node of a new cluster in the directory to, from the data of a stopped node in cfg.Dir. It
 // uses the node's state and all entries of its log, even those that may not have reached a majority. cfg names the
@@ -104,11 +104,11 @@ func (s *Shard) copyTo(n *Node, move Move) error {
 	if err != nil {
 		return err
 	}
-	by := fresh.position.index - s.position.index
+	offset := fresh.position.index - s.position.index
 	b := n.store.db.NewBatch()
 	w := &batch{b: b, prefix: prefix(s.id, fresh.position.generation)}
 	err = viewReader{s}.Scan(nil, nil, false, func(key, value []byte) bool {
-		k, v, err := move(s.id, by, key, value)
+		k, v, err := move(s.id, offset, key, value)
 		if w.keep(err); w.err != nil {
 			return false
 		}

@@ -92,7 +92,7 @@ type Config struct {
 	// again. It is called by the apply goroutine, and may be nil.
 	Restored func(shard uint32)
 	Dial     Dialer
-	// Work gets a value, if it has room, when the store begins to write or merge files. It may be nil.
+	// The store sends on Work, without blocking, when it begins to write or merge files. It may be nil.
 	Work chan<- struct{}
 
 	// LeaderPriority returns the priority of a node as the leader of a shard. Leadership is transferred to a voter
@@ -110,8 +110,8 @@ type Config struct {
 	SegmentBytes     int   // size of the log's preallocated files; default 8 MiB
 	CacheBytes       int64 // size of the store's block cache; default 64 MiB
 
-	// These two bound how long an entry stays on the disk: a file of the log takes entries for SegmentAge, and a
-	// leader writes an entry after SilentFor without one, so that the log is truncated in time.
+	// These two bound how long an entry stays on the disk: a log file accepts entries for SegmentAge. If no
+	// entry was written for SilentFor, the leader writes one, so that the log can be truncated in time.
 	SegmentAge time.Duration // default 1 h
 	SilentFor  time.Duration // default 20 s
 

@@ -6,7 +6,8 @@ import (
 )
 
 // scrubDaily is the goroutine that removes deleted records from the store's files. Pebble does that only when it
-// merges files, which it may never do if little is written. Operators must be able to name a date.
+// merges files, which it may never do if little is written. Operators must be able to say by which date
+// deleted data is gone from the disk.
 func (n *Node) scrubDaily(ctx context.Context) {
 	for wait := scrubFirst; ; {
 		select {

@@ -105,7 +105,8 @@ func (v viewReader) Scan(lo, hi []byte, reverse bool, visit func(key, value []by
 	return v.open().Scan(lo, hi, reverse, visit)
 }
 
-// failedReader stands for a store that is behind the machine for good. Reading it would look like lost data.
+// failedReader replaces a store that can no longer be updated. It returns errors, because old values would look like
+// lost data.
 type failedReader struct{ err error }
 
 func (f failedReader) Get([]byte) ([]byte, bool, error)                         { return nil, false, f.err }

@@ -74,7 +74,7 @@ type flush struct {
 type privateKey struct {
 	format transport.Format
 	user   string
-	public bool // instead: the members of a lazy flush that see no shadow message
+	public bool // the key is for the members of a lazy flush that see no shadow message; user is empty
 }
 
 // imageFor returns the image for a member. If the batch has shadow messages that the

@@ -43,7 +43,7 @@ type Config struct {
 	TailBytes      int           `yaml:"tail_bytes" help:"bytes of one room's tail"`
 	TailMessages   int           `yaml:"tail_messages" help:"messages of one room's tail"`
 	TotalTailBytes int64         `yaml:"total_tail_bytes" help:"bytes of all tails; above it, every new block shortens its room's tail"`
-	Behind         int           `yaml:"behind" help:"a member that is more messages behind gets a gap instead of the messages"`
+	Behind         int           `yaml:"behind" help:"a member that is more than this number of messages behind gets a gap"`
 	Linger         time.Duration `yaml:"linger" help:"how long an empty room keeps its tail"`
 	JoinTimeout    time.Duration `yaml:"join_timeout" help:"how long a join waits for core"`
 	Readers        int           `yaml:"readers" help:"history pages that are read at the same time, for members that are behind"`

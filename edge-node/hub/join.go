@@ -78,7 +78,7 @@ func (h *Hub) answer(m *Member) {
 		r.mu.Unlock()
 		h.readFor(job{member: m})
 		return
-	case m.tier() != everything: // only a batch can say what it leaves out
+	case m.tier() != everything: // this reply cannot report omitted messages, so a batch follows
 		how, reply.Recovered = "tail", true
 		after, start = req.Since, req.Since
 	default:

@@ -65,7 +65,7 @@ func (r *Room) role(m *Member, is *rpc.Moderation) string {
 }
 
 // resendSanctions notifies a new member of sanctions that were given while it was
-// joining: after its reply was made from was, and before it was in a group.
+// joining, before it was in a group. was is the state that the reply to its join has used.
 func (r *Room) resendSanctions(m *Member, was *rpc.Moderation) {
 	is := r.Moderation()
 	if is == was {

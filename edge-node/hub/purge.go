@@ -2,7 +2,7 @@ package hub
 
 import "github.com/barrage-im/barrage/protocol"
 
-// A purge retracts every message of a user whose seq is below by.
+// A purge retracts a user's messages with a seq lower than the field by.
 type purge struct {
 	user string
 	by   uint64

@@ -135,7 +135,7 @@ func (h *Hub) joinBehind(ctx context.Context, m *Member) {
 	case code == protocol.OK && h.tooFar(req.Since, flushed):
 		start = tailBase
 		reply.Gap = &wire.Gap{Room: r.name, First: req.Since + 1, Last: start, Reason: "slow", Epoch: reply.Epoch}
-	case code == protocol.OK && m.tier() != everything: // only a batch can say what it leaves out
+	case code == protocol.OK && m.tier() != everything: // this reply cannot report omitted messages, so a batch follows
 		reply.Recovered = true
 	case code == protocol.OK && page.GetCount() > 0:
 		reply.Recovered, reply.First = true, page.GetFirst()

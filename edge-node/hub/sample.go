@@ -21,8 +21,8 @@ const (
 	byPolicy   tier = protocol.NumDeliverRates + 1 // stands for the tier of the room's policy
 )
 
-// tierOf returns everything for an unknown rate, which control accepts below
-// rpc.LevelSamples.
+// tierOf returns the tier of a rate. Members with an unknown rate get all messages. Such
+// rates can occur, because control does not check them below rpc.LevelSamples.
 func tierOf(rate uint32) tier {
 	rates := protocol.DeliverRates()
 	return tier(slices.Index(rates[:], rate) + 1)

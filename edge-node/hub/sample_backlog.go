@@ -35,9 +35,9 @@ func (m *Member) thin(records []byte, last uint64) ([]byte, omitted) {
 // has less than 1 KiB.
 const maxRetractions = 128
 
-// A retraction is the record of a retraction or a purge. In a very busy room a member gets a
-// gap after seconds, and what it shows is spread over too much history to read it again. So
-// its gaps end before each retraction.
+// A retraction is the record of a retraction or a purge. In a very busy room, a member that is
+// a few seconds behind gets a gap. Its client cannot read all skipped history to find
+// retractions. So the hub ends each gap before a retraction, and sends the retraction.
 type retraction struct {
 	epoch, seq uint64
 	record     []byte

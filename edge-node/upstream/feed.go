@@ -15,7 +15,7 @@ import (
 // block for long.
 type Feed interface {
 	// Position returns where to continue: the epoch and the newest seq that the feed has.
-	// Epoch 0 means to start recent messages before the head.
+	// With epoch 0, the feed starts before the head, by the number of messages in recent.
 	Position() (epoch, after uint64, recent uint32)
 	Subscribed(*rpc.Subscribed)
 	Block(*rpc.Block)

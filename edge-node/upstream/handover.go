@@ -15,9 +15,8 @@ var errReplaced = errors.New("replaced by the next link")
 // replaceLink opens the next link when l has reached its age, or when a node in this
 // edge's own region can be reached again. Streams never end by themselves, and changed
 // weights, localities and addresses take effect only for new streams. The new link uses
-// the context life, not working: if both links are to the same node, opening the new one
-// ends l, and with it working.
-func (c *Client) replaceLink(life, working context.Context, l *link) (*link, error) {
+// clientCtx. It cannot use linkCtx: a new link to the same node ends l, which cancels linkCtx.
+func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link, error) {
 	age := time.NewTimer(c.age())
 	defer age.Stop()
 	home := time.NewTicker(homeEvery)
@@ -28,20 +27,20 @@ func (c *Client) replaceLink(life, working context.Context, l *link) (*link, err
 			target = first // l.node may be one of the plain addresses after it
 		}
 		select {
-		case <-working.Done():
-			return nil, working.Err()
+		case <-linkCtx.Done():
+			return nil, linkCtx.Err()
 		case <-age.C:
 		case <-home.C:
-			if l.welcome.GetRegion() == c.cfg.Region || !c.homeReachable(working) {
+			if l.welcome.GetRegion() == c.cfg.Region || !c.homeReachable(linkCtx) {
 				continue
 			}
 			target = c.nodes()[0]
 		}
-		next, err := c.open(life, target)
+		next, err := c.open(clientCtx, target)
 		if err == nil {
 			return next, errReplaced
 		}
-		if working.Err() != nil {
+		if linkCtx.Err() != nil {
 			return nil, err
 		}
 		c.log.Warn("could not open a new connection to core; keeping the old one", "node", target, "err", err)

@@ -21,8 +21,8 @@ import (
 // Timeouts and intervals of a link.
 const (
 	connectTimeout = 3 * time.Second        // for the first answer from a node
-	silenceLimit   = 5 * time.Second        // a node that has unanswered commands and sends no answer for this long is left
-	missedBeats    = 3                      // a node that sends nothing for this many beats is left
+	silenceLimit   = 5 * time.Second        // the edge disconnects from a node that answers no command for this long
+	missedBeats    = 3                      // and from one that sends nothing for this many beats
 	watchEvery     = 250 * time.Millisecond // how often both are checked
 	renewPause     = 50 * time.Millisecond  // between two hellos; requests in between are combined
 	minPause       = 50 * time.Millisecond  // between two attempts to connect
@@ -128,14 +128,14 @@ func (c *Client) nodes() []string {
 }
 
 // open opens a link to a core node. The caller passes the link to serve.
-func (c *Client) open(life context.Context, node string) (_ *link, err error) {
+func (c *Client) open(clientCtx context.Context, node string) (_ *link, err error) {
 	conn, err := c.connect(node)
 	if err != nil {
 		return nil, fmt.Errorf("dial core node %s: %w", node, err)
 	}
-	// The streams must stay open for a moment after life has ended, to say good-bye.
-	ctx, cancel := context.WithCancel(context.WithoutCancel(life))
-	abort := context.AfterFunc(life, cancel)
+	// The streams must stay open for a moment after clientCtx has ended, to say good-bye.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(clientCtx))
+	abort := context.AfterFunc(clientCtx, cancel)
 	late := time.AfterFunc(connectTimeout, cancel)
 	l := &link{node: node, conn: conn, core: rpc.NewCoreClient(conn), cancel: cancel, hello: make(chan struct{}, 1), since: time.Now()}
 	err = c.openStreams(ctx, l)
@@ -143,7 +143,7 @@ func (c *Client) open(life context.Context, node string) (_ *link, err error) {
 		err = errors.Join(fmt.Errorf("no welcome within %v", connectTimeout), err)
 	}
 	if !abort() {
-		err = life.Err()
+		err = clientCtx.Err()
 	}
 	if err != nil {
 		cancel()
@@ -199,14 +199,14 @@ func (c *Client) attach(ctx context.Context, l *link) (err error) {
 
 // serve uses l until it breaks or the next link replaces it. In the second case it
 // returns the next link, which the caller must pass to serve.
-func (c *Client) serve(life context.Context, l *link) (next *link, err error) {
+func (c *Client) serve(clientCtx context.Context, l *link) (next *link, err error) {
 	c.begin(l)
 	c.feeds.restart()
-	g, working := errgroup.WithContext(life)
+	g, linkCtx := errgroup.WithContext(clientCtx)
 	parted := make(chan struct{}, 2)            // gets a value for each stream that has ended
-	stop := context.AfterFunc(working, func() { // ends the streams when the first goroutine fails
+	stop := context.AfterFunc(linkCtx, func() { // ends the streams when the first goroutine fails
 		defer l.cancel()
-		if !endedCleanly(life, working) {
+		if !endedCleanly(clientCtx, linkCtx) {
 			return
 		}
 		late := time.After(goodbyeTime)
@@ -220,11 +220,11 @@ func (c *Client) serve(life context.Context, l *link) (next *link, err error) {
 	})
 	defer stop()
 	g.Go(func() error {
-		err := c.sendLanes(working, l, l.attach)
+		err := c.sendLanes(linkCtx, l, l.attach)
 		switch {
-		case life.Err() != nil:
+		case clientCtx.Err() != nil:
 			err = errors.Join(err, l.attach.CloseSend()) // the good-bye
-		case endedCleanly(life, working):
+		case endedCleanly(clientCtx, linkCtx):
 			err = errors.Join(err, l.attach.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_HandOver{HandOver: &rpc.HandOver{}}}))
 		}
 		return err
@@ -233,14 +233,14 @@ func (c *Client) serve(life context.Context, l *link) (next *link, err error) {
 		defer func() { parted <- struct{}{} }()
 		return c.receiveLanes(l)
 	})
-	g.Go(func() error { return errors.Join(c.feeds.send(working, l.feed), l.feed.CloseSend()) })
+	g.Go(func() error { return errors.Join(c.feeds.send(linkCtx, l.feed), l.feed.CloseSend()) })
 	g.Go(func() error {
 		defer func() { parted <- struct{}{} }()
 		return c.feeds.receive(l.feed)
 	})
-	g.Go(func() error { return c.watch(working, l) })
+	g.Go(func() error { return c.watch(linkCtx, l) })
 	g.Go(func() (err error) {
-		next, err = c.replaceLink(life, working, l)
+		next, err = c.replaceLink(clientCtx, linkCtx, l)
 		return err
 	})
 	err = g.Wait()
@@ -251,9 +251,9 @@ func (c *Client) serve(life context.Context, l *link) (next *link, err error) {
 // link has replaced it. In the second case core may have ended the attach stream already,
 // without an error. The streams must end without an error too: a mesh that detects
 // outliers counts a cancelled call as a failure of the node.
-func endedCleanly(life, working context.Context) bool {
-	why := context.Cause(working)
-	return life.Err() != nil || errors.Is(why, errReplaced) || errors.Is(why, io.EOF)
+func endedCleanly(clientCtx, linkCtx context.Context) bool {
+	why := context.Cause(linkCtx)
+	return clientCtx.Err() != nil || errors.Is(why, errReplaced) || errors.Is(why, io.EOF)
 }
 
 // begin starts to use a new link. Every lane restarts: commands that were not answered on

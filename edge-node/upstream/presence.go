@@ -26,19 +26,19 @@ const (
 // sent totals, not changes, so a join and a leave between two presence commands cancel
 // each other out.
 type roster struct {
-	hurry chan struct{} // has room for one: a new room waits to be sent
+	hurry chan struct{} // capacity 1: a new room waits to be sent
 
 	mu     sync.Mutex // guards everything below
 	rooms  map[string]*roomRoster
 	dirty  map[uint32]map[string]*roomRoster // rooms with changes that core has not been sent, by shard
-	unsent int                               // rooms that are unsent
+	unsent int                               // number of rooms that core has not been sent yet
 	newest time.Time                         // when the last room was added
 }
 
 type roomRoster struct {
 	name     string
 	sessions uint32
-	stated   uint32 // sessions, as core was last sent it
+	stated   uint32 // the number of sessions that was last sent to core
 	users    map[string]*userRoster
 	changed  map[string]*userRoster
 	unsent   bool // no presence command has considered this room yet
