@@ -233,6 +233,7 @@ func (s *Shard) Verify(ctx context.Context) error {
 	if !s.leading.Load() {
 		return ErrNotLeader
 	}
+	defer s.beats.hurry()()
 	err := s.await(ctx, s.raft.VerifyLeader())
 	if err == nil || ctx.Err() != nil {
 		return err

@@ -58,7 +58,8 @@ type guardedLog struct {
 	fatal   func(error)
 	metrics *shardMetrics
 
-	writing atomic.Int64 // steady.Nano when the current write began; 0: none
+	writing     atomic.Int64                     // steady.Nano when the current write began; 0: none
+	overlapping atomic.Pointer[overlappingWrite] // the latest one; nil: there has been none
 }
 
 var (
@@ -87,6 +88,12 @@ func (g *guardedLog) write(what string, f func() error) error {
 	return err
 }
 
+// writeAfter runs one write, after the overlapping one has ended.
+func (g *guardedLog) writeAfter(what string, f func() error) error {
+	_ = g.settle() // after a failure the node ends, and stores no more entries; Raft would panic at an error here
+	return g.write(what, f)
+}
+
 // hung returns for how long the current write has been running.
 func (g *guardedLog) hung(now time.Time) time.Duration {
 	began := g.writing.Load()
@@ -99,14 +106,27 @@ func (g *guardedLog) hung(now time.Time) time.Duration {
 func (g *guardedLog) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
 func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
-	return g.write("write log", func() error {
-		for _, l := range logs {
-			if len(l.Extensions) == 0 { // this node is the leader and has just created the record
-				l.Extensions = seal(l)
-			} else if err := verifySeal(l); err != nil {
-				return fmt.Errorf("from the leader: %w", err)
-			}
+	if err := g.settle(); err != nil {
+		return err
+	}
+	created := false
+	for _, l := range logs {
+		if created = len(l.Extensions) == 0; created { // this node is the leader
+			l.Extensions = seal(l)
+		} else if err := verifySeal(l); err != nil {
+			return g.write("write log", func() error { return fmt.Errorf("from the leader: %w", err) })
 		}
+	}
+	if created && g.mayOverlap(logs) {
+		g.overlap(logs)
+		return nil
+	}
+	return g.store(logs)
+}
+
+// store returns when sealed entries are on disk.
+func (g *guardedLog) store(logs []*raft.Log) error {
+	return g.write("write log", func() error {
 		start := time.Now()
 		if g.hook != nil {
 			if err := g.hook(); err != nil {
@@ -123,6 +143,9 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 }
 
 func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
+	if err := g.await(index); err != nil {
+		return err
+	}
 	// raft-wal still returns truncated records if they are in its last segment.
 	if first, err := g.FirstIndex(); err == nil && index < first {
 		return raft.ErrLogNotFound
@@ -146,13 +169,13 @@ func damaged(shard uint32, err error) error {
 }
 
 func (g *guardedLog) DeleteRange(lo, hi uint64) error {
-	return g.write("truncate log", func() error { return g.WAL.DeleteRange(lo, hi) })
+	return g.writeAfter("truncate log", func() error { return g.WAL.DeleteRange(lo, hi) })
 }
 
 func (g *guardedLog) Set(key, val []byte) error {
-	return g.write("write vote", func() error { return g.WAL.Set(key, val) })
+	return g.writeAfter("write vote", func() error { return g.WAL.Set(key, val) })
 }
 
 func (g *guardedLog) SetUint64(key []byte, val uint64) error {
-	return g.write("write term", func() error { return g.WAL.SetUint64(key, val) })
+	return g.writeAfter("write term", func() error { return g.WAL.SetUint64(key, val) })
 }

@@ -23,6 +23,7 @@ import (
 type Node struct {
 	// Set by Open, never changed.
 	cfg     Config
+	opened  time.Time
 	log     *slog.Logger
 	metrics *metrics
 	lock    *os.File
@@ -87,7 +88,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if err := cfg.defaults(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, log: log, byID: map[uint32]*Shard{}, dead: make(chan struct{}), settling: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, opened: time.Now(), log: log, byID: map[uint32]*Shard{}, dead: make(chan struct{}), settling: make(chan struct{}, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	defer func() {
 		if err != nil {

@@ -10,16 +10,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport is Raft's transport with two changes. A leadership transfer does not wait for a voter that does not
-// respond. And a pipeline ends when a follower refuses a request.
+// transport is Raft's transport with four changes. Answers wait for the leader's own disk (overlap.go), and heartbeats
+// for each other (beats.go). A leadership transfer does not wait for a voter that does not respond. And a pipeline ends
+// when a follower refuses a request.
 //
 // At the first refusal, which happens at every change of leaders, Raft stops reading the answers of a pipeline but
 // may still send requests. Its pipeline then waits for ever for a reader. That follower would get heartbeats but no
 // entries, and the shard could not be closed.
 type transport struct {
 	*raft.NetworkTransport
-	node *Node
-	far  func() bool // whether a commit takes farCommit or more
+	node  *Node
+	far   func() bool // whether a commit takes farCommit or more
+	logs  *guardedLog
+	beats *beats
+}
+
+func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if isHeartbeat(args) {
+		t.beats.wait(id)
+	}
+	if err := t.NetworkTransport.AppendEntries(id, target, args, resp); err != nil || !resp.Success {
+		return err
+	}
+	return t.logs.awaitStored(args)
 }
 
 // TimeoutNow asks a voter to take over the leadership. Raft accepts no entries until this returns, so it returns
@@ -43,7 +56,7 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 		return nil, err // Raft compares the error, so do not wrap it
 	}
 	p := &pipeline{
-		AppendPipeline: inner, far: t.far, answers: make(chan raft.AppendFuture),
+		AppendPipeline: inner, far: t.far, logs: t.logs, answers: make(chan raft.AppendFuture),
 		answered: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	go p.carry()
@@ -54,6 +67,7 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 type pipeline struct {
 	raft.AppendPipeline
 	far      func() bool
+	logs     *guardedLog
 	answers  chan raft.AppendFuture
 	inFlight atomic.Int32  // requests without an answer
 	answered chan struct{} // capacity 1: inFlight has decreased
@@ -94,6 +108,10 @@ func (p *pipeline) carry() {
 			select {
 			case p.answered <- struct{}{}:
 			default: // AppendEntries has not read the previous signal yet
+			}
+			if answer.Response().Success && p.logs.awaitStored(answer.Request()) != nil {
+				_ = p.Close() // the node ends
+				return
 			}
 			select {
 			case <-p.closed:

@@ -19,7 +19,7 @@ func TestAPipelineEndsWhenAFollowerRefuses(t *testing.T) {
 		t.Cleanup(func() { _ = tr.Close() })
 		return tr
 	}
-	leader, follower := transport{NetworkTransport: listen(), far: func() bool { return false }}, listen()
+	leader, follower := transport{NetworkTransport: listen(), far: func() bool { return false }, logs: &guardedLog{}}, listen()
 	go func() {
 		for {
 			select {
@@ -81,7 +81,7 @@ func silentPipeline(t *testing.T, far bool) *pipeline {
 	if err := s.AddPeer(t.Context(), Peer{ID: "silent", Address: address}); err != nil {
 		t.Fatal(err)
 	}
-	p, err := transport{s.trans, m.Node, func() bool { return far }}.AppendEntriesPipeline("silent", raft.ServerAddress(address))
+	p, err := transport{s.trans, m.Node, func() bool { return far }, s.logs, s.beats}.AppendEntriesPipeline("silent", raft.ServerAddress(address))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ var early sync.Map // *byte → chan any
 // stashes hold the entries that a leader has stored but not applied.
 var stashes sync.Map // *Shard → *stash
 
-// stash is used only by the Raft goroutine that writes a shard's log.
+// stash is used only by the goroutine that writes a shard's log.
 type stash struct{ logs []*raft.Log }
 
 type earlyFuture struct {

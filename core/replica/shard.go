@@ -39,6 +39,7 @@ type Shard struct {
 
 	proposer *proposer
 	notifier commitNotifier
+	beats    *beats
 
 	// view guards the machine, position and broken. The apply goroutine holds it to write, and View holds it to read.
 	view     sync.RWMutex
@@ -60,7 +61,7 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.proposer = newProposer(s)
+	s.proposer, s.beats = newProposer(s), newBeats(n.opened, n.cfg.Heartbeat, s.halted)
 	s.notifier.busy = map[raft.ServerID]bool{}
 	if err := s.startRaft(); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
@@ -224,7 +225,7 @@ func (s *Shard) startRaft() (err error) {
 	cfg.LocalID = raft.ServerID(n.cfg.Node)
 	cfg.HeartbeatTimeout = n.cfg.Heartbeat
 	cfg.ElectionTimeout = n.cfg.Heartbeat
-	cfg.LeaderLeaseTimeout = n.cfg.Heartbeat * 4 / 5
+	cfg.LeaderLeaseTimeout = n.cfg.Heartbeat * 9 / 10
 	cfg.CommitTimeout = commitTimeout
 	cfg.MaxAppendEntries = appendEntries
 	// BatchApplyCh stays off. Entries are already packed, and Raft never answers the ones in that buffer when it
@@ -237,7 +238,8 @@ func (s *Shard) startRaft() (err error) {
 	cfg.NoLegacyTelemetry = true
 	cfg.NotifyCh = s.notify
 	cfg.Logger = logger
-	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, transport{NetworkTransport: s.trans, node: n, far: s.proposer.far}); err != nil {
+	trans := transport{NetworkTransport: s.trans, node: n, far: s.proposer.far, logs: s.logs, beats: s.beats}
+	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, trans); err != nil {
 		return err
 	}
 	s.layer.raft.Store(s.raft)
@@ -278,7 +280,11 @@ func (s *Shard) shutdown() error {
 	answered := s.leave(ErrClosed)
 	s.closeTransport()
 	done := make(chan error, 1)
-	go func() { done <- s.halt().Error() }()
+	go func() {
+		err := s.halt().Error()
+		_ = s.logs.settle() // a failure has been reported as fatal
+		done <- err
+	}()
 	var err error
 	select {
 	case err = <-done:
