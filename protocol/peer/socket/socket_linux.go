@@ -1,4 +1,4 @@
-//go:build !race
+//go:build !race && !386
 
 package socket
 
@@ -63,14 +63,16 @@ func (c *conn) Write(p []byte) (int, error) {
 }
 
 // Read is syscall.Read for a socket that never blocks.
-func Read(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_READ, fd, p) }
+func Read(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_RECVFROM, fd, p, 0) }
 
 // Write is syscall.Write for a socket that never blocks.
-func Write(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_WRITE, fd, p) }
+func Write(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_SENDTO, fd, p, syscall.MSG_NOSIGNAL) }
 
-func call(trap, fd uintptr, p []byte) (int, error) {
+// call uses the system calls for sockets. read and write would pass through the layer for files first, which
+// takes a twentieth of an edge's time in a busy room.
+func call(trap, fd uintptr, p []byte, flags uintptr) (int, error) {
 	for {
-		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(min(len(p), maxCall)))
+		n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(min(len(p), maxCall)), flags, 0, 0)
 		if errno == 0 {
 			return int(n), nil
 		}
