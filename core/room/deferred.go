@@ -1,9 +1,9 @@
 package room
 
 import (
-	"bytes"
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"github.com/barrage-im/barrage/core/machine"
 )
@@ -70,7 +70,7 @@ func (s *Shard) WriteDeferred(b machine.Batch) {
 		return // no entry was applied since Load
 	}
 	d := &s.deferred
-	slices.SortFunc(d.rooms, func(x, y deferredRoom) int { return bytes.Compare(x.room.path, y.room.path) })
+	slices.SortFunc(d.rooms, func(x, y deferredRoom) int { return strings.Compare(x.room.path, y.room.path) })
 	for _, changed := range d.rooms {
 		s.storeBlocks(b, changed)
 	}

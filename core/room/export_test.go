@@ -208,7 +208,7 @@ func (r *room) checkRetractions(store machine.Reader) error {
 	if bad == nil && stored != len(x.by) {
 		bad = fmt.Errorf("%d tombstones for %d retractions", stored, len(x.by))
 	}
-	rules, err := readPurged(store, Info{}, r.path)
+	rules, err := readPurged(store, Info{}, []byte(r.path))
 	if bad == nil && err != nil {
 		return err
 	}

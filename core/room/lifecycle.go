@@ -11,7 +11,7 @@ import (
 type room struct {
 	name  string
 	epoch uint64
-	path  []byte // room key
+	path  string // room key; name is its end
 
 	created, active int64 // created <= active <= the shard's time
 
@@ -130,15 +130,21 @@ func (s *Shard) makeRoom(name string) *room {
 		return nil
 	}
 	r := &room{
-		name: name, epoch: s.index, path: appendRoomKey(nil, s.index, name),
-		created: s.time, active: s.time, first: 1, keys: keys{first: 1}, timer: -1, due: never,
+		epoch: s.index, created: s.time, active: s.time, first: 1, keys: keys{first: 1}, timer: -1, due: never,
 		mod: s.moderated[name],
 	}
+	r.setName(name)
 	r.adopt(s.table)
 	r.tokens, r.tokensAt = 1000*int64(r.policy.PublishBurst), s.time
-	s.rooms[name] = r
+	s.rooms[r.name] = r
 	s.order.insert(r)
 	return r
+}
+
+// setName sets the name and the room key, which share their memory. The epoch is set.
+func (r *room) setName(name string) {
+	r.path = string(appendRoomKey(nil, r.epoch, name))
+	r.name = r.path[len(r.path)-len(name):]
 }
 
 // adopt resolves the room's policy from a table, and reports whether it has changed.

@@ -132,7 +132,7 @@ func (s *Shard) loadRoom(k, v []byte) bool {
 // decodeRoom reads a record of storeRoom.
 func decodeRoom(name string, v []byte) (*room, bool) {
 	f := fields{b: v}
-	r := &room{name: name, timer: -1}
+	r := &room{timer: -1}
 	r.epoch, r.created, r.active = f.uvarint(), int64(f.uvarint()), int64(f.uvarint())
 	r.first, r.head, r.keys.first = f.uvarint(), f.uvarint(), f.uvarint()
 	r.tokens, r.tokensAt = int64(f.uvarint()), int64(f.uvarint())
@@ -146,7 +146,7 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 	if r.trimmedDay = int64(f.optional()); f.bad || len(f.b) > 0 {
 		return nil, false
 	}
-	r.path = appendRoomKey(nil, r.epoch, r.name)
+	r.setName(name)
 	return r, true
 }
 

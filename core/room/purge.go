@@ -66,7 +66,7 @@ func hashPurge(epoch, seq uint64) keyHash {
 	return keyHash(sum[:16])
 }
 
-func purgeKey(path []byte, user string) []byte {
+func purgeKey(path, user string) []byte {
 	return append(append([]byte{keyPurge}, path...), user...)
 }
 

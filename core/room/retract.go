@@ -119,7 +119,7 @@ func hashRetraction(epoch, seq uint64) keyHash {
 	return keyHash(sum[:16])
 }
 
-func tombstoneKey(path []byte, seq uint64) []byte {
+func tombstoneKey(path string, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte{keyTombstone}, path...), seq)
 }
 
@@ -215,7 +215,7 @@ func applyTombstones(r machine.Reader, info Info, page *Page) *protocol.Error {
 
 // readTombstones returns the seqs of a page's messages that were retracted one by one; nil: none.
 func readTombstones(r machine.Reader, info Info, path []byte, page *Page) (gone map[uint64]bool, bad *protocol.Error) {
-	err := r.Scan(tombstoneKey(path, page.Start), tombstoneKey(path, page.Start+uint64(page.Count)), false, func(k, v []byte) bool {
+	err := r.Scan(tombstoneKey(string(path), page.Start), tombstoneKey(string(path), page.Start+uint64(page.Count)), false, func(k, v []byte) bool {
 		seq := binary.BigEndian.Uint64(k[len(k)-8:])
 		if _, err := machine.OpenValue(k, v); err != nil {
 			bad = damaged(info, seq)
