@@ -32,9 +32,10 @@ PURE := . ./docs ./docs/released ./docs/released/write \
 
 # One set of flags for programs, tests and tools, so that a package is compiled once.
 # It is also that of the image and of the lab. Only the race detector needs another.
-# The tag lets the linker remove unused methods (ADR 33).
+# The tag lets the linker remove unused methods (ADR 33). Information for debuggers
+# takes a tenth of the compiler's time, and a quarter of the build cache.
 export CGO_ENABLED := 0
-export GOFLAGS := $(strip -tags=grpcnotrace $(GOFLAGS) -trimpath)
+export GOFLAGS := $(strip -tags=grpcnotrace -gcflags=all=-dwarf=false $(GOFLAGS) -trimpath)
 # A compiler that collects its garbage less often needs a tenth less time.
 BUILD := GOGC=400 go build
 
@@ -122,7 +123,7 @@ lab-down: bin/barrage-lab ## stop them, leave nothing behind
 test-lab: .lab-system bin/barrage .lab-programs ## docs/fleet.md on three real clusters, then faults under load (root)
 	$(MAKE) --no-print-directory test-mesh
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
-	cd fleet/lab && go test -count=1 ./plan ./daemon ./wan ./balancer ./image
+	cd fleet/lab && go test -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image
 	cd fleet/lab && BARRAGE_LAB=1 go test -count=1 ./control
 	cd fleet/lab && BARRAGE_LAB=1 go test -count=1 -v -timeout 60m . # alone: of several packages nothing is seen until the end
 

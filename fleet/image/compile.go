@@ -56,7 +56,7 @@ func compile(ctx context.Context, pkg, version string, platform v1.Platform, pat
 	if version != "" {
 		ldflags += " -X " + release + "=" + version
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", tags, "-ldflags", ldflags, "-o", path, pkg)
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", tags, "-gcflags=all=-dwarf=false", "-ldflags", ldflags, "-o", path, pkg)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+platform.OS, "GOARCH="+platform.Architecture,
 		known[platform.String()], "GOFLAGS=", "GOEXPERIMENT=", "GOWORK=off")
 	cmd.Stdout, cmd.Stderr = stderr, stderr

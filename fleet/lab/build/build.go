@@ -60,7 +60,7 @@ var istiod = target{"istiod", "istio.io/istio/pilot/cmd/pilot-discovery", ""}
 
 // unused are libraries that Flux's controllers import and never call in the lab: clients of
 // clouds, code hosts and signing services. They are half of the controllers' source, and
-// compile in two thirds of the time without inlining and debug information. Barrage must
+// compile in three quarters of the time without inlining. Barrage must
 // import none of them, or they would be compiled twice.
 var unused = []string{
 	"cloud.google.com/go/auth", "cloud.google.com/go/iam", "cloud.google.com/go/kms", "cloud.google.com/go/monitoring",
