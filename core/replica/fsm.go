@@ -36,7 +36,15 @@ type applied struct {
 
 // ApplyBatch applies entries. Their writes are stored later: see unstored.
 func (f fsm) ApplyBatch(logs []*raft.Log) []any {
-	s := f.Shard
+	if len(logs) > 0 {
+		// A former leader may learn of a commit while it still writes the entry. The state must not get ahead of the
+		// log. If the write has failed, the entries are committed all the same, and this node ends.
+		_ = f.logs.await(logs[len(logs)-1].Index)
+	}
+	return f.applyBatch(logs)
+}
+
+func (s *Shard) applyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	start := time.Now()
 	s.view.Lock()

@@ -58,7 +58,9 @@ type guardedLog struct {
 	fatal   func(error)
 	metrics *shardMetrics
 
-	writing     atomic.Int64                     // steady.Nano when the current write began; 0: none
+	// steady.Nano when the current write of entries began, and the current other write; 0: none.
+	storing, writing atomic.Int64
+
 	overlapping atomic.Pointer[overlappingWrite] // the latest one; nil: there has been none
 }
 
@@ -77,10 +79,10 @@ func openLog(dir string, segment int, age time.Duration, log hcLog) (*wal.WAL, e
 }
 
 // write runs one write. The node's watch sees how long it takes.
-func (g *guardedLog) write(what string, f func() error) error {
-	g.writing.Store(steady.Nano(time.Now()))
+func (g *guardedLog) write(what string, began *atomic.Int64, f func() error) error {
+	began.Store(steady.Nano(time.Now()))
 	err := f()
-	g.writing.Store(0)
+	began.Store(0)
 	if err != nil {
 		err = fmt.Errorf("shard %d: %s: %w", g.shard, what, err)
 		g.fatal(err)
@@ -88,19 +90,14 @@ func (g *guardedLog) write(what string, f func() error) error {
 	return err
 }
 
-// writeAfter runs one write, after the overlapping one has ended.
-func (g *guardedLog) writeAfter(what string, f func() error) error {
-	_ = g.settle() // after a failure the node ends, and stores no more entries; Raft would panic at an error here
-	return g.write(what, f)
-}
-
-// hung returns for how long the current write has been running.
-func (g *guardedLog) hung(now time.Time) time.Duration {
-	began := g.writing.Load()
-	if began == 0 {
-		return 0
+// hung returns for how long the oldest current write has been running.
+func (g *guardedLog) hung(now time.Time) (longest time.Duration) {
+	for _, began := range []int64{g.storing.Load(), g.writing.Load()} {
+		if began != 0 {
+			longest = max(longest, now.Sub(steady.Time(began)))
+		}
 	}
-	return now.Sub(steady.Time(began))
+	return longest
 }
 
 func (g *guardedLog) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
@@ -114,7 +111,7 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 		if created = len(l.Extensions) == 0; created { // this node is the leader
 			l.Extensions = seal(l)
 		} else if err := verifySeal(l); err != nil {
-			return g.write("write log", func() error { return fmt.Errorf("from the leader: %w", err) })
+			return g.write("write log", &g.storing, func() error { return fmt.Errorf("from the leader: %w", err) })
 		}
 	}
 	if created && g.mayOverlap(logs) {
@@ -126,7 +123,7 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 
 // store returns when sealed entries are on disk.
 func (g *guardedLog) store(logs []*raft.Log) error {
-	return g.write("write log", func() error {
+	return g.write("write log", &g.storing, func() error {
 		start := time.Now()
 		if g.hook != nil {
 			if err := g.hook(); err != nil {
@@ -169,13 +166,16 @@ func damaged(shard uint32, err error) error {
 }
 
 func (g *guardedLog) DeleteRange(lo, hi uint64) error {
-	return g.writeAfter("truncate log", func() error { return g.WAL.DeleteRange(lo, hi) })
+	if err := g.settle(); err != nil {
+		return err
+	}
+	return g.write("truncate log", &g.writing, func() error { return g.WAL.DeleteRange(lo, hi) })
 }
 
 func (g *guardedLog) Set(key, val []byte) error {
-	return g.writeAfter("write vote", func() error { return g.WAL.Set(key, val) })
+	return g.write("write vote", &g.writing, func() error { return g.WAL.Set(key, val) })
 }
 
 func (g *guardedLog) SetUint64(key []byte, val uint64) error {
-	return g.writeAfter("write term", func() error { return g.WAL.SetUint64(key, val) })
+	return g.write("write term", &g.writing, func() error { return g.WAL.SetUint64(key, val) })
 }

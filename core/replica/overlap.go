@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"runtime"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -12,11 +14,12 @@ import (
 // hashicorp/raft sends an entry only after StoreLogs has returned, and from then on counts the leader as one of its
 // copies. So StoreLogs returns early, and three rules keep that count true:
 //
-//   - Raft sees a follower's answer only when the leader has the same entries on disk: see awaitStored. With two voters
+//   - Raft sees a follower's answer only when the leader has the same entries on disk: see transport.hold. With two voters
 //     or more, nothing is committed without such an answer.
 //   - Only commands overlap, and only with two voters or more. So a change of members, which may leave the leader as
 //     the only voter, finds all earlier entries on disk.
-//   - Every other write waits for the overlapping one. So a node that enters a new term has its whole log on disk.
+//   - A node that has lost the leadership meanwhile waits for that write before it stores, truncates or applies
+//     anything. A new leader commits nothing until a majority has stored an entry of its own term.
 
 // An overlappingWrite stores entries that Raft already sends to the followers.
 type overlappingWrite struct {
@@ -67,10 +70,23 @@ func (g *guardedLog) await(index uint64) error {
 // settle waits until this node has all entries on disk.
 func (g *guardedLog) settle() error { return g.await(1<<64 - 1) }
 
-// awaitStored waits until this node has the entries of a request on disk.
-func (g *guardedLog) awaitStored(req *raft.AppendEntriesRequest) error {
+// errSuperseded: a follower has accepted entries, but has gone on to a newer term since.
+var errSuperseded = errors.New("the follower has a newer term")
+
+// hold is called when a follower has accepted a request. It returns when Raft may see the answer, or with an error.
+func (t transport) hold(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest) error {
 	if len(req.Entries) == 0 {
 		return nil
 	}
-	return g.await(req.Entries[len(req.Entries)-1].Index)
+	began := time.Now()
+	if err := t.logs.await(req.Entries[len(req.Entries)-1].Index); err != nil || time.Since(began) < t.beats.every {
+		return err
+	}
+	// Raft takes every answer as proof that this node still leads. After a long wait, the follower must confirm that.
+	var answer raft.AppendEntriesResponse
+	err := t.NetworkTransport.AppendEntries(id, target, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, &answer)
+	if err == nil && !answer.Success {
+		return errSuperseded
+	}
+	return err
 }

@@ -69,6 +69,36 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 	}
 }
 
+// The followers' answers are older than the election, so they must not prove that the old leader still leads.
+func TestAnswersThatWereHeldDuringAnElectionAreDropped(t *testing.T) {
+	t.Parallel()
+	disks := &slowDisks{release: make(chan struct{})}
+	defer disks.free()
+	c := three(t, disks.tune)
+	c.put(1, "before")
+	c.equal(1)
+	old, followers := c.leader(1), c.followers(1)
+	s := old.Shard(1)
+	before := s.LastIndex()
+	disks.node.Store(&old.cfg.Node)
+	answered := make(chan error, 2)
+	s.Submit(tallySection("slow"), func(_ int, _ any, err error) { answered <- err })
+	for _, f := range followers {
+		await.True(t, "a follower has stored the entry", func() bool { return f.Shard(1).LastIndex() > before })
+	}
+	s.Submit(tallySection("Raft waits in this write, and cannot step down"), func(int, any, error) {})
+	time.Sleep(200 * time.Millisecond) // the answers reach the leader
+	c.setCut(old.cfg.Node, true)
+	await.True(t, "a new leader", func() bool { return followers[0].Shard(1).IsLeader() || followers[1].Shard(1).IsLeader() })
+	go func() { answered <- s.Verify(t.Context()) }()
+	disks.free()
+	for range 2 {
+		if err := <-answered; err == nil {
+			t.Error("the old leader has used an answer from before the election")
+		}
+	}
+}
+
 // No follower's answer is needed for a commit, so none could be held back.
 func TestTheOnlyVoterCommitsNothingBeforeItHasWritten(t *testing.T) {
 	t.Parallel()

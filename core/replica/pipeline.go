@@ -32,7 +32,7 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 	if err := t.NetworkTransport.AppendEntries(id, target, args, resp); err != nil || !resp.Success {
 		return err
 	}
-	return t.logs.awaitStored(args)
+	return t.hold(id, target, args)
 }
 
 // TimeoutNow asks a voter to take over the leadership. Raft accepts no entries until this returns, so it returns
@@ -56,7 +56,8 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 		return nil, err // Raft compares the error, so do not wrap it
 	}
 	p := &pipeline{
-		AppendPipeline: inner, far: t.far, logs: t.logs, answers: make(chan raft.AppendFuture),
+		AppendPipeline: inner, far: t.far, answers: make(chan raft.AppendFuture),
+		hold:     func(req *raft.AppendEntriesRequest) error { return t.hold(id, target, req) },
 		answered: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	go p.carry()
@@ -67,7 +68,7 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 type pipeline struct {
 	raft.AppendPipeline
 	far      func() bool
-	logs     *guardedLog
+	hold     func(*raft.AppendEntriesRequest) error // see transport.hold
 	answers  chan raft.AppendFuture
 	inFlight atomic.Int32  // requests without an answer
 	answered chan struct{} // capacity 1: inFlight has decreased
@@ -109,8 +110,8 @@ func (p *pipeline) carry() {
 			case p.answered <- struct{}{}:
 			default: // AppendEntries has not read the previous signal yet
 			}
-			if answer.Response().Success && p.logs.awaitStored(answer.Request()) != nil {
-				_ = p.Close() // the node ends
+			if answer.Response().Success && p.hold(answer.Request()) != nil {
+				_ = p.Close() // Raft continues without it
 				return
 			}
 			select {

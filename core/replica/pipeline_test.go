@@ -19,7 +19,7 @@ func TestAPipelineEndsWhenAFollowerRefuses(t *testing.T) {
 		t.Cleanup(func() { _ = tr.Close() })
 		return tr
 	}
-	leader, follower := transport{NetworkTransport: listen(), far: func() bool { return false }, logs: &guardedLog{}}, listen()
+	leader, follower := transport{NetworkTransport: listen(), far: func() bool { return false }}, listen()
 	go func() {
 		for {
 			select {

@@ -80,7 +80,7 @@ func plantedStored(s *Shard, logs []*raft.Log) {
 	if !s.leading.Load() || len(kept.logs) == 0 {
 		return
 	}
-	for i, effects := range (fsm{s}).ApplyBatch(kept.logs) {
+	for i, effects := range s.applyBatch(kept.logs) {
 		waiting, ok := early.LoadAndDelete(&kept.logs[i].Data[0])
 		if ok && effects != nil { // nil: Raft was faster, and answers
 			waiting.(chan any) <- effects
