@@ -61,8 +61,7 @@ func (s *Server) findKeysHere(ctx context.Context, shard *replica.Shard, req *rp
 	case err != nil:
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	_, info, code := s.info(req.GetRoom())
-	if code != protocol.OK {
+	if _, _, code := s.info(req.GetRoom()); code != protocol.OK {
 		return &rpc.FindKeysResponse{Code: uint32(code)}, nil
 	}
 	if err := s.acquire(ctx, s.historyReads); err != nil { // a search costs as much as a page of history, or more
@@ -74,12 +73,17 @@ func (s *Server) findKeysHere(ctx context.Context, shard *replica.Shard, req *rp
 		sought[i] = room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs()}
 	}
 	reader, closer := shard.Reader()
+	// The info must not be older than the reader. Otherwise a message that was trimmed in between would count as new.
+	_, info, code := s.info(req.GetRoom())
 	found, failed := room.FindKeys(reader, info, sought)
 	if err := closer.Close(); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	if failed != nil {
-		return &rpc.FindKeysResponse{Code: uint32(failed.Code)}, nil
+		code = failed.Code
+	}
+	if code != protocol.OK {
+		return &rpc.FindKeysResponse{Code: uint32(code)}, nil
 	}
 	out := &rpc.FindKeysResponse{Epoch: info.Epoch}
 	for _, f := range found {

@@ -25,6 +25,7 @@ type FoundKey struct {
 
 // FindKeys searches a room's history for publishes by their keys, from the newest message backward. A shard remembers
 // keys for protocol.KeyWindow; this is for publishes that are repeated later. All keys are searched for in one pass.
+// info is of the time of the reader's snapshot, or later.
 func FindKeys(r machine.Reader, info Info, sought []SoughtKey) ([]FoundKey, *protocol.Error) {
 	found := make([]FoundKey, len(sought))
 	wanted := make(map[keyHash][]int, len(sought))
