@@ -28,6 +28,7 @@ type fakeCore struct {
 	away   error // no call succeeds
 
 	replays atomic.Uint64
+	oneStep bool // all events of a queue are of one log entry: only its last batch moves the cursor
 }
 
 type queueKey struct {
@@ -236,9 +237,11 @@ func (c *fakeCore) serve(s *fakeStream) error {
 		}
 		if frame == nil {
 			c.mu.Lock()
-			if to := min(uint64(len(q.events)), sent+3); to > sent && sent-q.cursor < 6 { // it reads ahead
+			if to := min(uint64(len(q.events)), sent+3); to > sent && (sent-q.cursor < 6 || c.oneStep) { // it reads ahead
 				frame = &rpc.FollowResponse{Frame: &rpc.FollowResponse_Events{Events: &rpc.RoomEvents{Cursor: to, Events: q.events[sent:to]}}}
-				sent = to
+				if sent = to; c.oneStep && to < uint64(len(q.events)) {
+					frame.GetEvents().Cursor = q.cursor
+				}
 			}
 			c.mu.Unlock()
 		}

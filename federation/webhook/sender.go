@@ -44,13 +44,31 @@ type sender struct {
 	queue  uint32
 
 	// Owned by run.
-	failures  int             // in a row
-	notBefore time.Time       // of the next attempt
-	delivered map[string]bool // ids of the last batch that was delivered
-	replays   uint64          // of the webhook, when that batch was read
+	failures  int       // in a row
+	notBefore time.Time // of the next attempt
+	delivered recent
+	replays   uint64 // of the webhook, when those events were read
 
 	waiting atomic.Int64 // events that were read and not delivered
 	oldest  atomic.Int64 // time of the first of them, in Unix milliseconds
+}
+
+// recent has the ids of delivered events that core may send again. Core continues after a cursor,
+// and several batches may have the same one: all events of a room in one log entry count as one step.
+type recent struct {
+	cursor       uint64
+	same, before map[string]bool // of the batches with this cursor, and with the previous one
+}
+
+func (r *recent) has(id string) bool { return r.same[id] || r.before[id] }
+
+func (r *recent) add(cursor uint64, events []event) {
+	if cursor != r.cursor || r.same == nil {
+		r.cursor, r.before, r.same = cursor, r.same, make(map[string]bool, len(events))
+	}
+	for _, e := range events {
+		r.same[e.ID] = true
+	}
 }
 
 // run reads and delivers until ctx ends.
@@ -111,7 +129,7 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 		return false, errProtocol
 	}
 	if replays := first.GetAdmitted().GetReplays(); replays != s.replays {
-		s.replays, s.delivered = replays, nil // the receiver wants them again
+		s.replays, s.delivered = replays, recent{} // the receiver wants them again
 	}
 	// The stream is read all the time, even while a receiver fails. Otherwise the end of the
 	// stream would go unnoticed, and events that another process has delivered by now would be
@@ -152,7 +170,7 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 func (s *sender) deliver(life, stream context.Context, b readEvents) error {
 	var events []event
 	for _, e := range b.GetEvents() {
-		if !s.delivered[e.GetId()] { // delivered, but core did not get the acknowledgement in time
+		if !s.delivered.has(e.GetId()) {
 			events = append(events, eventOf(e))
 		}
 	}
@@ -177,10 +195,8 @@ func (s *sender) deliver(life, stream context.Context, b readEvents) error {
 		out := s.target.post(life, id, body, len(events))
 		s.target.endTurn()
 		if out.err == nil {
-			s.failures, s.notBefore, s.delivered = 0, time.Time{}, make(map[string]bool, len(events))
-			for _, e := range events {
-				s.delivered[e.ID] = true
-			}
+			s.failures, s.notBefore = 0, time.Time{}
+			s.delivered.add(b.GetCursor(), events)
 			return nil
 		}
 		if life.Err() != nil {

@@ -139,6 +139,24 @@ func TestEventsThatHaveWaitedAreReadAgain(t *testing.T) {
 	})
 }
 
+// Core sends such events from their beginning whenever they are read again.
+func TestManyEventsOfOneEntryReachASlowReceiverOnce(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		const batches = 12
+		shop := n.serve(t, "10.0.0.1", func(http.ResponseWriter, *http.Request, int) { time.Sleep(15 * time.Second) })
+		core := newFakeCore(hook("shop", shop))
+		core.oneStep = true
+		for range 3 * batches {
+			core.happen("shop", 0, occupied("lobby"))
+		}
+		process(t, core, n)
+		until(t, "delivered", func() bool { return core.left("shop") == 0 || len(shop.deliveries()) > batches })
+		if got := len(shop.deliveries()); got != batches {
+			t.Errorf("%d requests for %d batches", got, batches)
+		}
+	})
+}
+
 // TestAReceiverThatNeedsASetting: deliveries and tests pass the same guard. Names and
 // connections exist only in memory here.
 func TestAReceiverThatNeedsASetting(t *testing.T) {
