@@ -23,12 +23,11 @@ PKG    ?= ./...
 TEST_SYSTEM  := node:nodejs npm:npm chromium:chromium prometheus:prometheus docker-registry:docker-registry mkfs.ext4:e2fsprogs nft:nftables ip:iproute2 sysctl:procps php:php-cli haproxy:haproxy
 PROOF_SYSTEM := gcc:gcc,libc6-dev protoc:protobuf-compiler
 
-# Packages in which nothing runs at the same time, calculations above all: the race
-# detector would find nothing, and make them ten times slower.
-PURE := . ./docs ./docs/released ./docs/released/write \
-	$(addprefix ./filter/,bundle corpus fold fold/gen) \
-	$(addprefix ./fleet/,flux manifests render spec) \
-	$(addprefix ./predictor/,arima capacity emd emdarima forecast series signal study/backtest study/sim)
+# The race detector runs the tests of packages that start goroutines or have locks. It makes
+# code ten times slower, so it does not watch arithmetic, YAML, or the schemas of others.
+CONCURRENT := ^\s*go [a-z]|\.Go\(|AfterFunc\(|sync\.(RW)?Mutex|atomic\.
+UNWATCHED  := $(addprefix ./predictor/,arima emd) gonum.org/... sigs.k8s.io/kustomize/... go.yaml.in/... \
+	k8s.io/api/... github.com/envoyproxy/...
 
 # One set of flags for programs, tests and tools, so that a package is compiled once.
 # It is also that of the image and of the lab. Only the race detector needs another.
@@ -80,8 +79,8 @@ test-full: .test-system .web .sdk bin/barrage ## proofs too long for every chang
 
 .PHONY: .race
 .race: .proof-system .sdk
-	CGO_ENABLED=1 go test -vet=off -race -shuffle=on -skip '^TestLong' -timeout 20m \
-		$$(go list ./... | grep -v /federation/e2e | grep -vxF "$$(go list $(PURE))")
+	CGO_ENABLED=1 go test -vet=off -race $(foreach p,$(UNWATCHED),'-gcflags=$(p)=-race=false -dwarf=false') -shuffle=on -skip '^TestLong' -timeout 20m \
+		$$(go list -f '{{.Dir}}' ./... | grep -v /federation/e2e | while read -r dir; do ! grep -qE '$(CONCURRENT)' "$$dir"/*.go || echo "$$dir"; done)
 
 .PHONY: .long
 .long: .test-system .web .sdk bin/barrage
