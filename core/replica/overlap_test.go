@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
 )
@@ -69,32 +72,30 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 	}
 }
 
-// The followers' answers are older than the election, so they must not prove that the old leader still leads.
-func TestAnswersThatWereHeldDuringAnElectionAreDropped(t *testing.T) {
+// Raft would take the answer as proof that it still leads, also for a consistent read.
+func TestAnAnswerThatWasHeldForLongCountsOnlyIfTheFollowerConfirmsIt(t *testing.T) {
 	t.Parallel()
-	disks := &slowDisks{release: make(chan struct{})}
-	defer disks.free()
-	c := three(t, disks.tune)
-	c.put(1, "before")
-	c.equal(1)
-	old, followers := c.leader(1), c.followers(1)
-	s := old.Shard(1)
-	before := s.LastIndex()
-	disks.node.Store(&old.cfg.Node)
-	answered := make(chan error, 2)
-	s.Submit(tallySection("slow"), func(_ int, _ any, err error) { answered <- err })
-	for _, f := range followers {
-		await.True(t, "a follower has stored the entry", func() bool { return f.Shard(1).LastIndex() > before })
-	}
-	s.Submit(tallySection("Raft waits in this write, and cannot step down"), func(int, any, error) {})
-	time.Sleep(200 * time.Millisecond) // the answers reach the leader
-	c.setCut(old.cfg.Node, true)
-	await.True(t, "a new leader", func() bool { return followers[0].Shard(1).IsLeader() || followers[1].Shard(1).IsLeader() })
-	go func() { answered <- s.Verify(t.Context()) }()
-	disks.free()
-	for range 2 {
-		if err := <-answered; err == nil {
-			t.Error("the old leader has used an answer from before the election")
+	for term, want := range map[uint64]error{1: nil, 2: errSuperseded} {
+		write := &overlappingWrite{first: 7, done: make(chan struct{})}
+		leader := transport{NetworkTransport: listenForRaft(t), logs: &guardedLog{}, beats: newBeats(time.Now(), minHeartbeat, nil)}
+		leader.logs.overlapping.Store(write)
+		follower := listenForRaft(t)
+		ended := make(chan error, 1)
+		go func() {
+			request := &raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 7, Term: 1}}}
+			ended <- leader.AppendEntries("f", follower.LocalAddr(), request, &raft.AppendEntriesResponse{})
+		}()
+		call := <-follower.Consumer()
+		call.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
+		time.AfterFunc(time.Second, func() { close(write.done) })
+		select {
+		case err := <-ended:
+			t.Fatalf("Raft got the answer without a confirmation: %v", err)
+		case call = <-follower.Consumer():
+		}
+		call.Respond(&raft.AppendEntriesResponse{Term: term, Success: term == 1}, nil)
+		if err := <-ended; !errors.Is(err, want) {
+			t.Errorf("the follower has term %d: got %v, want %v", term, err, want)
 		}
 	}
 }

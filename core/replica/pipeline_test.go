@@ -9,17 +9,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+func listenForRaft(t *testing.T) *raft.NetworkTransport {
+	t.Helper()
+	tr, err := raft.NewTCPTransport("127.0.0.1:0", nil, 3, rpcTimeout, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = tr.Close() })
+	return tr
+}
+
 func TestAPipelineEndsWhenAFollowerRefuses(t *testing.T) {
 	t.Parallel()
-	listen := func() *raft.NetworkTransport {
-		tr, err := raft.NewTCPTransport("127.0.0.1:0", nil, 3, rpcTimeout, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = tr.Close() })
-		return tr
-	}
-	leader, follower := transport{NetworkTransport: listen(), far: func() bool { return false }}, listen()
+	leader, follower := transport{NetworkTransport: listenForRaft(t), far: func() bool { return false }}, listenForRaft(t)
 	go func() {
 		for {
 			select {
