@@ -66,7 +66,9 @@ func (c *conn) Write(p []byte) (int, error) {
 func Read(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_RECVFROM, fd, p, 0) }
 
 // Write is syscall.Write for a socket that never blocks.
-func Write(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_SENDTO, fd, p, syscall.MSG_NOSIGNAL) }
+func Write(fd uintptr, p []byte) (int, error) {
+	return call(syscall.SYS_SENDTO, fd, p, syscall.MSG_NOSIGNAL)
+}
 
 // call uses the system calls for sockets. read and write would pass through the layer for files first, which
 // takes a twentieth of an edge's time in a busy room.
