@@ -15,7 +15,10 @@ func listenForRaft(t *testing.T) *raft.NetworkTransport {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = tr.Close() })
+	t.Cleanup(func() {
+		tr.CloseStreams() // Close leaves the pooled connections open
+		_ = tr.Close()
+	})
 	return tr
 }
 
