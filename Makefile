@@ -126,7 +126,7 @@ test-lab: .lab-system bin/barrage .lab-programs ## docs/fleet.md on three real c
 	cd fleet/lab && BARRAGE_LAB=1 go test -count=1 ./control
 	cd fleet/lab && BARRAGE_LAB=1 go test -count=1 -v -timeout 60m . # alone: of several packages nothing is seen until the end
 
-# Kubernetes, Flux and istiod: the first time takes a quarter of an hour.
+# Kubernetes, Flux and istiod: the first time takes ten minutes.
 .PHONY: .lab-programs
 .lab-programs: bin/barrage-lab
 	bin/barrage-lab build all istiod
@@ -224,7 +224,7 @@ begin = go list -deps $(1) >/dev/null & GOGC=400 go build crypto/tls encoding/js
 # go build knows best whether a program is up to date.
 .PHONY: bin/barrage bin/barrage-trial
 bin/barrage:
-	@[ -e $@ ] || { echo "compiling barrage; the first time this takes three to five minutes on two processors"; $(call begin,.); }
+	@[ -e $@ ] || { echo "compiling barrage; the first time this takes about three minutes on two processors"; $(call begin,.); }
 	$(BUILD) -ldflags=-w -o $@ .
 
 bin/barrage-trial:
