@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -133,5 +134,28 @@ func TestKeysAreReadAgain(t *testing.T) {
 	}
 	if err := remote(renewed, "k2"); err != nil { // Verify waits for the fetch that Reload has started
 		t.Errorf("the key set was not fetched again: %v", err)
+	}
+}
+
+func TestAReloadDuringAFetchFetchesAgain(t *testing.T) {
+	old, renewed := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
+	oldSet, asked, reloaded := serve(keySet(t, map[string]pair{"k1": old})), make(chan struct{}), make(chan struct{})
+	provider := newProvider(t, func(w http.ResponseWriter, r *http.Request) {
+		close(asked)
+		<-reloaded
+		oldSet(w, r)
+	})
+	cfg := config(old)
+	cfg.Issuers = []Issuer{{Issuer: "remote", JWKSURL: provider.URL}}
+	v := verifier(t, cfg)
+	<-asked
+	provider.set(serve(keySet(t, map[string]pair{"k2": renewed})))
+	v.Reload()
+	close(reloaded)
+
+	c := claims()
+	c.Issuer = "remote"
+	if _, err := v.Verify(t.Context(), renewed.sign(t, c, "k2")); err != nil {
+		t.Errorf("the answer from before the reload was taken for the newest: %v", err)
 	}
 }

@@ -43,7 +43,8 @@ type remoteSet struct {
 	tried    time.Time            // when the last fetch was requested
 	failed   bool                 // whether it failed
 	fetching bool                 // a fetch was requested or is running
-	round    chan struct{}        // closed when that fetch has ended
+	outdated bool                 // again was called after the running fetch began
+	round    chan struct{}        // closed when that fetch has ended, and is not outdated
 	unknown  map[string]time.Time // key ids that the last fetch did not return, and until when each is refused
 }
 
@@ -77,13 +78,19 @@ func (r *remoteSet) beginLocked() {
 	}
 }
 
-// again requests a fetch, unless one is already running or requested.
+// again requests a fetch that begins after this call. A fetch that is already running
+// does not count: it may have read the key set before the change that the caller knows of.
 func (r *remoteSet) again() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.fetching {
-		return
+	r.outdated = true
+	if !r.fetching {
+		r.request()
 	}
+}
+
+// request makes run fetch the key set. Caller holds mu.
+func (r *remoteSet) request() {
 	r.beginLocked()
 	select {
 	case r.wanted <- struct{}{}:
@@ -106,6 +113,7 @@ func (r *remoteSet) run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
+			return
 		case <-r.wanted:
 		case <-time.After(wait):
 			r.begin()
@@ -118,6 +126,9 @@ func (r *remoteSet) run(ctx context.Context) {
 }
 
 func (r *remoteSet) fetchOnce(ctx context.Context) error {
+	r.mu.Lock()
+	r.outdated = false
+	r.mu.Unlock()
 	keys, skipped, err := r.fetch.Fetch(ctx)
 	for _, why := range skipped {
 		r.log.Info("key not used", "reason", why)
@@ -132,6 +143,10 @@ func (r *remoteSet) fetchOnce(ctx context.Context) error {
 		}
 	}
 	r.fetching = false
+	if r.outdated { // tokens with unknown keys go on waiting
+		r.request()
+		return err
+	}
 	close(r.round)
 	r.round = make(chan struct{})
 	return err
@@ -187,11 +202,7 @@ func (r *remoteSet) lookup(algorithm, id string) (found []jwt.VerificationKey, r
 	if gap := r.tried.Add(minFetchGap).Sub(now); gap > 0 {
 		return nil, nil, unavailable(gap)
 	}
-	r.beginLocked()
-	select {
-	case r.wanted <- struct{}{}:
-	default: // a request is already waiting
-	}
+	r.request()
 	return nil, r.round, nil
 }
 
