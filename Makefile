@@ -170,7 +170,7 @@ bench:
 endif
 
 .PHONY: gen
-gen: .sdk $(GO_TOOLS) ## regenerate code from the schemas, and the bundles of the web pages
+gen: .proof-system .sdk $(GO_TOOLS) ## regenerate code from the schemas, and the bundles of the web pages
 	PATH="$(TOOLS):$$PATH" protoc -I . \
 		--go_out=. --go_opt=module=github.com/barrage-im/barrage \
 		--go-grpc_out=. --go-grpc_opt=module=github.com/barrage-im/barrage $(PROTOS)

@@ -46,13 +46,18 @@ func TestSecurityTableNamesRealTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := 0
+	rows := map[string]bool{}
 	for line := range strings.Lines(string(page)) {
 		named := testName.FindAllStringSubmatch(line, -1)
 		if strings.HasPrefix(line, "| B") {
-			if rows++; len(named) == 0 {
-				t.Errorf("no test shows %s", caseRange.FindString(line))
+			id := caseRange.FindString(line)
+			if len(named) == 0 {
+				t.Errorf("no test shows %s", id)
 			}
+			if rows[id] {
+				t.Errorf("two rows have the id %s", id)
+			}
+			rows[id] = true
 		}
 		for _, n := range named {
 			text, ok := source[n[1]]
@@ -64,7 +69,7 @@ func TestSecurityTableNamesRealTests(t *testing.T) {
 			}
 		}
 	}
-	if rows < 50 {
-		t.Errorf("%d rows were read; the table has more", rows)
+	if len(rows) < 50 {
+		t.Errorf("%d rows were read; the table has more", len(rows))
 	}
 }

@@ -19,8 +19,8 @@ const (
 // Config says whose tokens are accepted. It has the same keys as the auth section of
 // an edge.
 type Config struct {
-	Issuer   string   `yaml:"issuer" help:"iss that tokens must have; empty: none"`
-	Audience []string `yaml:"audience" help:"aud, one of which tokens must have; empty: none"`
+	Issuer   string   `yaml:"issuer" help:"the iss claim that tokens must have; empty: tokens without iss"`
+	Audience []string `yaml:"audience" help:"tokens must have one of these in their aud claim; empty: tokens without aud"`
 	Keys     []string `yaml:"keys" help:"key files as ALGORITHM:path or ALGORITHM@KID:path; PEM public keys, or the secret of HS256"`
 	JWKSFile string   `yaml:"jwks_file" help:"file with a JSON Web Key Set"`
 	JWKSURL  string   `yaml:"jwks_url" help:"URL of the issuer's JSON Web Key Set; https, or http on loopback"`

@@ -91,7 +91,7 @@ type Edge struct {
 	Origins []string      `yaml:"origins" help:"web pages that may connect"`
 	Keys    []Key         `yaml:"keys" help:"that verify clients' tokens"`
 	JWKS    string        `yaml:"jwks" help:"URL of such keys"`
-	Issuer  string        `yaml:"issuer" help:"iss that tokens must have; empty: none"`
+	Issuer  string        `yaml:"issuer" help:"the iss claim that tokens must have; empty: tokens without iss"`
 	Service string        `yaml:"service" help:"LoadBalancer, NodePort or ClusterIP"`
 	Port    int           `yaml:"node_port" help:"on every node, with NodePort"`
 }
@@ -108,7 +108,7 @@ type Federation struct {
 	Replicas int    `yaml:"replicas" help:"of each cluster; 0: none"`
 	Keys     []Key  `yaml:"keys" help:"that verify operators' tokens; not the keys for clients' tokens, because their signer could then issue tokens for operators"`
 	JWKS     string `yaml:"jwks" help:"URL of such keys"`
-	Issuer   string `yaml:"issuer" help:"iss that such tokens must have; empty: none"`
+	Issuer   string `yaml:"issuer" help:"the iss claim that such tokens must have; empty: tokens without iss"`
 	Webhooks string `yaml:"webhooks" help:"where events of rooms are delivered: public, or private for private networks too; empty: nowhere"`
 }
 
