@@ -94,7 +94,7 @@ func (c Config) Validate() error {
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		bad("listen %q: use host:port", c.Listen)
 	}
-	for _, a := range append([]string{}, c.Join...) {
+	for _, a := range c.Join {
 		if _, _, err := net.SplitHostPort(a); err != nil {
 			bad("join %q: use host:port", a)
 		}
@@ -116,8 +116,13 @@ func (c Config) Validate() error {
 	if c.LevelAfter < 0 {
 		bad("level_after %s: use 0 or more", c.LevelAfter)
 	}
-	if (c.Bootstrap || c.BootstrapNode != "" && c.BootstrapNode == c.Node) && c.Learner {
+	if c.bootstraps() && c.Learner {
 		bad("bootstrap, learner: the first node of a cluster must be a voter")
 	}
 	return errors.Join(errs...)
+}
+
+// bootstraps reports whether this node may create a new cluster.
+func (c Config) bootstraps() bool {
+	return c.Bootstrap || c.BootstrapNode != "" && c.BootstrapNode == c.Node
 }

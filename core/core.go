@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -298,7 +299,7 @@ func (c *Core) makeCluster(ctx context.Context) error {
 
 // seeds returns the nodes to ask: the configured ones, and those in the control state.
 func (c *Core) seeds() []string {
-	seeds := append([]string{}, c.cfg.Join...)
+	seeds := slices.Clone(c.cfg.Join)
 	state, _ := c.server.State()
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() && n.GetAddress() != c.address {

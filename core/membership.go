@@ -59,8 +59,7 @@ func identify(ctx context.Context, cfg Config, opts Options) (*membership, error
 }
 
 func newMember(ctx context.Context, cfg Config, opts Options) (*membership, error) {
-	cfg.Bootstrap = cfg.Bootstrap || cfg.BootstrapNode != "" && cfg.BootstrapNode == cfg.Node
-	if len(cfg.Join) == 0 && !cfg.Bootstrap {
+	if len(cfg.Join) == 0 && !cfg.bootstraps() {
 		return nil, errors.New("this node has no data: set nodes of the cluster with --join, or create a new cluster with --bootstrap")
 	}
 	var logged time.Time
@@ -75,7 +74,7 @@ func newMember(ctx context.Context, cfg Config, opts Options) (*membership, erro
 				m.Shards = append(m.Shards, p.GetShards()...)
 			}
 			return m, nil
-		case cfg.Bootstrap:
+		case cfg.bootstraps():
 			m := &membership{Node: cfg.Node, Cluster: rand.Text(), Bootstrap: true}
 			for i := range cfg.Shards {
 				m.Shards = append(m.Shards, i+1)

@@ -148,11 +148,8 @@ func checkHello(h *rpc.Edge, incarnation uint64) error {
 		return status.Error(codes.InvalidArgument, "the incarnation of an attach cannot change; attach again")
 	case len(h.GetName()) > protocol.MaxName || len(h.GetRegion()) > protocol.MaxName || len(h.GetEndpoints()) > 16:
 		return status.Error(codes.InvalidArgument, "an edge's name, region or endpoints are too long")
-	}
-	for _, u := range h.GetEndpoints() {
-		if len(u) > 512 {
-			return status.Error(codes.InvalidArgument, "an edge's endpoint is too long")
-		}
+	case slices.ContainsFunc(h.GetEndpoints(), func(u string) bool { return len(u) > 512 }):
+		return status.Error(codes.InvalidArgument, "an edge's endpoint is too long")
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func (s *Server) followClocks() {
 	var agreed agreement
 	for {
 		voters, ahead := s.askClocks()
-		if others := len(ahead); others > 0 {
+		if len(ahead) > 0 {
 			off := -middle(append(ahead, 0))
 			s.clockAhead.Store(&off)
 			s.metrics.clockAhead.Set(off.Seconds())

@@ -166,6 +166,12 @@ func (s *Server) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Con
 	}
 }
 
+// outcomeKnown reports whether the error of Propose is nil or a refusal.
+func outcomeKnown(err error) bool {
+	_, refused := errors.AsType[*protocol.Error](err)
+	return err == nil || refused
+}
+
 func (s *Server) proposeOnce(ctx context.Context, shard *replica.Shard, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	id, address, ok := shard.Leader()
 	switch {

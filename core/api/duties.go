@@ -3,7 +3,6 @@ package api
 import (
 	"time"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -90,7 +89,7 @@ func (s *Server) syncTable(shard *replica.Shard, t controlTable) {
 		return
 	}
 	var have uint64
-	shard.View(func(m machine.Machine, _ machine.Reader) { have = t.copied(m.(*room.Shard)) })
+	viewRooms(shard, func(rooms *room.Shard) { have = t.copied(rooms) })
 	if have >= t.version {
 		return
 	}

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
@@ -74,10 +73,8 @@ func (o operatorService) eraseIn(ctx context.Context, name string, req *rpc.Eras
 	if code != protocol.OK {
 		return false, nil, nil // the room has been dropped meanwhile
 	}
-	select {
-	case o.s.historyReads <- struct{}{}:
-	case <-ctx.Done():
-		return false, nil, status.FromContextError(ctx.Err()).Err()
+	if err := o.s.acquire(ctx, o.s.historyReads); err != nil {
+		return false, nil, err
 	}
 	reader, closer := shard.Reader()
 	wrote, refusal := room.Wrote(reader, info, req.GetUser())
@@ -109,8 +106,8 @@ func (s *Server) roomsAfter(cursor string, match func(string) bool) (names []str
 		if shard.ID() == ControlShard {
 			continue
 		}
-		shard.View(func(m machine.Machine, _ machine.Reader) {
-			for _, info := range m.(*room.Shard).List(cursor, maxRoomPage, match) {
+		viewRooms(shard, func(rooms *room.Shard) {
+			for _, info := range rooms.List(cursor, maxRoomPage, match) {
 				names = append(names, info.Room)
 			}
 		})

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -187,10 +186,10 @@ func (s *Server) logDelivered(shard *replica.Shard) {
 		return
 	}
 	var cursors []*rpc.EventsCursor
-	shard.View(func(m machine.Machine, _ machine.Reader) {
+	viewRooms(shard, func(rooms *room.Shard) {
 		cursors = s.events.unlogged(shard.ID(), func(r round, queue uint32) uint64 {
-			w, cursor := m.(*room.Shard).Webhook(r.webhook, queue)
-			if w == nil || m.(*room.Shard).Replays(r.webhook) != r.replays {
+			w, cursor := rooms.Webhook(r.webhook, queue)
+			if w == nil || rooms.Replays(r.webhook) != r.replays {
 				return 1<<64 - 1 // it was removed, or the round is over
 			}
 			return cursor

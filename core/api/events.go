@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
@@ -136,9 +135,9 @@ var errReplayed = errors.New("the webhook's cursors were moved back")
 
 // hook returns the webhook as the shard has it; nil: it is off, or was removed.
 func (f *follower) hook() (w *rpc.Webhook, cursor, replays uint64) {
-	f.shard.View(func(m machine.Machine, _ machine.Reader) {
-		w, cursor = m.(*room.Shard).Webhook(f.webhook, f.at.queue)
-		replays = m.(*room.Shard).Replays(f.webhook)
+	viewRooms(f.shard, func(rooms *room.Shard) {
+		w, cursor = rooms.Webhook(f.webhook, f.at.queue)
+		replays = rooms.Replays(f.webhook)
 	})
 	return w, cursor, replays
 }

@@ -1,14 +1,16 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
@@ -175,10 +177,7 @@ func (f *feed) unsubscribe(name string) {
 // close removes the remaining subscriptions after the reader has ended.
 func (f *feed) close() {
 	f.mu.Lock()
-	names := make([]string, 0, len(f.cursors))
-	for name := range f.cursors {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(f.cursors))
 	f.mu.Unlock()
 	for _, name := range names {
 		f.unsubscribe(name)
@@ -318,7 +317,7 @@ func (w *feedWriter) serve(ctx context.Context, c *cursor) (again, hold bool, er
 
 // roomInfo reads the room's info from this replica.
 func (w *feedWriter) roomInfo(c *cursor) (info room.Info, exists bool, index uint64) {
-	c.shard.View(func(m machine.Machine, _ machine.Reader) { info, exists = m.(*room.Shard).Info(c.room) })
+	viewRooms(c.shard, func(rooms *room.Shard) { info, exists = rooms.Info(c.room) })
 	return info, exists, c.shard.AppliedIndex()
 }
 
@@ -455,11 +454,8 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 		if !exists || info.Epoch != c.epoch {
 			return false, nil // the room was dropped meanwhile; the tail cache has marked the cursor
 		}
-		u.epoch, u.members, u.policy, u.moderation = info.Epoch, info.Members, info.Policy, info.Moderation
-		u.reactions = info.Reactions
-		if u.moderation == nil {
-			u.moderation = &rpc.Moderation{}
-		}
+		u.epoch, u.members, u.policy, u.reactions = info.Epoch, info.Members, info.Policy, info.Reactions
+		u.moderation = cmp.Or(info.Moderation, &rpc.Moderation{})
 	}
 	c.updated = now
 	return false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: &rpc.RoomUpdate{

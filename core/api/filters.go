@@ -35,11 +35,10 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 	s.wg.Go(func() { broken <- p.receive(stream.Recv) })
 	select {
 	case err := <-broken:
-		var refused *protocol.Error
-		switch {
-		case errors.As(err, &refused):
+		if refused, ok := errors.AsType[*protocol.Error](err); ok {
 			return stream.SendAndClose(refusal(refused.Code, refused.Message))
-		case err != nil:
+		}
+		if err != nil {
 			return err
 		}
 	case <-ctx.Done():
@@ -71,7 +70,7 @@ func (p *pushed) receive(recv func() (*rpc.PushFilterRequest, error)) error {
 			if p.put != nil {
 				return protocol.Errorf(protocol.BadArgument, "put must be sent only once, as the first frame")
 			}
-			p.put = proto.Clone(f.Put).(*rpc.PutFilter)
+			p.put = proto.CloneOf(f.Put)
 		case *rpc.PushFilterRequest_Data:
 			if p.put == nil {
 				return protocol.Errorf(protocol.BadArgument, "put must come before the data")
@@ -124,8 +123,7 @@ func (s *Server) push(ctx context.Context, p *pushed) *rpc.ControlResult {
 func (s *Server) proposeUntilKnown(ctx context.Context, cmd *rpc.ControlCommand) *rpc.ControlResult {
 	for {
 		res, err := s.Propose(ctx, cmd)
-		var refused *protocol.Error
-		if err == nil || errors.As(err, &refused) {
+		if outcomeKnown(err) {
 			return res
 		}
 		select {
@@ -140,7 +138,7 @@ func (s *Server) proposeUntilKnown(ctx context.Context, cmd *rpc.ControlCommand)
 
 // DropFilter removes a set of rules.
 func (o operatorService) DropFilter(ctx context.Context, req *rpc.RemoveFilter) (*rpc.ControlResult, error) {
-	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_RemoveFilter{RemoveFilter: proto.Clone(req).(*rpc.RemoveFilter)}})
+	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_RemoveFilter{RemoveFilter: proto.CloneOf(req)}})
 }
 
 // FetchFilter sends a bundle from this node's own replica. It returns NotFound if the replica does not have the

@@ -26,7 +26,7 @@ func (s *Server) Member() bool {
 		return false
 	}
 	for _, shard := range s.node.Shards() {
-		if !slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return isPeer(p, self) }) {
+		if !slices.Contains(shard.Peers(), peerOf(self)) {
 			return false
 		}
 	}

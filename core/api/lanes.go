@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -247,13 +248,8 @@ func (l *lanes) answer(key laneKey, r *rpc.ProposalResults) {
 		l.resetLocked(key, ln, r.GetGeneration(), protocol.Fenced, resetWait()) // the results do not match the proposals
 		return
 	}
-	ln.pending = drop(ln.pending, n)
+	ln.pending = slices.Delete(ln.pending, 0, n)
 	l.out.put(answer{edge: key.edge, results: r, cost: cost})
-}
-
-// drop removes the first n elements and reuses the slice's memory.
-func drop(f []pendingProposal, n int) []pendingProposal {
-	return f[:copy(f, f[n:])]
 }
 
 // reset ends a generation, once. The edge then sends all unanswered commands again in the next generation.
@@ -290,7 +286,7 @@ func (l *lanes) leaveLocked(ln *lane, generation uint64) {
 		l.bytes -= ln.pending[n].cost
 		n++
 	}
-	ln.pending = drop(ln.pending, n)
+	ln.pending = slices.Delete(ln.pending, 0, n)
 	ln.closedGeneration = generation
 	signal(l.freed)
 }

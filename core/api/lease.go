@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -32,11 +33,8 @@ func newLease(s *Server, hello *rpc.Edge, actor string) *lease {
 }
 
 func clamp(h *rpc.Edge) *rpc.Edge {
-	h = proto.Clone(h).(*rpc.Edge)
-	ttl := time.Duration(h.GetTtlMs()) * time.Millisecond
-	if ttl == 0 {
-		ttl = defaultTTL
-	}
+	h = proto.CloneOf(h)
+	ttl := cmp.Or(time.Duration(h.GetTtlMs())*time.Millisecond, defaultTTL)
 	h.TtlMs = uint32(min(max(ttl, minTTL), maxTTL).Milliseconds())
 	h.Filters = control.BoundReports(h.Filters)
 	return h

@@ -140,12 +140,13 @@ func (d *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, rea
 	return conn, id, "", nil
 }
 
-// close stops accepting connections. run returns when all handshakes have ended.
-func (d *listener) close() {
+// Close stops accepting connections. run returns when all handshakes have ended.
+func (d *listener) Close() error {
 	d.closeOnce.Do(func() {
 		close(d.closed)
 		_ = d.ln.Close()
 	})
+	return nil
 }
 
 // Accept, Close and Addr make this the net.Listener of a gRPC server.
@@ -158,7 +159,6 @@ func (d *listener) Accept() (net.Conn, error) {
 	}
 }
 
-func (d *listener) Close() error   { d.close(); return nil }
 func (d *listener) Addr() net.Addr { return d.ln.Addr() }
 
 // counted is a connection that is counted in open until it is closed.

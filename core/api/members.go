@@ -60,20 +60,18 @@ func (p peerService) Join(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinR
 		_, leader, _ := controlShard.Leader()
 		return &rpc.JoinResponse{Code: uint32(protocol.NotLeader), Message: "this node does not lead control", Leader: leader, State: s.state.now()}, nil
 	}
-	if err := s.join(ctx, node, from.String()); err != nil {
+	err := s.join(ctx, node, from.String())
+	if err != nil {
 		s.log.Warn("a node could not join yet; it will retry", "node", node.GetId(), "error", err)
-		return s.joinResponse(err), nil
 	}
-	return s.joinResponse(nil), nil
+	return s.joinResponse(err), nil
 }
 
 func (s *Server) joinResponse(err error) *rpc.JoinResponse {
 	out := &rpc.JoinResponse{State: s.state.now()}
-	var refused *protocol.Error
-	switch {
-	case errors.As(err, &refused):
+	if refused, ok := errors.AsType[*protocol.Error](err); ok {
 		out.Code, out.Message = uint32(refused.Code), refused.Message
-	case err != nil:
+	} else if err != nil {
 		out.Code, out.Message = uint32(protocol.Unavailable), err.Error()
 	}
 	return out
@@ -102,7 +100,7 @@ func (s *Server) join(ctx context.Context, node *rpc.Node, actor string) error {
 		return err
 	}
 	for _, shard := range s.node.Shards() {
-		if !slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return isPeer(p, node) }) {
+		if !slices.Contains(shard.Peers(), peerOf(node)) {
 			return fmt.Errorf("shard %d has no leader that could add the node, or this node has not received the change yet; try again", shard.ID())
 		}
 	}
@@ -117,8 +115,8 @@ func (s *Server) join(ctx context.Context, node *rpc.Node, actor string) error {
 	return nil
 }
 
-func isPeer(p replica.Peer, node *rpc.Node) bool {
-	return p.ID == node.GetId() && p.Address == node.GetAddress() && p.Voter == node.GetVoter()
+func peerOf(node *rpc.Node) replica.Peer {
+	return replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}
 }
 
 // predecessors returns the earlier IDs of the same node, whose data is lost.
@@ -156,10 +154,10 @@ func (s *Server) addTo(ctx context.Context, shard *replica.Shard, node *rpc.Node
 			}
 		}
 	}
-	if slices.ContainsFunc(peers, func(p replica.Peer) bool { return isPeer(p, node) }) {
+	if slices.Contains(peers, peerOf(node)) {
 		return nil
 	}
-	return shard.AddPeer(ctx, replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()})
+	return shard.AddPeer(ctx, peerOf(node))
 }
 
 // onEveryNode calls there for every other node except one, and then here for this node.

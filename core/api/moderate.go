@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
@@ -37,7 +37,7 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 	if err := rpc.CheckModerate(req); err != nil {
 		return moderated(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
 	}
-	m := proto.Clone(req).(*rpc.Moderate)
+	m := proto.CloneOf(req)
 	m.Rank, m.Actor, m.Name = uint32(rpc.Rank_OPERATOR), actorName(ctx), ""
 	if rpc.IsPattern(m.Room) {
 		return o.s.moderatePattern(ctx, m)
@@ -187,11 +187,8 @@ func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest)
 		return nil, status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
 	}
 	var out *rpc.Moderation
-	shard.View(func(m machine.Machine, _ machine.Reader) { out = m.(*room.Shard).Moderation(req.GetRoom()) })
-	if out = patterns.In(req.GetRoom(), out); out == nil {
-		out = &rpc.Moderation{}
-	}
-	return out, nil
+	viewRooms(shard, func(rooms *room.Shard) { out = rooms.Moderation(req.GetRoom()) })
+	return cmp.Or(patterns.In(req.GetRoom(), out), &rpc.Moderation{}), nil
 }
 
 // banned reports whether a reader is banned from a room. An empty user is never banned.

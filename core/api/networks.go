@@ -3,9 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
-	mathrand "math/rand/v2"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -35,12 +33,7 @@ type network struct {
 }
 
 func newNetworks() *networks {
-	var random [8]byte
-	_, _ = rand.Read(random[:]) // never fails
-	return &networks{
-		run:     binary.LittleEndian.Uint64(random[:]) | 1,
-		classes: map[string]*network{}, fresh: map[string]*idle.Counts{},
-	}
+	return &networks{run: rand.Uint64() | 1, classes: map[string]*network{}, fresh: map[string]*idle.Counts{}}
 }
 
 // add adds a report. If it is from an edge, it will also be sent to the other nodes.
@@ -166,7 +159,7 @@ func (s *Server) spreadNetworks() {
 		select {
 		case <-s.ctx.Done():
 			return
-		case <-time.After(networksEvery + mathrand.N(networksEvery)):
+		case <-time.After(networksEvery + rand.N(networksEvery)):
 		}
 		for _, share := range s.networks.news(time.Now()) {
 			s.sendNetworks(share)

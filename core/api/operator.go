@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/control"
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
@@ -34,7 +33,7 @@ func (s *Server) status() *rpc.NodeStatus {
 	for _, shard := range s.node.Shards() {
 		st := shard.Status()
 		if shard.ID() != ControlShard {
-			shard.View(func(m machine.Machine, _ machine.Reader) { st.Rooms = uint64(m.(*room.Shard).Len()) })
+			viewRooms(shard, func(rooms *room.Shard) { st.Rooms = uint64(rooms.Len()) })
 		}
 		out.Shards = append(out.Shards, st)
 	}
@@ -106,22 +105,16 @@ func (s *Server) askAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreachab
 
 // ListRooms lists the rooms of all shards by name, from this node's replicas.
 func (o operatorService) ListRooms(_ context.Context, req *rpc.ListRoomsRequest) (*rpc.ListRoomsResponse, error) {
-	limit := int(min(req.GetLimit(), maxRoomPage))
-	if limit == 0 {
-		limit = defaultPage
-	}
-	pattern := req.GetPattern()
-	if pattern == "" {
-		pattern = "*"
-	}
+	limit := cmp.Or(int(min(req.GetLimit(), maxRoomPage)), defaultPage)
+	pattern := cmp.Or(req.GetPattern(), "*")
 	out := &rpc.ListRoomsResponse{}
 	for _, shard := range o.s.node.Shards() {
 		if shard.ID() == ControlShard {
 			continue
 		}
 		var infos []room.Info
-		shard.View(func(m machine.Machine, _ machine.Reader) {
-			infos = m.(*room.Shard).List(req.GetCursor(), limit+1, func(name string) bool { return protocol.MatchPattern(pattern, name) })
+		viewRooms(shard, func(rooms *room.Shard) {
+			infos = rooms.List(req.GetCursor(), limit+1, func(name string) bool { return protocol.MatchPattern(pattern, name) })
 		})
 		for i := range infos {
 			out.Rooms = append(out.Rooms, o.s.detail(shard, &infos[i]))
@@ -167,16 +160,12 @@ func (o operatorService) RoomMembers(_ context.Context, req *rpc.MembersRequest)
 
 // GetPolicies returns the policy table as this node knows it.
 func (o operatorService) GetPolicies(context.Context, *rpc.StatusRequest) (*rpc.Policies, error) {
-	p := o.s.state.now().GetPolicies()
-	if p == nil {
-		p = &rpc.Policies{}
-	}
-	return p, nil
+	return cmp.Or(o.s.state.now().GetPolicies(), &rpc.Policies{}), nil
 }
 
 // SetPolicies replaces the policy table.
 func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) (*rpc.ControlResult, error) {
-	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: proto.Clone(req).(*rpc.PutPolicies)}})
+	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: proto.CloneOf(req)}})
 }
 
 // SetWebhook adds or replaces a webhook.
@@ -208,22 +197,15 @@ func (s *Server) change(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Cont
 // proposeAs is change for a command whose actor is already set.
 func (s *Server) proposeAs(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	res, err := s.Propose(ctx, cmd)
-	var refusal *protocol.Error
-	switch {
-	case errors.As(err, &refusal):
-		return res, nil
-	case err != nil:
-		return &rpc.ControlResult{Code: uint32(protocol.Unavailable), Message: err.Error()}, nil
+	if !outcomeKnown(err) {
+		return refusal(protocol.Unavailable, err.Error()), nil
 	}
 	return res, nil
 }
 
 // Audit lists the changes and their actors, for control or for a room shard, from this node's replica.
 func (o operatorService) Audit(_ context.Context, req *rpc.AuditRequest) (*rpc.AuditResponse, error) {
-	limit := int(min(req.GetLimit(), maxRoomPage))
-	if limit == 0 {
-		limit = defaultPage
-	}
+	limit := cmp.Or(int(min(req.GetLimit(), maxRoomPage)), defaultPage)
 	out := &rpc.AuditResponse{}
 	if req.GetShard() == ControlShard {
 		o.s.viewControl(func(c *control.Control) { out.Records = c.Audit(req.GetAfter(), limit) })
@@ -233,7 +215,7 @@ func (o operatorService) Audit(_ context.Context, req *rpc.AuditRequest) (*rpc.A
 	if shard == nil {
 		return nil, status.Errorf(codes.NotFound, "unknown shard %d", req.GetShard())
 	}
-	shard.View(func(m machine.Machine, _ machine.Reader) { out.Records = m.(*room.Shard).Audit(req.GetAfter(), limit) })
+	viewRooms(shard, func(rooms *room.Shard) { out.Records = rooms.Audit(req.GetAfter(), limit) })
 	return out, nil
 }
 

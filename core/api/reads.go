@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -14,6 +15,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// viewRooms calls f with the state machine of a room shard: see replica.Shard.View.
+func viewRooms(shard *replica.Shard, f func(*room.Shard)) {
+	shard.View(func(m machine.Machine, _ machine.Reader) { f(m.(*room.Shard)) })
+}
+
 // info reads a room's info from this replica.
 func (s *Server) info(name string) (shard *replica.Shard, info room.Info, code protocol.Code) {
 	if _, err := protocol.CanonicalRoom(name); err != nil {
@@ -24,7 +30,7 @@ func (s *Server) info(name string) (shard *replica.Shard, info room.Info, code p
 		return nil, info, protocol.Unavailable
 	}
 	ok := false
-	shard.View(func(m machine.Machine, _ machine.Reader) { info, ok = m.(*room.Shard).Info(name) })
+	viewRooms(shard, func(rooms *room.Shard) { info, ok = rooms.Info(name) })
 	if !ok {
 		return shard, info, protocol.NotFound
 	}
@@ -74,14 +80,8 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 	if code != protocol.OK {
 		return out, nil
 	}
-	limit := int(min(req.GetLimit(), protocol.MaxHistory))
-	if limit == 0 {
-		limit = defaultPage
-	}
-	maxBytes := int(min(req.GetMaxBytes(), maxPageBytes))
-	if maxBytes == 0 {
-		maxBytes = maxPageBytes
-	}
+	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxHistory)), defaultPage)
+	maxBytes := cmp.Or(int(min(req.GetMaxBytes(), maxPageBytes)), maxPageBytes)
 	page, perr, err := s.readHistory(ctx, s.historyReads, shard, info, req.GetFrom(), limit, maxBytes, req.GetReverse())
 	if err != nil {
 		return nil, err
@@ -108,13 +108,10 @@ func (s *Server) members(req *rpc.MembersRequest) *rpc.MembersResponse {
 	if code != protocol.OK {
 		return out
 	}
-	limit := int(min(req.GetLimit(), protocol.MaxMembers))
-	if limit == 0 {
-		limit = defaultPage
-	}
+	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxMembers)), defaultPage)
 	found := false
-	shard.View(func(m machine.Machine, _ machine.Reader) {
-		out.Users, out.Cursor, out.Total, out.CountsOnly, found = m.(*room.Shard).Members(req.GetRoom(), req.GetCursor(), limit)
+	viewRooms(shard, func(rooms *room.Shard) {
+		out.Users, out.Cursor, out.Total, out.CountsOnly, found = rooms.Members(req.GetRoom(), req.GetCursor(), limit)
 	})
 	if !found {
 		out.Code = uint32(protocol.NotFound)

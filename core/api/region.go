@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -52,10 +53,8 @@ func leaderPriority(state *rpc.ControlState, shard uint32, node string) int {
 // homeOf returns the region where a shard's leader should be; empty: any region.
 func homeOf(state *rpc.ControlState, shard uint32) string {
 	for _, p := range state.GetPlacements() {
-		for _, id := range p.GetShards() {
-			if id == shard {
-				return p.GetHome()
-			}
+		if slices.Contains(p.GetShards(), shard) {
+			return p.GetHome()
 		}
 	}
 	return ""

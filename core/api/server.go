@@ -112,7 +112,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Server, erro
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for _, id := range cfg.Shards {
 		if id != ControlShard {
-			s.tails[id] = newTailCache(id)
+			s.tails[id] = newTailCache()
 		}
 	}
 	s.grpc = grpc.NewServer(
@@ -159,7 +159,7 @@ type operatorService struct {
 // Applied is called by the replica for every applied entry. It wakes cursors and readers of the state.
 func (s *Server) Applied(shard uint32, _ uint64, effects any) {
 	if shard == ControlShard {
-		s.controlChanged()
+		signal(s.controlMoved)
 		return
 	}
 	if e, ok := effects.(*room.Effects); ok {
@@ -173,15 +173,11 @@ func (s *Server) Applied(shard uint32, _ uint64, effects any) {
 // Restored is called by the replica after it has installed a snapshot from a peer.
 func (s *Server) Restored(shard uint32) {
 	if shard == ControlShard {
-		s.controlChanged()
+		signal(s.controlMoved)
 		return
 	}
 	s.tails[shard].restored()
 	s.events.notify(shard, 1<<rpc.EventQueues-1)
-}
-
-func (s *Server) controlChanged() {
-	signal(s.controlMoved)
 }
 
 // Start begins the duties of this node, with the opened replicas.
@@ -227,7 +223,7 @@ func (s *Server) Close() {
 	listeners := s.listeners
 	s.mu.Unlock()
 	for _, d := range listeners {
-		d.close()
+		_ = d.Close() // always nil
 	}
 	s.grpc.Stop()
 	for _, d := range listeners {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/barrage-im/barrage/core/room"
@@ -13,8 +14,6 @@ import (
 //
 // Lock order: tailCache.mu, then feed.mu.
 type tailCache struct {
-	shard uint32
-
 	mu    sync.Mutex // guards the fields below, and the epoch, next and update of every cursor
 	rooms map[string]*tail
 	bytes int // size of all tails
@@ -22,7 +21,6 @@ type tailCache struct {
 
 // A tail holds the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.
 type tail struct {
-	room   string
 	epoch  uint64
 	blocks []room.Block
 	bytes  int
@@ -30,9 +28,7 @@ type tail struct {
 	subs   map[*cursor]struct{}
 }
 
-func newTailCache(shard uint32) *tailCache {
-	return &tailCache{shard: shard, rooms: map[string]*tail{}}
-}
+func newTailCache() *tailCache { return &tailCache{rooms: map[string]*tail{}} }
 
 // watch adds a cursor.
 func (h *tailCache) watch(c *cursor) {
@@ -40,7 +36,7 @@ func (h *tailCache) watch(c *cursor) {
 	defer h.mu.Unlock()
 	t := h.rooms[c.room]
 	if t == nil {
-		t = &tail{room: c.room, subs: map[*cursor]struct{}{}}
+		t = &tail{subs: map[*cursor]struct{}{}}
 		h.rooms[c.room] = t
 	}
 	t.subs[c] = struct{}{}
@@ -130,15 +126,7 @@ func (h *tailCache) appendLocked(t *tail, b *room.Block) {
 		h.bytes -= len(t.blocks[n].Records)
 		n++
 	}
-	t.dropLocked(n)
-}
-
-func (t *tail) dropLocked(n int) {
-	if n > 0 {
-		k := copy(t.blocks, t.blocks[n:])
-		clear(t.blocks[k:])
-		t.blocks = t.blocks[:k]
-	}
+	t.blocks = slices.Delete(t.blocks, 0, n)
 }
 
 func (t *tail) wakeLocked() {
@@ -204,7 +192,7 @@ func (h *tailCache) passLocked(t *tail) {
 		h.bytes -= len(t.blocks[n].Records)
 		n++
 	}
-	t.dropLocked(n)
+	t.blocks = slices.Delete(t.blocks, 0, n)
 }
 
 // place sets the position of a cursor, and stores the room's head in the tail.

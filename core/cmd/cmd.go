@@ -2,6 +2,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -204,12 +205,7 @@ func find(nodes []*rpc.NodeStatus, id string) *rpc.NodeStatus {
 	return nil
 }
 
-func orNone(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func orNone(s string) string { return cmp.Or(s, "-") }
 
 func (c *client) joinInfo(ctx context.Context, _ []string) error {
 	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})

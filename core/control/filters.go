@@ -171,7 +171,7 @@ func without(stages []*rpc.FilterStage, s *rpc.FilterStage) []*rpc.FilterStage {
 		case len(left) == len(t.Regions): // t is for all regions, or only for other ones
 			out = append(out, t)
 		case len(left) > 0:
-			t = proto.Clone(t).(*rpc.FilterStage)
+			t = proto.CloneOf(t)
 			t.Regions = left
 			out = append(out, t)
 		}

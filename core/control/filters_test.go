@@ -233,7 +233,7 @@ func TestSetsAreRefused(t *testing.T) {
 	r.must(t, 1000, append(upload("bundle", 4), putEdge(7, 0, false))...)
 	ok := putFilter("a", "bundle", 1, "report")
 	change := func(f func(p *rpc.PutFilter)) *rpc.ControlCommand {
-		c := proto.Clone(ok).(*rpc.ControlCommand)
+		c := proto.CloneOf(ok)
 		f(c.GetPutFilter())
 		return c
 	}

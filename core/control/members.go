@@ -58,7 +58,7 @@ func (c *Control) removeNode(actor, id string) *protocol.Error {
 	if c.nodes[i].Removed {
 		return nil
 	}
-	n := proto.Clone(c.nodes[i]).(*rpc.Node)
+	n := proto.CloneOf(c.nodes[i])
 	n.Removed, n.Voter = true, false
 	c.nodes[i] = n
 	c.putMessage(append([]byte{keyNode}, n.Id...), n)

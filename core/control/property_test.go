@@ -159,7 +159,7 @@ func drawCommand(t *rapid.T) *rpc.ControlCommand {
 var drawn = []string{"abc", "abcdefgh", "abcdefghi"}
 
 func sameButSessions(a, b *rpc.ControlState) bool {
-	a, b = proto.Clone(a).(*rpc.ControlState), proto.Clone(b).(*rpc.ControlState)
+	a, b = proto.CloneOf(a), proto.CloneOf(b)
 	for _, s := range []*rpc.ControlState{a, b} {
 		for _, e := range s.Edges {
 			e.Sessions = 0

@@ -22,7 +22,7 @@ func findWebhook(hooks []*rpc.Webhook, name string) (int, bool) {
 
 // putWebhook adds a webhook, or replaces the one of that name.
 func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
-	if err := c.webhooksAllowed(); err != nil {
+	if err := WebhooksAllowed(c.Level()); err != nil {
 		return err
 	}
 	if err := rpc.CheckWebhook(w); err != nil {
@@ -46,7 +46,7 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 }
 
 func (c *Control) removeWebhook(actor, name string) *protocol.Error {
-	if err := c.webhooksAllowed(); err != nil {
+	if err := WebhooksAllowed(c.Level()); err != nil {
 		return err
 	}
 	i, ok := findWebhook(c.hooks.Webhooks, name)
@@ -88,11 +88,8 @@ func (c *Control) setWebhooks(hooks []*rpc.Webhook, changes []*rpc.RegionChange)
 	c.putMessage([]byte{keyWebhooks}, c.hooks)
 }
 
-// webhooksAllowed refuses webhooks below their level. Core nodes check it before they write a command into the log,
-// because an older replica would stop there.
-func (c *Control) webhooksAllowed() *protocol.Error { return WebhooksAllowed(c.Level()) }
-
-// WebhooksAllowed returns the error for a cluster whose level does not allow webhooks, or nil.
+// WebhooksAllowed returns the error for a cluster whose level does not allow webhooks, or nil. Core nodes check it
+// before they write a command into the log, because an older replica would stop there.
 func WebhooksAllowed(level uint32) *protocol.Error {
 	if level >= rpc.LevelWebhooks {
 		return nil

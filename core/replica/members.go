@@ -93,20 +93,18 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	}
 	// transfers is unlocked when Raft has finished, even if the caller has stopped waiting.
 	done := make(chan error, 1)
-	if !s.node.addTask() {
-		s.transfers.Unlock()
-		return ErrClosed
-	}
-	go func() {
-		defer s.node.running.Done()
+	started := s.node.run(func(life context.Context) {
 		defer s.transfers.Unlock()
-		life := s.node.ctx
 		err := s.await(life, f)
 		if s.elected.Load() { // the transfer failed, so check whether Raft accepts entries again
 			s.transferSeen(s.probe(life))
 		}
 		done <- err
-	}()
+	})
+	if !started {
+		s.transfers.Unlock()
+		return ErrClosed
+	}
 	select {
 	case err := <-done:
 		if err != nil {

@@ -78,9 +78,7 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 }
 
 func (n *Node) shardIDs() []uint32 {
-	ids := slices.Clone(n.cfg.Shards)
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	return slices.Compact(slices.Sorted(slices.Values(n.cfg.Shards)))
 }
 
 // openDir opens the data directory, without the shards.
@@ -117,24 +115,15 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	return n, nil
 }
 
-// addTask counts a goroutine in running, unless the node is closing.
-func (n *Node) addTask() bool {
+// run calls f in a goroutine that Close waits for. It returns false, and does not call f, if the node is closing.
+func (n *Node) run(f func(ctx context.Context)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
 		return false
 	}
-	n.running.Add(1)
+	n.running.Go(func() { f(n.ctx) })
 	return true
-}
-
-func (n *Node) run(f func(ctx context.Context)) {
-	if n.addTask() {
-		go func() {
-			defer n.running.Done()
-			f(n.ctx)
-		}()
-	}
 }
 
 // Close stops every shard, and waits for all goroutines that Open and Handoff have started.

@@ -79,9 +79,8 @@ func newProposer(s *Shard) *proposer {
 
 // start begins to propose. Raft must be running.
 func (p *proposer) start() {
-	p.done.Add(2)
-	go p.propose()
-	go p.finish()
+	p.done.Go(p.propose)
+	p.done.Go(p.finish)
 }
 
 // Submit puts a section into the leader's next log entry. It does not block. The caller must not change the section
@@ -93,9 +92,7 @@ func (p *proposer) start() {
 // proposed; then done may be called before Submit returns, so the caller must not hold a lock that done needs. done
 // must not block.
 func (s *Shard) Submit(bytes []byte, done func(i int, effects any, err error)) {
-	if err := s.proposer.submit(section{bytes: bytes, done: done}); err != nil {
-		s.refuse(err, done)
-	}
+	s.SubmitTraced(nil, bytes, done)
 }
 
 func (s *Shard) refuse(err error, done func(int, any, error)) {
@@ -307,7 +304,6 @@ func (p *proposer) next() ([]section, bool) {
 
 // propose is the goroutine that proposes entries.
 func (p *proposer) propose() {
-	defer p.done.Done()
 	defer close(p.flight)
 	s := p.shard
 	var sections []byte
@@ -343,7 +339,6 @@ func (p *proposer) propose() {
 
 // finish is the goroutine that calls done for the sections of finished entries.
 func (p *proposer) finish() {
-	defer p.done.Done()
 	s := p.shard
 	for pr := range p.flight {
 		err := outcome(pr.future)

@@ -4,6 +4,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,19 +145,8 @@ type hooks struct {
 	stall   time.Duration               // replaces maxStall
 }
 
-func (h *hooks) requestStall() time.Duration {
-	if h.stall != 0 {
-		return h.stall
-	}
-	return maxStall
-}
-
-func (h *hooks) requestBound() int64 {
-	if h.request != 0 {
-		return h.request
-	}
-	return maxRequest
-}
+func (h *hooks) requestStall() time.Duration { return cmp.Or(h.stall, maxStall) }
+func (h *hooks) requestBound() int64         { return cmp.Or(h.request, maxRequest) }
 
 func (h *hooks) at(step string) error {
 	if h.failAt == nil {
@@ -199,9 +189,4 @@ func (c *Config) defaults() error {
 	return nil
 }
 
-func setDefault[T comparable](v *T, def T) {
-	var zero T
-	if *v == zero {
-		*v = def
-	}
-}
+func setDefault[T comparable](v *T, def T) { *v = cmp.Or(*v, def) }

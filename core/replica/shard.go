@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -367,10 +368,8 @@ func (s *Shard) Status() *rpc.ShardStatus {
 		st.State = "candidate"
 	case raft.Follower:
 		st.State = "learner"
-		for _, v := range st.Voters {
-			if v == s.node.cfg.Node {
-				st.State = "follower"
-			}
+		if slices.Contains(st.Voters, s.node.cfg.Node) {
+			st.State = "follower"
 		}
 	case raft.Shutdown:
 		st.State = "stopped"

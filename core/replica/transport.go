@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -228,10 +230,7 @@ func (l *streamLayer) Close() error {
 	}
 	l.closed = true
 	close(l.done)
-	conns := make([]*raftConn, 0, len(l.conns))
-	for c := range l.conns {
-		conns = append(conns, c)
-	}
+	conns := slices.Collect(maps.Keys(l.conns))
 	l.mu.Unlock()
 	for _, c := range conns {
 		_ = c.Close() // the peer notices it even if Close fails
@@ -249,17 +248,15 @@ func (l *streamLayer) Addr() net.Addr { return address(l.node.cfg.Address) }
 // Handoff takes an accepted and authenticated Raft connection. It reads the header within headerTimeout, and passes
 // the connection to its shard or closes it.
 func (n *Node) Handoff(conn net.Conn) {
-	if !n.addTask() {
-		_ = conn.Close()
-		return
-	}
-	go func() {
-		defer n.running.Done()
+	started := n.run(func(context.Context) {
 		if err := n.handoff(conn); err != nil {
 			n.log.Debug("refused a Raft connection", "remote", conn.RemoteAddr().String(), "error", err)
 			_ = conn.Close()
 		}
-	}()
+	})
+	if !started {
+		_ = conn.Close()
+	}
 }
 
 func (n *Node) handoff(conn net.Conn) error {

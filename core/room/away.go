@@ -101,9 +101,8 @@ func (s *Shard) reportAway(r *room, wanted kinds, h *happening) {
 }
 
 func (s *Shard) loadAway(k, v []byte) bool {
-	epoch, name, user, ok := cutRoomKey(k)
-	r := s.rooms[string(name)]
-	if !ok || r == nil || r.epoch != epoch {
+	r, user := s.roomOfKey(k)
+	if r == nil {
 		return false
 	}
 	f := fields{b: v}

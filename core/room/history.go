@@ -2,6 +2,7 @@ package room
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
@@ -134,7 +135,6 @@ func readBackward(r machine.Reader, info Info, from uint64, limit, maxBytes int)
 			records, run = append(records, record), rest
 		}
 		more := true
-		var run []byte
 		keep := len(records)
 		for ; keep > 0; keep-- {
 			record := records[keep-1]
@@ -146,10 +146,7 @@ func readBackward(r machine.Reader, info Info, from uint64, limit, maxBytes int)
 			page.Count++
 			next--
 		}
-		for _, record := range records[keep:] {
-			run = append(run, record...)
-		}
-		runs = append(runs, run)
+		runs = append(runs, slices.Concat(records[keep:]...))
 		return more, nil
 	})
 	if err != nil {
@@ -158,9 +155,8 @@ func readBackward(r machine.Reader, info Info, from uint64, limit, maxBytes int)
 	if page.Count == 0 {
 		return Page{}, missing(r, info, from)
 	}
-	for i := len(runs) - 1; i >= 0; i-- {
-		page.Records = append(page.Records, runs[i]...)
-	}
+	slices.Reverse(runs)
+	page.Records = slices.Concat(runs...)
 	page.Start = next + 1
 	page.More = page.Start > info.First
 	return page, nil

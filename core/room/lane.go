@@ -146,8 +146,7 @@ func (s *Shard) hold(l *lane, room string) {
 		return
 	}
 	l.held[room] = struct{}{}
-	k := append(laneKey(keyHold, l.edge), room...)
-	s.batch.Set(k, machine.EndValue(k, machine.BeginValue(nil)))
+	s.put(append(laneKey(keyHold, l.edge), room...), nil)
 }
 
 func (s *Shard) release(l *lane, room string) {

@@ -152,9 +152,8 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 
 // loadBlock adds a stored block, which must continue the previous one.
 func (s *Shard) loadBlock(k, v []byte) bool {
-	epoch, name, rest, ok := cutRoomKey(k)
-	r := s.rooms[string(name)]
-	if !ok || r == nil || r.epoch != epoch || len(rest) != 8 {
+	r, rest := s.roomOfKey(k)
+	if r == nil || len(rest) != 8 {
 		return false
 	}
 	b, ok := parseBlock(v)
@@ -206,9 +205,8 @@ func (r *room) complete() bool {
 }
 
 func (s *Shard) loadEdge(k, v []byte) bool {
-	epoch, name, rest, ok := cutRoomKey(k)
-	r := s.rooms[string(name)]
-	if !ok || r == nil || r.epoch != epoch || len(rest) != 8 {
+	r, rest := s.roomOfKey(k)
+	if r == nil || len(rest) != 8 {
 		return false
 	}
 	l := s.lanes[binary.BigEndian.Uint64(rest)]
@@ -228,9 +226,8 @@ func (s *Shard) loadEdge(k, v []byte) bool {
 
 // loadUser gets the users of a room sorted by edge, then by ID. So u.byEdge stays sorted.
 func (s *Shard) loadUser(k, v []byte) bool {
-	epoch, name, rest, ok := cutRoomKey(k)
-	r := s.rooms[string(name)]
-	if !ok || r == nil || r.epoch != epoch || len(rest) < 8 {
+	r, rest := s.roomOfKey(k)
+	if r == nil || len(rest) < 8 {
 		return false
 	}
 	edge, id := binary.BigEndian.Uint64(rest), string(rest[8:])
@@ -270,11 +267,11 @@ func parseBlock(v []byte) (block, bool) {
 		count: binary.LittleEndian.Uint32(v[16:]),
 	}}
 	v = v[blockHead:]
-	if n := uint64(b.count) * blockRecord; b.count == 0 || n > uint64(len(v)) {
+	n := uint64(b.count) * blockRecord
+	if b.count == 0 || n > uint64(len(v)) {
 		return block{}, false
-	} else {
-		b.head, b.records = v[:n], v[n:]
 	}
+	b.head, b.records = v[:n], v[n:]
 	b.day = protocol.RecordTime(b.records)
 	return b, true
 }

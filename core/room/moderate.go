@@ -41,13 +41,13 @@ func (s *Shard) moderation(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	}
 	purges := s.purges(m)
 	switch m.Action {
-	case actRetract:
+	case protocol.Retract:
 		return s.retract(m, res)
-	case actMute, actBan, actUnmute, actUnban, actPurge:
-		if m.Action == actPurge && !purges || !validName(m.User, protocol.MaxUser) || m.DurationMs > uint64(protocol.MaxSanction.Milliseconds()) {
+	case protocol.Mute, protocol.Ban, protocol.Unmute, protocol.Unban, protocol.Purge:
+		if m.Action == protocol.Purge && !purges || !validName(m.User, protocol.MaxUser) || m.DurationMs > uint64(protocol.MaxSanction.Milliseconds()) {
 			return protocol.BadArgument
 		}
-	case actSlow:
+	case protocol.Slow:
 		if m.DurationMs > rpc.MaxSlowMode {
 			return protocol.BadArgument
 		}
@@ -58,14 +58,14 @@ func (s *Shard) moderation(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return protocol.Expired
 	}
 	switch m.Action {
-	case actPurge:
+	case protocol.Purge:
 		return s.purge(m, res)
-	case actMute, actBan:
+	case protocol.Mute, protocol.Ban:
 		if purges {
 			return s.banAndPurge(m, res)
 		}
 		return s.sanction(m)
-	case actUnmute, actUnban:
+	case protocol.Unmute, protocol.Unban:
 		return s.lift(m)
 	}
 	return s.slow(m)
@@ -115,9 +115,9 @@ func (s *Shard) sanction(m *rpc.Moderate) protocol.Code {
 
 // lift removes a sanction, if there is one.
 func (s *Shard) lift(m *rpc.Moderate) protocol.Code {
-	action := actMute
-	if m.Action == actUnban {
-		action = actBan
+	action := protocol.Mute
+	if m.Action == protocol.Unban {
+		action = protocol.Ban
 	}
 	mod := s.moderated[m.Room]
 	if mod == nil {
@@ -161,14 +161,14 @@ func (s *Shard) slow(m *rpc.Moderate) protocol.Code {
 // detail returns the audit log's text for a moderation, without the actor and the action.
 func detail(m *rpc.Moderate) string {
 	out := "room " + m.Room
-	if m.Action == actRetract {
+	if m.Action == protocol.Retract {
 		out += fmt.Sprintf(", message %d", m.Seq)
 	}
 	if m.User != "" {
 		out += ", user " + m.User
 	}
 	switch m.Action {
-	case actMute, actBan, actSlow:
+	case protocol.Mute, protocol.Ban, protocol.Slow:
 		if m.DurationMs > 0 {
 			out += ", for " + (time.Duration(m.DurationMs) * time.Millisecond).String()
 		}

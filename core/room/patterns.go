@@ -3,7 +3,6 @@ package room
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -34,7 +33,7 @@ func (p *patterns) sanctioned(room, user []byte, rank uint32, today int64) (code
 		if x.UntilMs != 0 {
 			still = max(x.UntilMs-today, 1)
 		}
-		if x.Action == actBan {
+		if x.Action == protocol.Ban {
 			return protocol.Banned, still
 		}
 		if code == protocol.OK || still == 0 || left != 0 && still > left { // the one that lasts longest
@@ -70,8 +69,7 @@ func (s *Shard) setPatterns(body []byte, res *rpc.Result) {
 	}
 	if p.Version > s.patterns.version {
 		s.patterns = newPatterns(p)
-		k := []byte{keyPatterns}
-		s.batch.Set(k, machine.EndValue(k, append(machine.BeginValue(nil), body...)))
+		s.put([]byte{keyPatterns}, body)
 	}
 }
 

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -47,15 +48,7 @@ func (u *user) sessions() uint64 {
 	return sum
 }
 
-func byEdgeID(s edgeSessions, edge uint64) int {
-	switch {
-	case s.edge < edge:
-		return -1
-	case s.edge > edge:
-		return 1
-	}
-	return 0
-}
+func byEdgeID(s edgeSessions, edge uint64) int { return cmp.Compare(s.edge, edge) }
 
 // presence applies a Presence command of a lane, completely or not at all.
 func (s *Shard) presence(l *lane, body []byte, res *rpc.Result) {

@@ -1,9 +1,6 @@
 package room
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -17,7 +14,7 @@ import (
 // purges reports whether a moderation retracts everything that its user has written. At level 1 it never does:
 // replicas of the first release ignore the field.
 func (s *Shard) purges(m *rpc.Moderate) bool {
-	return s.Level() >= rpc.LevelPurge && rpc.Purges(m) && (m.Action == actPurge || m.Action == actBan)
+	return s.Level() >= rpc.LevelPurge && rpc.Purges(m) && (m.Action == protocol.Purge || m.Action == protocol.Ban)
 }
 
 // banAndPurge does both or nothing. A room that does not exist has nothing to purge.
@@ -51,19 +48,11 @@ func (s *Shard) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if _, gone := r.retractedBy(m.Seq); gone || m.Seq < r.first || m.Seq > r.head || r.retracts(m.Seq) {
 		mark.Retracts = r.head + 1 // itself: see protocol.RecordMark
 	}
-	res.Seq = s.appendRetraction(r, m, mark, hashPurge(r.epoch, r.head+1))
+	res.Seq = s.appendRetraction(r, m, mark, hashRetraction("purge", r.epoch, r.head+1))
 	r.addPurge(m.User, res.Seq)
 	s.put(purgeKey(r.path, m.User), uvarint(res.Seq))
-	s.record(&rpc.Moderate{Room: m.Room, Actor: m.Actor, Rank: m.Rank, Action: actPurge, User: m.User, Reason: m.Reason})
+	s.record(&rpc.Moderate{Room: m.Room, Actor: m.Actor, Rank: m.Rank, Action: protocol.Purge, User: m.User, Reason: m.Reason})
 	return protocol.OK
-}
-
-// hashPurge is hashRetraction for the purge with a seq.
-func hashPurge(epoch, seq uint64) keyHash {
-	b := append(make([]byte, 0, 32), "\x00purge"...)
-	b = binary.BigEndian.AppendUint64(b, epoch)
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(b, seq))
-	return keyHash(sum[:16])
 }
 
 func purgeKey(path, user string) []byte {
@@ -97,9 +86,8 @@ func (r *room) forgetPurges(b machine.Batch, last uint64) {
 
 // loadPurge checks a stored rule against the purges that loadBlock has found.
 func (s *Shard) loadPurge(k, v []byte) bool {
-	epoch, name, user, ok := cutRoomKey(k)
-	r := s.rooms[string(name)]
-	if !ok || r == nil || r.epoch != epoch {
+	r, user := s.roomOfKey(k)
+	if r == nil {
 		return false
 	}
 	f := fields{b: v}

@@ -78,7 +78,7 @@ func (s *Shard) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if code := s.mayRetract(r, res); code != protocol.OK {
 		return code
 	}
-	res.Seq = s.appendRetraction(r, m, protocol.RecordMark{Retracts: m.Seq}, hashRetraction(r.epoch, m.Seq))
+	res.Seq = s.appendRetraction(r, m, protocol.RecordMark{Retracts: m.Seq}, hashRetraction("retract", r.epoch, m.Seq))
 	s.record(m)
 	return protocol.OK
 }
@@ -110,10 +110,11 @@ func (s *Shard) appendRetraction(r *room, m *rpc.Moderate, mark protocol.RecordM
 	return by
 }
 
-// hashRetraction returns the hash that represents a retraction among the room's message keys. It is unique for each
-// retracted message. It cannot equal a user's key, because those begin with the length of a name, which is not 0.
-func hashRetraction(epoch, seq uint64) keyHash {
-	b := append(make([]byte, 0, 32), "\x00retract"...)
+// hashRetraction returns the hash that represents a retraction among the room's message keys. For the kind "retract",
+// seq is that of the retracted message; for "purge", it is that of the purge. The hash cannot equal a user's key,
+// because those begin with the length of a name, which is not 0.
+func hashRetraction(kind string, epoch, seq uint64) keyHash {
+	b := append(make([]byte, 1, 32), kind...)
 	b = binary.BigEndian.AppendUint64(b, epoch)
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(b, seq))
 	return keyHash(sum[:16])
@@ -161,9 +162,8 @@ func (r *room) loadRetraction(seq uint64, mark protocol.RecordMark) {
 }
 
 func (s *Shard) loadTombstone(k, v []byte) bool {
-	epoch, name, rest, ok := cutRoomKey(k)
-	r := s.rooms[string(name)]
-	if !ok || r == nil || r.epoch != epoch || len(rest) != 8 {
+	r, rest := s.roomOfKey(k)
+	if r == nil || len(rest) != 8 {
 		return false
 	}
 	f := fields{b: v}

@@ -23,17 +23,6 @@ const (
 	MaxModerated = 1 << 16
 )
 
-// The actions of rpc.Moderate. actMute and actBan are also those of rpc.Sanction.
-const (
-	actMute    = "mute"
-	actUnmute  = "unmute"
-	actBan     = "ban"
-	actUnban   = "unban"
-	actSlow    = "slow"
-	actRetract = "retract"
-	actPurge   = "purge"
-)
-
 // moderation holds the sanctions and the slow mode of a room's name. They exist even while the room itself does not.
 // A name without either has no moderation.
 type moderation struct {
@@ -56,12 +45,7 @@ func holds(s *rpc.Sanction, rank uint32, now int64) bool {
 }
 
 // overAt returns the shard's time at which a limited sanction ends.
-func overAt(s *rpc.Sanction) int64 {
-	if s.OverMs != 0 {
-		return s.OverMs
-	}
-	return s.UntilMs
-}
+func overAt(s *rpc.Sanction) int64 { return cmp.Or(s.OverMs, s.UntilMs) }
 
 // Sanctioned returns Banned, Muted or OK for a user with a rank, and for how long that still applies (in ms; 0: until
 // it is lifted). m may be nil.
@@ -87,7 +71,7 @@ func Sanctioned[T string | []byte](m *rpc.Moderation, user T, rank uint32, now i
 		if s.UntilMs != 0 {
 			left = overAt(s) - now
 		}
-		if s.Action == actBan {
+		if s.Action == protocol.Ban {
 			return protocol.Banned, left
 		}
 		code = protocol.Muted
@@ -183,7 +167,7 @@ func policyOf(p *rpc.Policy, m *moderation) *rpc.Policy {
 	if m.slow() == 0 || m.slow() == p.SlowModeMs {
 		return p
 	}
-	p = proto.Clone(p).(*rpc.Policy)
+	p = proto.CloneOf(p)
 	p.SlowModeMs = m.slow()
 	return p
 }
@@ -276,14 +260,12 @@ func (s *Shard) loadSanction(k, v []byte) bool {
 	name, action, user := string(k[1:1+k[0]]), k[1+k[0]], string(k[2+k[0]:])
 	f := fields{b: v}
 	x := &rpc.Sanction{User: user, UntilMs: int64(f.uvarint()), Rank: uint32(f.uvarint()), Actor: f.text(), Reason: f.text()}
-	if len(f.b) > 0 {
-		x.OverMs = int64(f.uvarint())
-	}
+	x.OverMs = int64(f.optional())
 	switch action {
-	case actMute[0]:
-		x.Action = actMute
-	case actBan[0]:
-		x.Action = actBan
+	case protocol.Mute[0]:
+		x.Action = protocol.Mute
+	case protocol.Ban[0]:
+		x.Action = protocol.Ban
 	default:
 		return false
 	}

@@ -242,8 +242,7 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 		}
 		if p.Version > s.table.version {
 			s.table = newTable(p.Version, p.Policies)
-			k := []byte{keyPolicies}
-			s.batch.Set(k, machine.EndValue(k, append(machine.BeginValue(nil), c.body...)))
+			s.put([]byte{keyPolicies}, c.body)
 		}
 	default:
 		res.Code = uint32(protocol.BadCommand)

@@ -91,6 +91,16 @@ func cutRoomKey(k []byte) (epoch uint64, name, rest []byte, ok bool) {
 	return binary.BigEndian.Uint64(k), k[9:n], k[n:], true
 }
 
+// roomOfKey returns the room that such a key belongs to, and the rest of the key. The room is nil if it does not exist
+// in that epoch.
+func (s *Shard) roomOfKey(k []byte) (r *room, rest []byte) {
+	epoch, name, rest, ok := cutRoomKey(k)
+	if r = s.rooms[string(name)]; !ok || r == nil || r.epoch != epoch {
+		return nil, nil
+	}
+	return r, rest
+}
+
 // fields reads values that the binary.Append functions have written. After a read beyond the end, bad is true and all
 // further values are zero.
 type fields struct {
