@@ -16,10 +16,7 @@ import (
 func BenchmarkPublish(b *testing.B) {
 	const outstanding = 256
 	c := startCluster(b, 3)
-	open := &rpc.Policy{Pattern: "*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000}
-	if res, err := c.operator(c.nodes[0]).SetPolicies(b.Context(), &rpc.PutPolicies{Policies: []*rpc.Policy{open}}); err != nil || res.GetCode() != 0 {
-		b.Fatal(res, err)
-	}
+	c.setPolicy(&rpc.Policy{Pattern: "*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000})
 	stream, err := rpc.NewCoreClient(c.dial(c.nodes[1], pki.Edge, "edge")).Attach(b.Context(), grpc.WaitForReady(true))
 	if err != nil {
 		b.Fatal(err)

@@ -1,7 +1,6 @@
 package core_test
 
 import (
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -30,8 +29,7 @@ func (h *hardware) clock(boot string) replica.Clock {
 func (e *testEdge) messageTime(room, key string) time.Time {
 	e.t.Helper()
 	e.publish(room, "ann", key, "what time is it?")
-	all := e.published()
-	return time.UnixMilli(all[len(all)-1].GetTimeMs())
+	return time.UnixMilli(e.last().GetTimeMs())
 }
 
 // shardTime publishes a message and returns the shard's time from the answer.
@@ -56,10 +54,8 @@ func TestARestartedNodeAsksHowLateItIs(t *testing.T) {
 		var h hardware
 		h.off.Store(int64(off))
 		n := c.leads(1)
-		n.kill(t)
 		c.clock = h.clock([]string{"one", "two"}[i])
-		c.start(n)
-		c.ready(n)
+		c.restart(n)
 		eventually(t, "the node learns the time from the others", func() bool {
 			ms, sure := n.ShardTime(1)
 			return sure && near(time.UnixMilli(ms), time.Now())
@@ -81,13 +77,11 @@ func TestAfterALongNightTheClocksSayHowLateItIs(t *testing.T) {
 	if got := e.shardTime(room, "k1"); !near(got, time.Now()) {
 		t.Fatalf("a new shard begins at %s", got)
 	}
-	n.kill(t)
 	var h hardware
 	night := 8 * time.Hour
 	h.off.Store(int64(night))
 	c.clock = h.clock("morning")
-	c.start(n)
-	c.ready(n)
+	c.restart(n)
 	e = c.attach(n, 8, 1)
 	if got := e.shardTime(room, "k2"); !near(got, time.Now()) {
 		t.Fatalf("the shard's time continues from %s", got)
@@ -152,7 +146,7 @@ func TestAShardThatIsADayAheadShowsTheRightDates(t *testing.T) {
 		t.Fatalf("at level 1 a message has the time %s", got)
 	}
 	c.upgrade(n)
-	eventually(t, "the level rises", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	c.awaitLevel(rpc.Level)
 	e = c.attach(n, 8, 1)
 	if got := e.messageTime(room, "k2"); !near(got, time.Now()) {
 		t.Errorf("at level 2 a message has the time %s", got)
@@ -170,13 +164,10 @@ func TestAShardThatIsADayAheadShowsTheRightDates(t *testing.T) {
 		t.Errorf("the moderation has %v, %v", mod, err)
 	}
 	e.publish(room, "eve", "k3", "may I?")
-	all := e.published()
-	if got := all[len(all)-1]; protocol.Code(got.GetCode()) != protocol.Banned || time.Duration(got.GetRetryAfterMs())*time.Millisecond < 50*time.Minute {
+	if got := e.last(); protocol.Code(got.GetCode()) != protocol.Banned || time.Duration(got.GetRetryAfterMs())*time.Millisecond < 50*time.Minute {
 		t.Errorf("the answer to a banned user is %v", got)
 	}
-	if res, err := op.SetPolicies(t.Context(), &rpc.PutPolicies{Policies: []*rpc.Policy{{Pattern: "*"}}}); err != nil || res.GetCode() != 0 {
-		t.Fatalf("policies: %v, %v", res, err)
-	}
+	c.setPolicy(&rpc.Policy{Pattern: "*"})
 	for shard := range uint32(2) { // includes control's log
 		log, err := op.Audit(t.Context(), &rpc.AuditRequest{Shard: shard, Limit: 500})
 		if err != nil || len(log.GetRecords()) == 0 {

@@ -1,12 +1,14 @@
 package core_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -62,6 +65,14 @@ func startCluster(t testing.TB, n int) *cluster {
 		c.add()
 	}
 	return c
+}
+
+// startFirstRelease starts a cluster of one node that supports only level 1.
+func startFirstRelease(t testing.TB) (*cluster, *node) {
+	t.Helper()
+	c := startCluster(t, 0)
+	c.understands, c.levelAfter = 1, time.Hour
+	return c, c.add()
 }
 
 func (c *cluster) config(i int) core.Config {
@@ -116,6 +127,20 @@ func (c *cluster) ready(n *node) {
 	}
 }
 
+// restart kills the nodes, starts them again, and waits until they are ready.
+func (c *cluster) restart(nodes ...*node) {
+	c.t.Helper()
+	for _, n := range nodes {
+		n.kill(c.t)
+	}
+	for _, n := range nodes {
+		c.start(n)
+	}
+	for _, n := range nodes {
+		c.ready(n)
+	}
+}
+
 func (c *cluster) credentials(role pki.Role, name string) *pki.Credentials {
 	c.t.Helper()
 	cert, err := c.ca.Issue(role, name, nil, time.Hour)
@@ -144,29 +169,43 @@ func (c *cluster) operator(n *node) rpc.OperatorClient {
 	return rpc.NewOperatorClient(c.dial(n, pki.Operator, "op"))
 }
 
-// leads returns the node that leads a shard, according to its own status.
+// command returns the output of "barrage core" for the operator ann. The command must succeed.
+func (c *cluster) command(n *node, args ...string) string {
+	c.t.Helper()
+	dir := c.t.TempDir()
+	cert, err := c.ca.Issue(pki.Operator, "ann", nil, time.Hour)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if err := cert.Write(dir); err != nil {
+		c.t.Fatal(err)
+	}
+	var out bytes.Buffer
+	args = append(args, "--server", n.cfg.Advertise, "--tls", dir)
+	if err := cmd.Run(c.t.Context(), args, &out, &out); err != nil {
+		c.t.Fatalf("%v: %v", args, err)
+	}
+	return out.String()
+}
+
+// setPolicy sets the first policy of the cluster.
+func (c *cluster) setPolicy(p *rpc.Policy) {
+	c.t.Helper()
+	res, err := c.operator(c.nodes[0]).SetPolicies(c.t.Context(), &rpc.PutPolicies{Policies: []*rpc.Policy{p}})
+	if err != nil || res.GetCode() != 0 {
+		c.t.Fatalf("set the policy: %v, %v", res, err)
+	}
+}
+
+// leads waits until a node leads the shard and can answer as its leader.
 func (c *cluster) leads(shard uint32) *node {
 	c.t.Helper()
-	var found *node
+	var i int
 	eventually(c.t, "shard has a leader", func() bool {
-		for _, n := range c.nodes {
-			if n.Core == nil {
-				continue
-			}
-			st, err := c.operator(n).GetNode(c.t.Context(), &rpc.StatusRequest{})
-			if err != nil {
-				continue
-			}
-			for _, s := range st.GetShards() {
-				if s.GetShard() == shard && s.GetState() == "leader" {
-					found = n
-					return true
-				}
-			}
-		}
-		return false
+		i = slices.IndexFunc(c.nodes, func(n *node) bool { return n.Core != nil && n.Shard(shard).Verify(c.t.Context()) == nil })
+		return i >= 0
 	})
-	return found
+	return c.nodes[i]
 }
 
 // follows returns a running node that does not lead the shard.

@@ -50,7 +50,6 @@ func TestOneNodePublishesAndFeeds(t *testing.T) {
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	f := c.feed(c.nodes[0], 7)
-	f.listen()
 	f.subscribe(room, 0, 0, 0) // before it exists
 	var want []string
 	for i := range 100 {
@@ -83,7 +82,6 @@ func TestPublishThroughAFollowerSurvivesTheLeader(t *testing.T) {
 	e := c.attach(follower, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	f := c.feed(follower, 7)
-	f.listen()
 	e.publish(room, "ann", "first", "first")
 	_ = e.published()
 	f.subscribe(room, 0, 0, 10)
@@ -221,15 +219,7 @@ func TestNothingAcknowledgedIsLostWhenAllNodesDieAtOnce(t *testing.T) {
 		e.publish(room, fmt.Sprint("user", i%20), fmt.Sprint("k", i), fmt.Sprint("m", i+1))
 	}
 	epoch := e.published()[0].GetEpoch()
-	for _, n := range c.nodes {
-		n.kill(t)
-	}
-	for _, n := range c.nodes {
-		c.start(n)
-	}
-	for _, n := range c.nodes {
-		c.ready(n)
-	}
+	c.restart(c.nodes...)
 	again := c.attach(c.nodes[2], 8, 1)
 	for i := 90; i < 110; i++ { // the last ten are retries, and ten are new
 		again.publish(room, fmt.Sprint("user", i%20), fmt.Sprint("k", i), fmt.Sprint("m", i+1))
@@ -240,7 +230,6 @@ func TestNothingAcknowledgedIsLostWhenAllNodesDieAtOnce(t *testing.T) {
 		}
 	}
 	f := c.feed(c.nodes[1], 8)
-	f.listen()
 	f.subscribe(room, epoch, 0, 0)
 	for i, text := range f.texts(room, 1, 110) {
 		if text != fmt.Sprint("m", i+1) {

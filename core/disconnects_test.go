@@ -79,10 +79,8 @@ func TestManyDisconnectsComeInPieces(t *testing.T) {
 
 func TestADisconnectNeedsItsLevel(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	c.understands = 1
-	c.add()
-	res, err := rpc.NewCoreClient(c.dial(c.nodes[0], pki.Edge, "e")).Disconnect(t.Context(), &rpc.DisconnectUser{User: "bob"})
+	c, n := startFirstRelease(t)
+	res, err := rpc.NewCoreClient(c.dial(n, pki.Edge, "e")).Disconnect(t.Context(), &rpc.DisconnectUser{User: "bob"})
 	if err != nil || protocol.Code(res.GetCode()) != protocol.Unavailable || !strings.Contains(res.GetMessage(), "upgrade all core nodes") {
 		t.Fatalf("%v, %v", res, err)
 	}

@@ -1,8 +1,8 @@
 package core_test
 
 import (
-	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -18,13 +18,12 @@ import (
 // testEdge is a simple edge with one lane. It keeps unanswered commands, and sends them again after a reset, as
 // docs/architecture.md describes.
 type testEdge struct {
-	t           testing.TB
-	incarnation uint64
-	shard       uint32
-	old         bool // sends deadlines by its own time of day
-	stream      grpc.BidiStreamingClient[rpc.AttachRequest, rpc.AttachResponse]
-	welcome     *rpc.Welcome
-	ended       chan error
+	t       testing.TB
+	shard   uint32
+	old     bool // sends deadlines by its own time of day
+	stream  grpc.BidiStreamingClient[rpc.AttachRequest, rpc.AttachResponse]
+	welcome *rpc.Welcome
+	ended   chan error
 
 	mu         sync.Mutex
 	generation uint64
@@ -35,7 +34,6 @@ type testEdge struct {
 	states     int
 	time       int64 // the shard's time in the last results
 	beats      int   // empty answers, which are heartbeats
-	moved      chan struct{}
 
 	disconnects []*rpc.Disconnect
 	pieces      int // in which they came
@@ -43,20 +41,12 @@ type testEdge struct {
 
 func (c *cluster) attach(n *node, incarnation uint64, shard uint32) *testEdge {
 	c.t.Helper()
-	e := &testEdge{t: c.t, incarnation: incarnation, shard: shard, moved: make(chan struct{}, 1)}
-	e.connect(c, n)
-	return e
-}
-
-func (e *testEdge) connect(c *cluster, n *node) {
-	e.t.Helper()
-	ctx, cancel := context.WithCancel(c.t.Context())
-	stream, err := rpc.NewCoreClient(c.dial(n, pki.Edge, "edge")).Attach(ctx, grpc.WaitForReady(true))
+	stream, err := rpc.NewCoreClient(c.dial(n, pki.Edge, "edge")).Attach(c.t.Context(), grpc.WaitForReady(true))
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	err = stream.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{
-		Incarnation: e.incarnation, Name: fmt.Sprint("edge", e.incarnation), Region: "r1", TtlMs: 3000,
+		Incarnation: incarnation, Name: fmt.Sprint("edge", incarnation), Region: "r1", TtlMs: 3000,
 	}}})
 	if err != nil {
 		c.t.Fatal(err)
@@ -65,12 +55,10 @@ func (e *testEdge) connect(c *cluster, n *node) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	e.stream, e.welcome, e.ended = stream, m.GetWelcome(), make(chan error, 1)
-	c.t.Cleanup(cancel)
-	e.mu.Lock()
+	e := &testEdge{t: c.t, shard: shard, stream: stream, welcome: m.GetWelcome(), ended: make(chan error, 1)}
 	e.again()
-	e.mu.Unlock()
-	go e.receive(stream, e.ended)
+	go e.receive()
+	return e
 }
 
 // again starts the next generation with a lease and all unanswered commands.
@@ -78,14 +66,13 @@ func (e *testEdge) again() {
 	e.generation++
 	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000}}})
 	e.unanswered = append([][]byte{lease}, e.unanswered...)
-	e.results = append(e.results, nil)
 	e.next = uint64(len(e.unanswered)) + 1
 	e.propose(1, e.unanswered)
 }
 
-func (e *testEdge) propose(first uint64, commands [][]byte) {
+func (e *testEdge) propose(first uint64, commands [][]byte, traces ...*rpc.Trace) {
 	_ = e.stream.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_Proposal{Proposal: &rpc.Proposal{ // receive notices a broken stream
-		Shard: e.shard, Generation: e.generation, First: first, Commands: rpc.PackCommands(commands...), ShardTime: !e.old,
+		Shard: e.shard, Generation: e.generation, First: first, Commands: rpc.PackCommands(commands...), ShardTime: !e.old, Traces: traces,
 	}}})
 }
 
@@ -115,11 +102,11 @@ func encode(t testing.TB, m proto.Message) []byte {
 	return b
 }
 
-func (e *testEdge) receive(stream grpc.BidiStreamingClient[rpc.AttachRequest, rpc.AttachResponse], ended chan<- error) {
+func (e *testEdge) receive() {
 	for {
-		m, err := stream.Recv()
+		m, err := e.stream.Recv()
 		if err != nil {
-			ended <- err
+			e.ended <- err
 			return
 		}
 		e.mu.Lock()
@@ -160,57 +147,44 @@ func (e *testEdge) receive(stream grpc.BidiStreamingClient[rpc.AttachRequest, rp
 			}
 		}
 		e.mu.Unlock()
-		select {
-		case e.moved <- struct{}{}:
-		default:
-		}
 	}
 }
 
 // published waits until all commands are answered, and returns the results of the publishes.
-func (e *testEdge) published() []*rpc.Result {
+func (e *testEdge) published() (results []*rpc.Result) {
 	e.t.Helper()
-	deadline := time.After(20 * time.Second)
-	for {
+	eventually(e.t, "all commands are answered", func() bool {
 		e.mu.Lock()
-		left := len(e.unanswered)
-		var out []*rpc.Result
-		for _, r := range e.results {
-			if r != nil {
-				out = append(out, r)
-			}
-		}
-		e.mu.Unlock()
-		if left == 0 {
-			return out
-		}
-		select {
-		case <-e.moved:
-		case <-deadline:
-			e.t.Fatalf("%d commands were not answered", left)
-		}
-	}
+		defer e.mu.Unlock()
+		results = slices.Clone(e.results)
+		return len(e.unanswered) == 0
+	})
+	return results
 }
 
 // testFeed collects the frames of a feed.
 type testFeed struct {
 	t      testing.TB
 	stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse]
-	cancel context.CancelFunc
 	frames chan *rpc.FeedResponse
 	ended  chan error
 }
 
 func (c *cluster) feed(n *node, incarnation uint64) *testFeed {
 	c.t.Helper()
-	ctx, cancel := context.WithCancel(c.t.Context())
-	stream, err := rpc.NewCoreClient(c.dial(n, pki.Edge, "edge")).Feed(ctx, grpc.WaitForReady(true))
+	f := c.unreadFeed(n, incarnation)
+	f.listen()
+	return f
+}
+
+func (c *cluster) unreadFeed(n *node, incarnation uint64) *testFeed {
+	c.t.Helper()
+	stream, err := rpc.NewCoreClient(c.dial(n, pki.Edge, "edge")).Feed(c.t.Context(), grpc.WaitForReady(true))
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	f := &testFeed{t: c.t, stream: stream, cancel: cancel, frames: make(chan *rpc.FeedResponse, 10_000), ended: make(chan error, 1)}
+	f := &testFeed{t: c.t, stream: stream, frames: make(chan *rpc.FeedResponse, 10_000), ended: make(chan error, 1)}
 	f.ask(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Incarnation: incarnation}}})
-	c.t.Cleanup(cancel)
 	return f
 }
 

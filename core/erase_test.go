@@ -13,7 +13,7 @@ import (
 func TestWhatAUserWroteIsErasedInAllRooms(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	eventually(t, "purges are allowed", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	c.awaitLevel(rpc.Level)
 	node := c.follows(1)
 	e := c.attach(c.leads(1), 7, 1)
 	state := e.welcome.GetState()
@@ -76,7 +76,7 @@ func TestErasingSearchesMoreRoomsThanOnePageHas(t *testing.T) {
 	t.Parallel()
 	const rooms = 520
 	c := startCluster(t, 1)
-	eventually(t, "purges are allowed", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	c.awaitLevel(rpc.Level)
 	e := c.attach(c.leads(1), 7, 1)
 	state := e.welcome.GetState()
 	for i := range rooms - 1 {

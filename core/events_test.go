@@ -294,10 +294,8 @@ func TestOnlyTheLeaderServesEvents(t *testing.T) {
 
 func TestAWebhookNeedsItsLevel(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	c.understands = 1
-	c.add()
-	res, err := c.operator(c.nodes[0]).SetWebhook(t.Context(), &rpc.PutWebhook{Webhook: &rpc.Webhook{Name: "app", Url: "https://example.com"}})
+	c, n := startFirstRelease(t)
+	res, err := c.operator(n).SetWebhook(t.Context(), &rpc.PutWebhook{Webhook: &rpc.Webhook{Name: "app", Url: "https://example.com"}})
 	if err != nil || protocol.Code(res.GetCode()) != protocol.Forbidden || !strings.Contains(res.GetMessage(), "upgrade all core nodes") {
 		t.Fatalf("%v, %v", res, err)
 	}
@@ -308,15 +306,7 @@ func TestWhatWasDeliveredIsDeletedOnAllNodes(t *testing.T) {
 	c := startCluster(t, 2)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: rpc.EventTypes()})
 	c.setWebhook(&rpc.Webhook{Name: "other", Url: "https://example.com", Events: rpc.EventTypes(), Rooms: []string{"no such room"}})
-	kept := func(n *node) (references int) {
-		n.Shard(1).View(func(_ machine.Machine, r machine.Reader) {
-			err := r.Scan([]byte{'o'}, []byte{'p'}, false, func(_, _ []byte) bool { references++; return true })
-			if err != nil {
-				t.Error(err)
-			}
-		})
-		return references
-	}
+	kept := func(n *node) int { return n.stored(1, 'o') } // references to events
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	for i := range 250 {

@@ -11,8 +11,5 @@ func (o Options) Understanding(level uint32) Options {
 // Shard returns a shard's replica on this node.
 func (c *Core) Shard(id uint32) *replica.Shard { return c.node.Shard(id) }
 
-// Addr is where the others reach this node.
-func (c *Core) Addr() string { return c.address }
-
 // Node is this node's id.
 func (c *Core) Node() string { return c.member.Node }

@@ -21,7 +21,6 @@ func TestASubscriptionIsAnsweredWhenItsRoomIsCreated(t *testing.T) {
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	f := c.feed(c.nodes[0], 7)
-	f.listen()
 	f.subscribe(room, 0, 0, 0)
 	e.send(presence(t, room, 1))
 	if s := f.subscribed(); s.GetMembers() != 1 || s.GetHead() != 0 || s.GetStart() != 0 || s.GetPolicy().GetRetainMessages() == 0 {
@@ -46,7 +45,6 @@ func TestAFeedResumesWhereItsEdgeIs(t *testing.T) {
 	}
 	epoch := e.published()[0].GetEpoch()
 	f := c.feed(follower, 7)
-	f.listen()
 
 	f.subscribe(room, epoch, 25, 0) // probably in the middle of a block
 	if s := f.subscribed(); s.GetStart() != 25 || s.GetEpoch() != epoch {
@@ -87,10 +85,7 @@ func TestAFeedResumesWhereItsEdgeIs(t *testing.T) {
 func TestTrimmedMessagesAreAGap(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
-	res, err := c.operator(c.nodes[0]).SetPolicies(t.Context(), &rpc.PutPolicies{Policies: []*rpc.Policy{{Pattern: "*", RetainMessages: 10}}})
-	if err != nil || res.GetCode() != 0 {
-		t.Fatal(res, err)
-	}
+	c.setPolicy(&rpc.Policy{Pattern: "*", RetainMessages: 10})
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	op := c.operator(c.nodes[0])
@@ -105,7 +100,6 @@ func TestTrimmedMessagesAreAGap(t *testing.T) {
 		return err == nil && d.GetFirst() > 20
 	})
 	f := c.feed(c.nodes[0], 7)
-	f.listen()
 	f.subscribe(room, epoch, 3, 0)
 	s := f.subscribed()
 	if s.GetStart() != s.GetFirst()-1 {
@@ -123,12 +117,7 @@ func TestASlowFeedDelaysNobody(t *testing.T) {
 		t.Skip("moves 12 MiB")
 	}
 	c := startCluster(t, 1)
-	res, err := c.operator(c.nodes[0]).SetPolicies(t.Context(), &rpc.PutPolicies{
-		Policies: []*rpc.Policy{{Pattern: "*", PublishRate: 100_000, PublishBurst: 100_000}},
-	})
-	if err != nil || res.GetCode() != 0 {
-		t.Fatal(res, err)
-	}
+	c.setPolicy(&rpc.Policy{Pattern: "*", PublishRate: 100_000, PublishBurst: 100_000})
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	eventually(t, "the policy reaches the shard", func() bool {
@@ -137,8 +126,7 @@ func TestASlowFeedDelaysNobody(t *testing.T) {
 		d, err := c.operator(c.nodes[0]).ShowRoom(t.Context(), &rpc.HeadRequest{Room: room})
 		return err == nil && d.GetPolicy().GetPublishRate() == 100_000
 	})
-	slow, quick := c.feed(c.nodes[0], 8), c.feed(c.nodes[0], 9)
-	quick.listen()
+	slow, quick := c.unreadFeed(c.nodes[0], 8), c.feed(c.nodes[0], 9)
 	slow.subscribe(room, 0, 0, 0)
 	quick.subscribe(room, 0, 0, 0)
 	const n, size = 3000, 4000
@@ -193,7 +181,6 @@ func TestAPositionOfAnotherLifeIsAGap(t *testing.T) {
 	}
 	for _, n := range c.nodes {
 		f := c.feed(n, 7)
-		f.listen()
 		for _, other := range []uint64{4, epoch - 1, epoch + 10_000, epoch + 1<<50} {
 			f.subscribe(room, other, 3, 0)
 			if s := f.subscribed(); s.GetStart() != 0 || s.GetEpoch() != epoch {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -90,13 +92,11 @@ func (c *cluster) arrives(n *node, bundle []byte) {
 }
 
 // chunks returns the number of stored chunks of a node.
-func (n *node) chunks(t *testing.T) (count int) {
-	t.Helper()
-	reader, closer := n.Shard(api.ControlShard).Reader()
-	defer func() { _ = closer.Close() }()
-	if err := reader.Scan([]byte{'c'}, []byte{'d'}, false, func(_, _ []byte) bool { count++; return true }); err != nil {
-		t.Fatal(err)
-	}
+func (n *node) chunks() int { return n.stored(api.ControlShard, 'c') }
+
+// stored returns the number of keys of a kind in the store of a shard.
+func (n *node) stored(shard uint32, kind byte) (count int) {
+	n.Shard(shard).View(func(_ machine.Machine, r machine.Reader) { count = len(machinetest.Keys(r, kind)) })
 	return count
 }
 
@@ -127,16 +127,14 @@ func TestABundleIsPushedFetchedAndRemoved(t *testing.T) {
 		t.Errorf("a change of the mode needed %d entries", entries)
 	}
 
-	follower.kill(t)
-	c.start(follower)
-	c.ready(follower)
+	c.restart(follower)
 	c.arrives(follower, bundle)
 
 	if res, err := c.operator(follower).DropFilter(t.Context(), &rpc.RemoveFilter{Name: "default"}); err != nil || res.GetCode() != 0 {
 		t.Fatalf("drop: %v, %v", res, err)
 	}
 	for _, n := range c.nodes {
-		eventually(t, "the chunks are deleted", func() bool { return n.chunks(t) == 0 })
+		eventually(t, "the chunks are deleted", func() bool { return n.chunks() == 0 })
 	}
 	if res, err := c.operator(follower).DropFilter(t.Context(), &rpc.RemoveFilter{Name: "default"}); err != nil || protocol.Code(res.GetCode()) != protocol.NotFound {
 		t.Errorf("drop again: %v, %v", res, err)
@@ -215,10 +213,10 @@ func TestPushesAreRefused(t *testing.T) {
 		"no mode":        {stage(1, ""), bundle, protocol.BadArgument, "enforce or report", 0},
 		"unknown region": {region, bundle, protocol.NotFound, "known regions: r1", 2},
 	} {
-		before := n.chunks(t)
+		before := n.chunks()
 		res := c.push(n, p.put, p.bundle)
-		if protocol.Code(res.GetCode()) != p.code || !strings.Contains(res.GetMessage(), p.says) || n.chunks(t) > before+p.stored {
-			t.Errorf("%s: %v, %d chunks more; want %s: …%s…", what, res, n.chunks(t)-before, p.code, p.says)
+		if protocol.Code(res.GetCode()) != p.code || !strings.Contains(res.GetMessage(), p.says) || n.chunks() > before+p.stored {
+			t.Errorf("%s: %v, %d chunks more; want %s: …%s…", what, res, n.chunks()-before, p.code, p.says)
 		}
 	}
 	if sets := c.status(n).GetFilters(); len(sets) != 0 {

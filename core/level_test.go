@@ -1,7 +1,6 @@
 package core_test
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -50,32 +48,17 @@ func (c *cluster) levels() (all []uint32) {
 	return slices.Compact(all)
 }
 
+// awaitLevel waits until all shards on all nodes are at a level.
+func (c *cluster) awaitLevel(level uint32) {
+	c.t.Helper()
+	eventually(c.t, "all shards are at the level", func() bool { return slices.Equal(c.levels(), []uint32{level}) })
+}
+
 // upgrade restarts a node of the first release with this version.
 func (c *cluster) upgrade(n *node) {
 	c.t.Helper()
-	n.kill(c.t)
 	n.understands = rpc.Level
-	c.start(n)
-	c.ready(n)
-}
-
-// level returns the output of "barrage core level" for the operator ann.
-func (c *cluster) level(n *node, args ...string) string {
-	c.t.Helper()
-	dir := c.t.TempDir()
-	cert, err := c.ca.Issue(pki.Operator, "ann", nil, time.Hour)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	if err := cert.Write(dir); err != nil {
-		c.t.Fatal(err)
-	}
-	var out bytes.Buffer
-	args = append(append([]string{"level"}, args...), "--server", n.cfg.Advertise, "--tls", dir)
-	if err := cmd.Run(c.t.Context(), args, &out, &out); err != nil {
-		c.t.Fatalf("%v: %v", args, err)
-	}
-	return out.String()
+	c.restart(n)
 }
 
 func TestTheLevelIsHeldAndReleased(t *testing.T) {
@@ -85,11 +68,10 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 	first, second, third := c.add(), c.add(), c.add()
 	c.upgrade(first)
 	c.upgrade(second)
-	level := c.level
-	if out := level(first); out != "level 1; level 2 needs a newer version on n3\n" {
+	if out := c.command(first, "level"); out != "level 1; level 2 needs a newer version on n3\n" {
 		t.Errorf("core level printed %q", out)
 	}
-	level(first, "hold", "a", "trial")
+	c.command(first, "level", "hold", "a", "trial")
 	knows := func(n *node) func() bool {
 		return func() bool {
 			state, _ := n.State()
@@ -105,17 +87,15 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 	c.upgrade(third)
 	eventually(t, "a node that is upgraded later learns the decision", knows(third))
 	// A node that goes back to the old version loses the decision, but the others keep it.
-	first.kill(t)
 	first.understands = 1
-	c.start(first)
-	c.ready(first)
+	c.restart(first)
 	c.upgrade(first)
 	eventually(t, "the node learns the decision again", knows(first))
-	if out := level(third); !strings.HasPrefix(out, "level 1, held by spiffe://") || !strings.HasSuffix(out, "/operator/ann: a trial\n") {
+	if out := c.command(third, "level"); !strings.HasPrefix(out, "level 1, held by spiffe://") || !strings.HasSuffix(out, "/operator/ann: a trial\n") {
 		t.Errorf("core level printed %q", out)
 	}
-	level(third, "release")
-	eventually(t, "all shards are at the level", func() bool { return slices.Equal(c.levels(), []uint32{2}) })
+	c.command(third, "level", "release")
+	c.awaitLevel(2)
 	want := []string{"who holds the level at 1: a trial put_node", "who releases the level put_node", "control raise_level"}
 	if got := c.audited(second, want...); !slices.Equal(got, want) {
 		t.Errorf("the audit log has %q, want %q", got, want)
@@ -130,9 +110,7 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 // An operator must be able to go back to the old version without holding the level first.
 func TestANewVersionRunsForAWhileBeforeTheLevelRises(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	c.understands, c.levelAfter = 1, time.Hour
-	n := c.add()
+	c, n := startFirstRelease(t)
 	c.upgrade(n)
 	op := c.operator(n)
 	if res, err := op.DecideLevel(t.Context(), &rpc.LevelDecision{Reason: strings.Repeat("x", 257)}); err != nil || protocol.Code(res.GetCode()) != protocol.BadArgument {
@@ -144,7 +122,7 @@ func TestANewVersionRunsForAWhileBeforeTheLevelRises(t *testing.T) {
 	if res, err := op.DecideLevel(t.Context(), &rpc.LevelDecision{}); err != nil || res.GetCode() != 0 {
 		t.Fatalf("release: %v, %v", res, err)
 	}
-	eventually(t, "the level rises", func() bool { return slices.Equal(c.levels(), []uint32{2}) })
+	c.awaitLevel(2)
 	want := []string{"who releases the level put_node", "control raise_level"}
 	if got := c.audited(n, want...); !slices.Equal(got, want) {
 		t.Errorf("the audit log has %q, want %q", got, want)
@@ -155,7 +133,7 @@ func TestANewVersionRunsForAWhileBeforeTheLevelRises(t *testing.T) {
 func TestANewClusterStartsAtTheNewestLevel(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
-	eventually(t, "the level rises", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	c.awaitLevel(rpc.Level)
 }
 
 func TestOnlyItsLeaderRaisesTheLevel(t *testing.T) {
@@ -189,7 +167,7 @@ func TestARolloutHoldsTheLevel(t *testing.T) {
 		t.Fatalf("release: %v, %v", res, err)
 	}
 	const want = "level 1; level 2 is held by n1: the rollout of 1.5.0 is under way\n"
-	if out := c.level(n); out != want {
+	if out := c.command(n, "level"); out != want {
 		t.Errorf("core level printed %q, want %q", out, want)
 	}
 	began, _ := n.ShardTime(1)
@@ -198,11 +176,11 @@ func TestARolloutHoldsTheLevel(t *testing.T) {
 		t.Errorf("the level is %v although it is held", got)
 	}
 	write("")
-	eventually(t, "the level rises", func() bool { return slices.Equal(c.levels(), []uint32{2}) })
+	c.awaitLevel(2)
 	if err := os.Remove(hold); err != nil {
 		t.Fatal(err)
 	}
-	if out := c.level(n); out != "level 2\n" {
+	if out := c.command(n, "level"); out != "level 2\n" {
 		t.Errorf("core level printed %q", out)
 	}
 }

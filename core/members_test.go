@@ -1,7 +1,6 @@
 package core_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core"
-	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -57,7 +55,6 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 		}
 	}
 	f := c.feed(n, 7)
-	f.listen()
 	f.subscribe(room, 0, 0, 10)
 	if got := f.texts(room, 1, 1); got[0] != "kept" {
 		t.Fatalf("the new replica has %q", got)
@@ -117,10 +114,7 @@ func TestRemovingANodeKeepsAMajority(t *testing.T) {
 func TestDataOfAnotherClusterIsRefused(t *testing.T) { // B76
 	skipIfShort(t)
 	c, other := startCluster(t, 1), startCluster(t, 1)
-	stray := &node{cfg: c.config(2)}
-	c.nodes = append(c.nodes, stray)
-	c.start(stray)
-	c.ready(stray)
+	stray := c.add()
 	stray.kill(t)
 	// The same directory is now used with another cluster by mistake, while its own cluster is down.
 	c.nodes[0].kill(t)
@@ -189,23 +183,7 @@ func TestPoliciesReachTheRooms(t *testing.T) {
 func TestCommandsOfBarrageCore(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
-	dir := t.TempDir()
-	cert, err := c.ca.Issue(pki.Operator, "op", nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cert.Write(dir); err != nil {
-		t.Fatal(err)
-	}
-	run := func(args ...string) string {
-		t.Helper()
-		var out bytes.Buffer
-		args = append(args, "--server", c.nodes[0].cfg.Advertise, "--tls", dir)
-		if err := cmd.Run(t.Context(), args, &out, &out); err != nil {
-			t.Fatalf("%v: %v", args, err)
-		}
-		return out.String()
-	}
+	run := func(args ...string) string { return c.command(c.nodes[0], args...) }
 	leader := c.leads(2)
 	to := c.follows(2).Node()
 	if out := run("transfer", "2", to); !strings.Contains(out, "transferred the leadership") {

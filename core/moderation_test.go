@@ -105,14 +105,8 @@ func TestModerationHoldsAfterTheLeaderIsLost(t *testing.T) {
 	}
 
 	// All voters stop, but the state must survive.
+	c.restart(c.nodes...)
 	for _, n := range c.nodes {
-		n.kill(t)
-	}
-	for _, n := range c.nodes {
-		c.start(n)
-	}
-	for _, n := range c.nodes {
-		c.ready(n)
 		c.checkModerated(n, room)
 	}
 }
@@ -174,7 +168,6 @@ func TestEdgesReceiveModeration(t *testing.T) {
 		t.Fatalf("published: %v", r)
 	}
 	f := c.feed(c.nodes[0], 7)
-	f.listen()
 	f.subscribe(room, 0, 0, 10)
 	s := f.subscribed()
 	if m := s.GetModeration(); len(m.GetSanctions()) != 1 || m.GetSanctions()[0].GetUser() != "mallory" || m.GetSlowModeMs() != 3000 || s.GetPolicy().GetSlowModeMs() != 3000 {
@@ -258,11 +251,8 @@ func TestAnOperatorsModerationWaitsForALeader(t *testing.T) {
 	}
 	leader.kill(t)
 	c.operate(follower, m)
-	state, err := c.operator(follower).RoomModeration(t.Context(), &rpc.HeadRequest{Room: room})
-	if err != nil || len(state.GetSanctions()) != 1 {
-		eventually(t, "the follower has applied it", func() bool {
-			state, err = c.operator(follower).RoomModeration(t.Context(), &rpc.HeadRequest{Room: room})
-			return err == nil && len(state.GetSanctions()) == 1
-		})
-	}
+	eventually(t, "the follower has applied it", func() bool {
+		state, err := c.operator(follower).RoomModeration(t.Context(), &rpc.HeadRequest{Room: room})
+		return err == nil && len(state.GetSanctions()) == 1
+	})
 }

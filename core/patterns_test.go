@@ -1,7 +1,6 @@
 package core_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +13,7 @@ func TestASanctionForAllRoomsOfAPattern(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	follower := c.follows(1)
-	eventually(t, "all shards have the level", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	c.awaitLevel(rpc.Level)
 	e := c.attach(follower, 7, 1)
 	state := e.welcome.GetState()
 	here := roomOf(t, state, 1, "live")
@@ -62,9 +61,8 @@ func TestASanctionForAllRoomsOfAPattern(t *testing.T) {
 // A core node of the first release would stop at the command.
 func TestASanctionForAPatternNeedsTheLevel(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	c.understands = 1
-	res, err := c.operator(c.add()).ModerateRoom(t.Context(), &rpc.Moderate{Room: "live*", Action: "ban", User: "eve"})
+	c, n := startFirstRelease(t)
+	res, err := c.operator(n).ModerateRoom(t.Context(), &rpc.Moderate{Room: "live*", Action: "ban", User: "eve"})
 	if err != nil || protocol.Code(res.GetResult().GetCode()) != protocol.Unsupported || !strings.Contains(res.GetMessage(), "needs cluster level 2") {
 		t.Errorf("%v, %v", res, err)
 	}

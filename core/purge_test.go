@@ -27,7 +27,7 @@ func TestAPurgeHoldsAfterTheLeaderIsLost(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
-	eventually(t, "purges are allowed", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	c.awaitLevel(rpc.Level)
 	e := c.attach(follower, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	for i := range 3 {
@@ -71,9 +71,7 @@ func TestAPurgeHoldsAfterTheLeaderIsLost(t *testing.T) {
 
 func TestAPurgeNeedsTheLevel(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	c.understands = 1
-	n := c.add()
+	c, n := startFirstRelease(t)
 	room := roomOf(t, c.attach(n, 7, 1).welcome.GetState(), 1, "lobby")
 	for _, m := range []*rpc.Moderate{{Action: "purge", User: "eve"}, {Action: "ban", User: "eve", Purge: true}} {
 		m.Room = room

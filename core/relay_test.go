@@ -58,7 +58,6 @@ func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
 	e := c.attach(follower, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	f := c.feed(follower, 7)
-	f.listen()
 	f.subscribe(room, 0, 0, 10) // the feed may read it only after the publish
 	e.publish(room, "ann", "k0", "m0")
 	_ = e.published()

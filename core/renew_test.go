@@ -63,7 +63,6 @@ func TestOneNodesDataBecomeANewLife(t *testing.T) {
 		t.Error("the new cluster has the old id")
 	}
 	f := c.feed(n, 8)
-	f.listen()
 	f.subscribe(room, epoch, 20, 0)
 	s := f.subscribed()
 	if s.GetEpoch() == epoch || s.GetHead() != 31 || len(s.GetModeration().GetSanctions()) != 1 {

@@ -61,9 +61,6 @@ func TestRolesMayCallWhatTheyNeed(t *testing.T) { // B71
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		conn := c.dial(c.nodes[0], role, "n1")
-		if strings.HasSuffix(method, "Attach") || strings.HasSuffix(method, "Feed") || strings.HasSuffix(method, "Relay") {
-			return codes.OK // streams: below
-		}
 		return status.Code(conn.Invoke(ctx, method, &rpc.StatusRequest{}, &rpc.StatusRequest{}))
 	}
 	services := map[string][]string{
@@ -164,7 +161,6 @@ func TestBadCallsAreRefusedAndBounded(t *testing.T) { // B70
 		t.Error("1 MiB of metadata was accepted")
 	}
 	f := c.feed(c.nodes[0], 5)
-	f.listen()
 	f.subscribe("not a room name", 0, 0, 0)
 	if err := <-f.ended; status.Code(err) != codes.InvalidArgument {
 		t.Errorf("bad room name: %v", err)

@@ -23,10 +23,7 @@ func (e *testEdge) publishTraced(room, key string) trace.Context {
 	span := trace.Begin(trace.Context{}, trace.SpanPublish, trace.Producer, time.Now()).Context
 	command := publishCommand(e.t, room, "ann", key, "traced", 0)
 	e.unanswered = append(e.unanswered, command)
-	_ = e.stream.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_Proposal{Proposal: &rpc.Proposal{ // receive notices a broken stream
-		Shard: e.shard, Generation: e.generation, First: e.next, Commands: rpc.PackCommands(command), ShardTime: true,
-		Traces: []*rpc.Trace{{Ordinal: e.next, Context: span.Bytes()}},
-	}}})
+	e.propose(e.next, [][]byte{command}, &rpc.Trace{Ordinal: e.next, Context: span.Bytes()})
 	e.next++
 	return span
 }
@@ -51,12 +48,11 @@ func TestATracedMessageIsFollowedThroughTheCluster(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
-	eventually(t, "the level rises", func() bool { return slices.Equal(c.levels(), []uint32{rpc.Level}) })
+	c.awaitLevel(rpc.Level)
 	e := c.attach(follower, 7, 1) // so that the proposal is relayed
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	e.publish(room, "ann", "k1", "plain")
 	f := c.feed(follower, 7)
-	f.listen()
 	_ = e.published()
 	f.subscribe(room, 0, 0, 0)
 	_ = f.subscribed()
@@ -90,13 +86,10 @@ func TestATracedMessageIsFollowedThroughTheCluster(t *testing.T) {
 // Replicas of the first release would stop at an entry with traces.
 func TestTracesStayOutOfTheLogUntilTheLevelAllowsThem(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0)
-	c.understands, c.levelAfter = 1, time.Hour
-	n := c.add()
+	c, n := startFirstRelease(t)
 	e := c.attach(n, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	f := c.feed(n, 7)
-	f.listen()
 	f.subscribe(room, 0, 0, 10) // the feed may read it only after the publish
 	e.publishTraced(room, "k1")
 	if r := e.published(); len(r) != 1 || r[0].GetSeq() != 1 {

@@ -3,10 +3,11 @@ package api
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -14,39 +15,27 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+
+	"google.golang.org/grpc"
 )
 
 func TestEveryMethodHasItsRoles(t *testing.T) { // B71
-	services := map[string]int{}
-	for _, m := range rpc.Core_ServiceDesc.Methods {
-		services["/"+rpc.Core_ServiceDesc.ServiceName+"/"+m.MethodName]++
-	}
-	for _, m := range rpc.Peer_ServiceDesc.Methods {
-		services["/"+rpc.Peer_ServiceDesc.ServiceName+"/"+m.MethodName]++
-	}
-	for _, m := range rpc.Operator_ServiceDesc.Methods {
-		services["/"+rpc.Operator_ServiceDesc.ServiceName+"/"+m.MethodName]++
-	}
-	for m := range services {
-		if len(allowed[m]) == 0 {
-			t.Errorf("no role may call %s", m)
+	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc} {
+		for _, m := range d.Methods {
+			if method := "/" + d.ServiceName + "/" + m.MethodName; len(allowed[method]) == 0 {
+				t.Errorf("no role may call %s", method)
+			}
 		}
 	}
 	for m, roles := range allowed {
-		for _, r := range roles {
-			if r == pki.Edge && m[:len("/barrage.rpc.v1.Core/")] != "/barrage.rpc.v1.Core/" {
-				t.Errorf("an edge may call %s", m)
-			}
+		if slices.Contains(roles, pki.Edge) && !strings.HasPrefix(m, "/barrage.rpc.v1.Core/") {
+			t.Errorf("an edge may call %s", m)
 		}
 	}
 }
 
 func TestCallsAreDeniedByDefaultAndWhenTooLate(t *testing.T) { // B61, B71
-	m, err := newMetrics(prometheus.NewRegistry())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &Server{metrics: m, log: slog.New(slog.DiscardHandler)}
+	s := &Server{metrics: testMetrics(t), log: slog.New(slog.DiscardHandler)}
 	edge := peer.NewContext(t.Context(), &peer.Peer{AuthInfo: authInfo{id: pki.Identity{Cluster: "c", Role: pki.Edge, Name: "e"}}})
 	late, cancel := context.WithDeadline(edge, time.Now().Add(-time.Second))
 	defer cancel()

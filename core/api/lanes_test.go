@@ -13,14 +13,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// testLanes are the lanes of a stream without a node. Tests add the pending proposals themselves.
-func testLanes(t *testing.T, limit int) *lanes {
+func testMetrics(t *testing.T) *metrics {
 	t.Helper()
 	m, err := newMetrics(prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newLanes(&Server{metrics: m}, true, limit)
+	return m
+}
+
+// testLanes are the lanes of a stream without a node. Tests add the pending proposals themselves.
+func testLanes(t *testing.T, limit int) *lanes {
+	return newLanes(&Server{metrics: testMetrics(t)}, true, limit)
 }
 
 func (l *lanes) add(key laneKey, f pendingProposal) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -120,15 +121,5 @@ func TestWhoRegistersWhileTheLevelRisesWaits(t *testing.T) {
 	if took := time.Since(began); took < rises {
 		t.Errorf("the node was registered after %v, but raising the level took %v", took, rises)
 	}
-	for {
-		state, changed := s.state.get()
-		if nodeOf(state, "n1") != nil {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			t.Fatal("the node was registered, but is not in the control state")
-		}
-	}
+	await.True(t, "the node is in the control state", func() bool { return nodeOf(s.state.now(), "n1") != nil })
 }

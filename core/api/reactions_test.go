@@ -13,10 +13,7 @@ import (
 )
 
 func TestReactionsStayOutOfALogOfLevel1(t *testing.T) {
-	command, err := proto.Marshal(&rpc.Command{Op: &rpc.Command_React{React: &rpc.React{Room: "lobby"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	command := encode(&rpc.Command{Op: &rpc.Command_React{React: &rpc.React{Room: "lobby"}}})
 	p := &rpc.Proposal{Shard: 1, Generation: 1, First: 1, Commands: rpc.PackCommands(command)}
 	if _, _, err := checkProposal(7, p, &replica.Shard{}); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("the proposal was answered with %v", err)

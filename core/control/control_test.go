@@ -50,6 +50,17 @@ func (r *replica) must(t *testing.T, timeMS int64, commands ...*rpc.ControlComma
 	return effects
 }
 
+// reload loads the state from the store, as after a restart.
+func (r *replica) reload(t *testing.T) {
+	t.Helper()
+	if err := r.Load(&r.store); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Check(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func initCluster() *rpc.ControlCommand {
 	return &rpc.ControlCommand{Actor: "ann", Op: &rpc.ControlCommand_Init{Init: &rpc.Init{Cluster: "c1", Placements: []*rpc.Placement{
 		{Name: "default", Shards: []uint32{1, 2, 3}, Survive: "region"}, {Name: "eu", Shards: []uint32{4}, Survive: "zone", Home: "eu"},
@@ -123,9 +134,7 @@ func TestNodeIDsAreNeverReused(t *testing.T) {
 	if got := codes(e); got != "ok ok forbidden not_found bad_argument" {
 		t.Errorf("results %s", got)
 	}
-	if err := r.Load(&r.store); err != nil {
-		t.Fatal(err)
-	}
+	r.reload(t)
 	if e := r.must(t, 1000, putNode(node("n1"))); codes(e) != "forbidden" {
 		t.Errorf("after a restart: %s", codes(e))
 	}
@@ -182,9 +191,7 @@ func TestEdgesExpireWithTheirLease(t *testing.T) {
 	if e := r.must(t, 5000, putEdge(7, 2, true)); !e.Changed || !r.State().Edges[0].Draining {
 		t.Error("draining did not count as a change")
 	}
-	if err := r.Load(&r.store); err != nil {
-		t.Fatal(err)
-	}
+	r.reload(t)
 	r.must(t, 10_000, tick())
 	if len(r.State().Edges) != 1 {
 		t.Fatal("the edge was removed before its lease ended")

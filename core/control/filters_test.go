@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -53,15 +54,12 @@ func filterReplica(t *testing.T) *replica {
 }
 
 // chunks returns the number of stored chunks, and verifies them.
-func (r *replica) chunks(t *testing.T) (n int) {
+func (r *replica) chunks(t *testing.T) int {
 	t.Helper()
 	if err := r.CheckStore(&r.store); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.store.Scan([]byte{'c'}, []byte{'d'}, false, func(_, _ []byte) bool { n++; return true }); err != nil {
-		t.Fatal(err)
-	}
-	return n
+	return len(machinetest.Keys(&r.store, 'c'))
 }
 
 // stages returns the stages of a set as text.
@@ -139,9 +137,7 @@ func TestUnusedUploadsExpire(t *testing.T) {
 	r.must(t, 1000, upload("forgotten", 4)...)
 	r.must(t, 2000, append(upload("named", 4), putFilter("a", "named", 1, "report"))...)
 	r.must(t, 5000, putChunk("forgotten", 0, 4)) // the operator tries again
-	if err := r.Load(&r.store); err != nil {
-		t.Fatal(err)
-	}
+	r.reload(t)
 	if want := int64(5000 + control.UploadTTL + 1); r.Due() != want {
 		t.Fatalf("due %d, want %d", r.Due(), want)
 	}
@@ -215,9 +211,7 @@ func TestASetIsPutInForceByStages(t *testing.T) {
 		if codes(e) != c.code || r.stages("a") != c.stages {
 			t.Fatalf("%v: %v, stages %q, want %s and %q", c.command, e.Results[0], r.stages("a"), c.code, c.stages)
 		}
-		if err := r.Load(&r.store); err != nil {
-			t.Fatal(err)
-		}
+		r.reload(t)
 	}
 	if n := r.chunks(t); n != 2 {
 		t.Errorf("%d chunks, want the 2 of the bundle in force", n)
@@ -400,12 +394,7 @@ func TestReportsAreStoredAndBounded(t *testing.T) {
 	if last := r.State().Edges[len(r.State().Edges)-1]; total > control.MaxAllReports || total < control.MaxAllReports*9/10 || len(last.Filters) != 0 {
 		t.Errorf("all reports have %d bytes, the last edge %d reports", total, len(last.Filters))
 	}
-	if err := r.Load(&r.store); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Check(); err != nil {
-		t.Error(err)
-	}
+	r.reload(t)
 	r.must(t, 100_000, tick())
 	if e := report(9, many(1, "")...); protocol.Code(e.Results[0].Code) != protocol.OK || len(r.State().Edges[0].Filters) != 1 {
 		t.Error("the reports of removed edges still count against the limit")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -112,7 +113,9 @@ func firstRelease(t *testing.T, name protoreflect.Name) protoreflect.MessageDesc
 	file := protodesc.ToFileDescriptorProto(rpc.File_protocol_rpc_control_proto)
 	for _, m := range file.MessageType {
 		if m.GetName() == string(name) {
-			m.Field = withoutLevels(m.Field)
+			m.Field = slices.DeleteFunc(m.Field, func(f *descriptorpb.FieldDescriptorProto) bool {
+				return f.GetName() == "level" || f.GetName() == "decision"
+			})
 		}
 	}
 	old, err := protodesc.NewFile(file, protoregistry.GlobalFiles)
@@ -122,32 +125,33 @@ func firstRelease(t *testing.T, name protoreflect.Name) protoreflect.MessageDesc
 	return old.Messages().ByName(name)
 }
 
-func withoutLevels(fields []*descriptorpb.FieldDescriptorProto) (kept []*descriptorpb.FieldDescriptorProto) {
-	for _, f := range fields {
-		if f.GetName() != "level" && f.GetName() != "decision" {
-			kept = append(kept, f)
-		}
-	}
-	return kept
+// beforeLevel2 returns a replica at level 1 whose level may be raised.
+func beforeLevel2(t *testing.T) *replica {
+	t.Helper()
+	r := newReplica()
+	r.must(t, 1000, initCluster(), putNode(levelNode("n1", 2, &rpc.LevelDecision{Revision: 1, Level: 2})))
+	return r
+}
+
+// setPolicy replaces the policies by p, for all rooms. It returns the code.
+func (r *replica) setPolicy(t *testing.T, p *rpc.Policy) string {
+	t.Helper()
+	p.Pattern = "*"
+	return codes(r.must(t, 1000, putPolicies(r.State().GetPolicies().GetVersion(), p)))
 }
 
 // Replicas of the first release refuse these user IDs, so all replicas must refuse them at level 1.
 func TestPoliciesNameNewKindsOfUsersFromLevel2(t *testing.T) {
-	r := newReplica()
-	r.must(t, 1000, initCluster(), putNode(levelNode("n1", 2, &rpc.LevelDecision{Revision: 1, Level: 2})))
-	name := func(user string) *rpc.ControlCommand {
-		return &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: &rpc.PutPolicies{
-			Expect: r.State().GetPolicies().GetVersion(), Policies: []*rpc.Policy{{Pattern: "*", Moderators: []string{user}}},
-		}}}
-	}
+	r := beforeLevel2(t)
+	name := func(user string) string { return r.setPolicy(t, &rpc.Policy{Moderators: []string{user}}) }
 	for _, user := range []string{"_ann", "-ann", "+49", "@ann:example.com", "o'neil", "/9j", "spiffe://example.org/bot", `CORP\ann`, "a#b", "a!b"} {
-		if got := codes(r.must(t, 1000, name(user))); got != "bad_argument" {
+		if got := name(user); got != "bad_argument" {
 			t.Errorf("level 1, %s: %s", user, got)
 		}
 	}
 	r.must(t, 1000, raiseLevel(2))
 	for _, user := range []string{"_ann", "o'neil", "spiffe://example.org/bot"} {
-		if got := codes(r.must(t, 1000, name(user))); got != "ok" {
+		if got := name(user); got != "ok" {
 			t.Errorf("level 2, %s: %s", user, got)
 		}
 	}
@@ -156,13 +160,8 @@ func TestPoliciesNameNewKindsOfUsersFromLevel2(t *testing.T) {
 // Replicas of the first release accept every value of a field that they do not know, so all replicas must accept it at
 // level 1.
 func TestAdmissionIsCheckedFromLevel2(t *testing.T) {
-	r := newReplica()
-	r.must(t, 1000, initCluster(), putNode(levelNode("n1", 2, &rpc.LevelDecision{Revision: 1, Level: 2})))
-	set := func(value string) string {
-		return codes(r.must(t, 1000, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: &rpc.PutPolicies{
-			Expect: r.State().GetPolicies().GetVersion(), Policies: []*rpc.Policy{{Pattern: "*", Admission: value}},
-		}}}))
-	}
+	r := beforeLevel2(t)
+	set := func(value string) string { return r.setPolicy(t, &rpc.Policy{Admission: value}) }
 	if got := set("maybe"); got != "ok" {
 		t.Errorf("level 1: %s", got)
 	}
@@ -175,14 +174,10 @@ func TestAdmissionIsCheckedFromLevel2(t *testing.T) {
 }
 
 func TestDeliverRateIsCheckedFromLevel2(t *testing.T) {
-	r := newReplica()
-	r.must(t, 1000, initCluster(), putNode(levelNode("n1", 2, &rpc.LevelDecision{Revision: 1, Level: 2})))
+	r := beforeLevel2(t)
 	set := func(rate uint32, want string) {
 		t.Helper()
-		got := codes(r.must(t, 1000, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: &rpc.PutPolicies{
-			Expect: r.State().GetPolicies().GetVersion(), Policies: []*rpc.Policy{{Pattern: "*", DeliverRate: rate}},
-		}}}))
-		if got != want {
+		if got := r.setPolicy(t, &rpc.Policy{DeliverRate: rate}); got != want {
 			t.Errorf("rate %d: %s, want %s", rate, got, want)
 		}
 	}

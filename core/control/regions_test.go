@@ -46,9 +46,7 @@ func TestARegionGoesThroughItsStates(t *testing.T) {
 		if e := r.must(t, 2000+int64(i), putRegion(c.put, c.expect)); codes(e) != "ok" || !e.Changed {
 			t.Fatalf("step %d: %v, changed %t", i, e.Results, e.Changed)
 		}
-		if err := r.Load(&r.store); err != nil {
-			t.Fatal(err)
-		}
+		r.reload(t)
 		want := proto.CloneOf(c.put)
 		want.SinceMs = c.since
 		if got := r.State().Regions; len(got) != 1 || !proto.Equal(got[0], want) {

@@ -139,9 +139,7 @@ func TestChangesOfRegionsAreKeptForWebhooks(t *testing.T) {
 		t.Fatalf("got %v, want %v", got, want)
 	}
 	for range control.MaxRegionChanges {
-		if err := r.Load(&r.store); err != nil {
-			t.Fatal(err)
-		}
+		r.reload(t)
 		r.must(t, 3000, putRegion(region("far", "draining"), ""), putRegion(region("far", "active"), ""))
 	}
 	if got := r.State().Webhooks.RegionChanges; len(got) != control.MaxRegionChanges || got[0].Number != control.MaxRegionChanges+2 {

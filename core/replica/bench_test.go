@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // BenchmarkCommit measures durable messages of 128 bytes: per of them in each section, and outstanding sections at a
@@ -35,7 +35,7 @@ func benchCommit(b *testing.B, per, outstanding int) {
 	var waiting sync.WaitGroup
 	var failed atomic.Int64
 	var latency atomic.Int64
-	start, cpu := time.Now(), cpuTime()
+	start, cpu := time.Now(), proc.CPUTime()
 	entries := leader.Shard(1).raft.LastIndex()
 	b.ResetTimer()
 	n := 0
@@ -59,15 +59,7 @@ func benchCommit(b *testing.B, per, outstanding int) {
 	}
 	msgs := float64(n * per)
 	b.ReportMetric(msgs/time.Since(start).Seconds(), "msgs/s")
-	b.ReportMetric(float64((cpuTime()-cpu).Microseconds())/msgs, "cpu-µs/msg")
+	b.ReportMetric(float64((proc.CPUTime()-cpu).Microseconds())/msgs, "cpu-µs/msg")
 	b.ReportMetric(float64(latency.Load())/float64(n)/1e6, "ms/section")
 	b.ReportMetric(float64(n)/float64(leader.Shard(1).raft.LastIndex()-entries), "sections/entry")
-}
-
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -19,9 +19,7 @@ func TestALogBeginsSomewhereElseInEachLife(t *testing.T) {
 		}
 		starts[first] = true
 		b := c.must(c.open("b", "", nil))
-		if err := a.Shard(1).AddPeer(t.Context(), Peer{ID: "b", Address: b.cfg.Address, Voter: true}); err != nil {
-			t.Fatal(err)
-		}
+		c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address, Voter: true})
 		c.put(1, "y")
 		c.equal(1)
 		c.stop("a")

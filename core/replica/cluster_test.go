@@ -405,6 +405,22 @@ func (c *cluster) put(shard uint32, body string) {
 	})
 }
 
+// snapshot truncates the log of shard 1 on m.
+func (c *cluster) snapshot(m *member) {
+	c.t.Helper()
+	if err := m.Shard(1).Snapshot(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// addPeer adds a member to shard 1, or changes it.
+func (c *cluster) addPeer(leader *member, p Peer) {
+	c.t.Helper()
+	if err := leader.Shard(1).AddPeer(c.t.Context(), p); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 // equal waits until all nodes have the same machine and the same store.
 func (c *cluster) equal(shard uint32) {
 	c.t.Helper()

@@ -152,20 +152,14 @@ func TestADamagedRecordIsNeverSentOrStored(t *testing.T) {
 func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Pointer[string]
-	c := newCluster(t, nil)
-	var peers []Peer
-	for _, id := range []string{"a", "b", "c"} {
-		m := c.must(c.open(id, "", func(cfg *Config) {
-			cfg.hooks.store = func() error {
-				if b := broken.Load(); b != nil && *b == id {
-					return unix.EIO
-				}
-				return nil
+	c := three(t, func(cfg *Config) {
+		cfg.hooks.store = func() error {
+			if b := broken.Load(); b != nil && *b == cfg.Node {
+				return unix.EIO
 			}
-		}))
-		peers = append(peers, Peer{ID: id, Address: m.cfg.Address, Voter: true})
-	}
-	c.bootstrap(c.nodes["a"], peers)
+			return nil
+		}
+	})
 	old := c.leader(1)
 	broken.Store(&old.cfg.Node)
 	if a := submit(old, 1, "lost"); !errors.Is(a.err, ErrUnknown) {
@@ -183,7 +177,7 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 	t.Parallel()
 	hang := make(chan struct{})
 	var hanging atomic.Bool
-	c, m := one(t, func(cfg *Config) {
+	_, m := one(t, func(cfg *Config) {
 		cfg.WriteTimeout = 200 * time.Millisecond
 		cfg.hooks.store = func() error {
 			if hanging.Load() {
@@ -192,7 +186,6 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 			return nil
 		}
 	})
-	_ = c
 	hanging.Store(true)
 	answered := make(chan answer, 1)
 	m.Shard(1).Submit(tallySection("x"), func(i int, e any, err error) { answered <- answer{i, e, err} })
@@ -258,22 +251,16 @@ func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(50 << 30)
 	var full atomic.Pointer[string]
-	c := newCluster(t, nil)
-	var peers []Peer
-	for _, id := range []string{"a", "b", "c"} {
-		m := c.must(c.open(id, "", func(cfg *Config) {
-			cfg.Disk.Ballast = 1 << 20
-			cfg.WriteTimeout = time.Second // halves the interval of the disk checks
-			cfg.hooks.statfs = func() (uint64, uint64) {
-				if f := full.Load(); f != nil && *f == id {
-					return free.Load(), 100 << 30
-				}
-				return 50 << 30, 100 << 30
+	c := three(t, func(cfg *Config) {
+		cfg.Disk.Ballast = 1 << 20
+		cfg.WriteTimeout = time.Second // halves the interval of the disk checks
+		cfg.hooks.statfs = func() (uint64, uint64) {
+			if f := full.Load(); f != nil && *f == cfg.Node {
+				return free.Load(), 100 << 30
 			}
-		}))
-		peers = append(peers, Peer{ID: id, Address: m.cfg.Address, Voter: true})
-	}
-	c.bootstrap(c.nodes["a"], peers)
+			return 50 << 30, 100 << 30
+		}
+	})
 	old := c.leader(1)
 	ballast := filepath.Join(old.cfg.Dir, ballastFile)
 	if st, err := os.Stat(ballast); err != nil || st.Size() != 1<<20 {
@@ -410,7 +397,7 @@ func TestAStoppingReplicaAnswersItsProposals(t *testing.T) {
 func TestTheLeaderTicksWhenTheMachineIsDue(t *testing.T) {
 	t.Parallel()
 	var ticks atomic.Int64
-	_, m := one(t, func(cfg *Config) {
+	one(t, func(cfg *Config) {
 		cfg.Machine = func(uint32) machine.Machine { return &tally{due: 1} }
 		codec := cfg.Codec
 		cfg.Codec = func(s uint32) Codec {
@@ -419,6 +406,5 @@ func TestTheLeaderTicksWhenTheMachineIsDue(t *testing.T) {
 			return k
 		}
 	})
-	_ = m
 	eventually(t, "two ticks", func() bool { return ticks.Load() >= 2 })
 }

@@ -148,8 +148,7 @@ func TestOneTransferAtATime(t *testing.T) {
 
 func TestALeaderStuckInATransferEnds(t *testing.T) {
 	t.Parallel()
-	c, m := one(t, nil)
-	_ = c
+	_, m := one(t, nil)
 	m.Shard(1).stuck.Store(steady.Nano(time.Now().Add(-time.Minute)))
 	err := <-m.fatal
 	if !strings.Contains(err.Error(), "transfer has been stuck") {

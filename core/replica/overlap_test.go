@@ -107,9 +107,7 @@ func TestTheOnlyVoterCommitsNothingBeforeItHasWritten(t *testing.T) {
 	defer disks.free()
 	c, m := one(t, disks.tune)
 	learner := c.must(c.open("learner", "", disks.tune))
-	if err := m.Shard(1).AddPeer(t.Context(), Peer{ID: "learner", Address: learner.cfg.Address}); err != nil {
-		t.Fatal(err)
-	}
+	c.addPeer(m, Peer{ID: "learner", Address: learner.cfg.Address})
 	disks.node.Store(&m.cfg.Node)
 	answered := make(chan error, 1)
 	m.Shard(1).Submit(tallySection("slow"), func(_ int, _ any, err error) { answered <- err })

@@ -28,8 +28,7 @@ func TestSectionsAreCommittedInOrderOnEveryNode(t *testing.T) {
 
 func TestDoneIsCalledInTheOrderOfSubmit(t *testing.T) {
 	t.Parallel()
-	c, m := one(t, nil)
-	_ = c
+	_, m := one(t, nil)
 	const n = 5000
 	var mu sync.Mutex
 	var order []int
@@ -159,17 +158,13 @@ func TestNewNodeCatchesUpBySnapshotAfterTruncation(t *testing.T) {
 		c.put(1, fmt.Sprint(i))
 	}
 	leader := c.leader(1)
-	if err := leader.Shard(1).Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c.snapshot(leader)
 	if first, err := leader.Shard(1).logs.FirstIndex(); err != nil || first < 100 {
 		t.Fatalf("log begins at %d (%v): not truncated", first, err)
 	}
 	restored := make(chan uint32, 10)
 	d := c.must(c.open("d", "", func(cfg *Config) { cfg.Restored = func(shard uint32) { restored <- shard } }))
-	if err := leader.Shard(1).AddPeer(t.Context(), Peer{ID: "d", Address: d.cfg.Address}); err != nil {
-		t.Fatal(err)
-	}
+	c.addPeer(leader, Peer{ID: "d", Address: d.cfg.Address})
 	c.put(1, "after")
 	c.equal(1)
 	if shard := <-restored; shard != 1 {
@@ -193,9 +188,7 @@ func TestMembership(t *testing.T) {
 	d := c.must(c.open("d", "", nil))
 	leader := c.leader(1)
 	ctx := t.Context()
-	if err := leader.Shard(1).AddPeer(ctx, Peer{ID: "d", Address: d.cfg.Address, Voter: true}); err != nil {
-		t.Fatal(err)
-	}
+	c.addPeer(leader, Peer{ID: "d", Address: d.cfg.Address, Voter: true})
 	c.put(1, "with d")
 	c.equal(1)
 	if err := leader.Shard(1).Transfer(ctx, "d"); err != nil {
@@ -203,9 +196,7 @@ func TestMembership(t *testing.T) {
 	}
 	eventually(t, "d to lead", func() bool { return d.Shard(1).Verify(ctx) == nil })
 	c.put(1, "by d")
-	if err := d.Shard(1).AddPeer(ctx, Peer{ID: leader.cfg.Node, Address: leader.cfg.Address}); err != nil {
-		t.Fatal(err)
-	}
+	c.addPeer(d, Peer{ID: leader.cfg.Node, Address: leader.cfg.Address})
 	st := d.Shard(1).Status()
 	if len(st.Voters) != 3 || len(st.Nonvoters) != 1 || st.Nonvoters[0] != leader.cfg.Node {
 		t.Fatalf("after demotion: voters %v, others %v", st.Voters, st.Nonvoters)

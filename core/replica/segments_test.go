@@ -66,20 +66,18 @@ func TestALogSurvivesACrashBetweenTwoFiles(t *testing.T) {
 	}
 }
 
-// onDisk reports whether a file of a directory contains a text.
-func onDisk(t *testing.T, dir, text string) bool {
+// onDisk reports whether a file below a directory contains a text.
+func onDisk(t *testing.T, dir, text string) (found bool) {
 	t.Helper()
-	files, err := os.ReadDir(dir)
+	err := filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+		b, _ := os.ReadFile(path) // it may be a directory, or deleted meanwhile
+		found = found || bytes.Contains(b, []byte(text))
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range files {
-		b, _ := os.ReadFile(filepath.Join(dir, f.Name())) // it may have been deleted
-		if bytes.Contains(b, []byte(text)) {
-			return true
-		}
-	}
-	return false
+	return found
 }
 
 const secret = "q7Zx-what-eve-wrote-K2vB"

@@ -131,16 +131,12 @@ func TestInstallingASnapshotSurvivesACrashAtEveryStep(t *testing.T) {
 		}
 		t.Run(step, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, func(cfg *Config) { cfg.TrailingEntries = 5 })
-			a := c.must(c.open("a", "", nil))
-			a = c.bootstrap(a, []Peer{{ID: "a", Address: a.cfg.Address, Voter: true}})
+			c, a := one(t, func(cfg *Config) { cfg.TrailingEntries = 5 })
 			big := string(make([]byte, 400<<10)) // needs several batches to restore
 			for i := range 6 {
 				c.put(1, fmt.Sprint(i, big))
 			}
-			if err := a.Shard(1).Snapshot(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			c.snapshot(a)
 			var crashed atomic.Bool
 			hit := make(chan struct{})
 			b := c.must(c.open("b", "", func(cfg *Config) {
@@ -154,9 +150,7 @@ func TestInstallingASnapshotSurvivesACrashAtEveryStep(t *testing.T) {
 					return nil
 				}
 			}))
-			if err := a.Shard(1).AddPeer(t.Context(), Peer{ID: "b", Address: b.cfg.Address}); err != nil {
-				t.Fatal(err)
-			}
+			c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
 			<-hit
 			c.stop("b")
 			b = c.must(c.restart(b, nil))
@@ -212,9 +206,7 @@ func TestALostStateStoreIsNoticed(t *testing.T) {
 	for i := range 50 {
 		c.put(1, fmt.Sprint(i))
 	}
-	if err := m.Shard(1).Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c.snapshot(m)
 	c.stop("a")
 	removeAll(t, filepath.Join(m.cfg.Dir, "state"))
 	if _, err := c.restart(m, nil); !errors.Is(err, ErrCorrupt) {
@@ -226,9 +218,7 @@ func TestADamagedMarkIsNoticed(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "x")
-	if err := m.Shard(1).Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c.snapshot(m)
 	c.stop("a")
 	mark := filepath.Join(m.cfg.Dir, "shard-1", "snapshots", markFile)
 	b, err := os.ReadFile(mark)

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/protocol"
 )
 
@@ -171,8 +172,7 @@ func (s *Shard) checkModeration(store machine.Reader) error {
 			return fmt.Errorf("the expiry of %s has the wrong position", m.name)
 		}
 	}
-	stored := 0
-	_ = store.Scan([]byte{keySanction}, []byte{keySanction + 1}, false, func(_, _ []byte) bool { stored++; return true })
+	stored := len(machinetest.Keys(store, keySanction))
 	if all != s.sanctions || all != stored || all > s.limits.allSanctions || timed != len(s.expiries) || len(s.moderated) > s.limits.moderated {
 		return fmt.Errorf("%d sanctions, %d counted, %d stored; %d of %d names end", all, s.sanctions, stored, timed, len(s.expiries))
 	}

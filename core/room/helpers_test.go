@@ -2,6 +2,7 @@ package room_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -61,11 +62,7 @@ func newReplica() *replica { return &replica{Shard: room.New(1)} }
 
 // apply applies sections, made by room.AppendSection, as one entry.
 func (r *replica) apply(timeMS int64, sections ...[]byte) (*room.Effects, error) {
-	var all []byte
-	for _, s := range sections {
-		all = append(all, s...)
-	}
-	return r.applyEntry(room.AppendEntry(nil, timeMS, all))
+	return r.applyEntry(room.AppendEntry(nil, timeMS, slices.Concat(sections...)))
 }
 
 func (r *replica) applyEntry(entry []byte) (*room.Effects, error) {

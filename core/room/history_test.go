@@ -1,26 +1,19 @@
 package room_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // blockKeys returns the keys of the stored blocks, sorted.
-func (r *replica) blockKeys() [][]byte {
-	var keys [][]byte
-	_ = r.store.Scan([]byte{'b'}, []byte{'c'}, false, func(k, _ []byte) bool {
-		keys = append(keys, bytes.Clone(k))
-		return true
-	})
-	return keys
-}
+func (r *replica) blockKeys() [][]byte { return machinetest.Keys(&r.store, 'b') }
 
 // threeBlocks returns a room with messages 1 to 6, two in each block.
 func threeBlocks() (*replica, room.Info) {

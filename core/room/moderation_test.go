@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -54,24 +55,18 @@ func TestNoReaderEverGetsWhatWasRetracted(t *testing.T) {
 			}
 		}
 	}
-	left := 0
-	_ = r.store.Scan([]byte{'t'}, []byte{'u'}, false, func(_, _ []byte) bool { left++; return true })
-	if left != 0 {
+	if left := len(machinetest.Keys(&r.store, 't')); left != 0 {
 		t.Fatalf("%d tombstones were not deleted with their blocks", left)
 	}
 }
 
 func TestAStoreWithoutATombstoneIsNotLoaded(t *testing.T) {
 	r := prepared()
-	var key []byte
-	_ = r.store.Scan([]byte{'t'}, []byte{'u'}, false, func(k, _ []byte) bool {
-		key = append(key, k...)
-		return false
-	})
-	if key == nil {
+	tombstones := machinetest.Keys(&r.store, 't')
+	if len(tombstones) == 0 {
 		t.Fatal("no tombstone is stored")
 	}
-	r.store.Delete(key)
+	r.store.Delete(tombstones[0])
 	if err := room.New(1).Load(&r.store); !errors.Is(err, room.ErrCorrupt) {
 		t.Fatalf("loaded: %v", err)
 	}

@@ -25,12 +25,7 @@ func TestEventsMoveWithTheirRooms(t *testing.T) {
 		moved.store.Set(k, v)
 		return true
 	})
-	if err := moved.Load(&moved.store); err != nil {
-		t.Fatal(err)
-	}
-	if err := moved.Check(&moved.store); err != nil {
-		t.Fatal(err)
-	}
+	moved.reload(t)
 	want := strings.NewReplacer("-1-0 ", "-5001-0 ", "-1-1 ", "-5001-1 ", "-1-2 ", "-5001-2 ", "@2", "@5002").Replace(r.events("w"))
 	if got := moved.events("w"); got != want || strings.Count(got, "\n") != 4 {
 		t.Errorf("got\n%swant\n%s", got, want)

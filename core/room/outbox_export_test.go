@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 )
 
 // checkOutbox compares the references and the users who are away with the store.
@@ -11,10 +12,7 @@ func (s *Shard) checkOutbox(store machine.Reader) error {
 	if len(s.sanctionChanges) > 0 {
 		return fmt.Errorf("%d changes of sanctions are left", len(s.sanctionChanges))
 	}
-	count := func(kind byte) (n int) {
-		_ = store.Scan([]byte{kind}, []byte{kind + 1}, false, func(_, _ []byte) bool { n++; return true })
-		return n
-	}
+	count := func(kind byte) int { return len(machinetest.Keys(store, kind)) }
 	o := s.outbox
 	if o == nil {
 		if n := count(keyEvent) + count(keyNumbers) + count(keyCursors) + count(keyWebhooks) + count(keyAway); n > 0 {

@@ -2,6 +2,7 @@ package room_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,12 +35,10 @@ func TestRandomLogs(t *testing.T) {
 		for n := range rapid.IntRange(5, 60).Draw(t, "entries") {
 			entry := g.entry()
 			if rapid.IntRange(0, 7).Draw(t, "restart") == 0 {
-				store := &b.store
 				if rapid.Bool().Draw(t, "snapshot") {
 					b.store = *a.store.Clone()
-					store = &b.store
 				}
-				if err := b.Load(store); err != nil {
+				if err := b.Load(&b.store); err != nil {
 					t.Fatalf("entry %d: load: %v", n, err)
 				}
 			}
@@ -123,12 +122,7 @@ func TestDeferredWrites(t *testing.T) {
 }
 
 func allReset(e *room.Effects) bool {
-	for _, s := range e.Sections {
-		if s.Reset == protocol.OK {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(e.Sections, func(s room.SectionResult) bool { return s.Reset == protocol.OK })
 }
 
 // generator creates entries that are similar to those of real edges. The edges number their commands, start new

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -59,9 +60,8 @@ func TestReactionsAreBounded(t *testing.T) {
 		r.must(int64(i+1)*6000, section(10+i, 1, 1, lease("e", 5000), react(fmt.Sprint("kind", i), 1, 1)))
 	}
 	r.wantHearts(t, "after many other kinds", protocol.MaxSeq)
-	edges := 0
-	if err := r.store.Scan([]byte("j"), []byte("k"), false, func(_, _ []byte) bool { edges++; return true }); err != nil || edges != 3 {
-		t.Errorf("%d edges are remembered, want 3: %v", edges, err)
+	if edges := len(machinetest.Keys(&r.store, 'j')); edges != 3 {
+		t.Errorf("%d edges are remembered, want 3", edges)
 	}
 }
 

@@ -70,8 +70,7 @@ func TestADamagedEventIsNotSkipped(t *testing.T) {
 	for i := range 3 {
 		r.must(1000, section(1, 1, uint64(2+i), publish("a", "u", fmt.Sprint(i), "hi")))
 	}
-	var keys [][]byte
-	_ = r.store.Scan([]byte{'b'}, []byte{'c'}, false, func(k, _ []byte) bool { keys = append(keys, append([]byte(nil), k...)); return true })
+	keys := r.blockKeys()
 	value, _, _ := r.store.Get(keys[1])
 	value[len(value)-1] ^= 1
 	r.store.Set(keys[1], value)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -177,10 +178,9 @@ func (p *player) run(lines []string) string {
 		return p.history(a)
 	case "rules":
 		out := ""
-		_ = p.store.Scan([]byte{'x'}, []byte{'y'}, false, func(k, _ []byte) bool {
+		for _, k := range machinetest.Keys(&p.store, 'x') {
 			out += fmt.Sprintf("%q\n", k)
-			return true
-		})
+		}
 		return cmp.Or(out, "none\n")
 	case "members":
 		users, next, total, countsOnly, ok := p.Members(a["room"], a["cursor"], int(a.number("limit")))
@@ -284,7 +284,7 @@ func (p *player) command(text string) []byte {
 		return moderate(m)
 	case "presence": // presence room=a sessions=3 users=u:1,v:2
 		st := &rpc.RoomPresence{Room: a["room"], Sessions: uint32(a.number("sessions")), Replace: a["replace"] != ""}
-		for _, u := range strings.FieldsFunc(a["users"], func(r rune) bool { return r == ',' }) {
+		for _, u := range split(a["users"]) {
 			id, n, _ := strings.Cut(u, ":")
 			sessions, _ := strconv.Atoi(n)
 			st.Users = append(st.Users, &rpc.UserPresence{User: id, Name: strings.ToUpper(id), Sessions: uint32(sessions)})
@@ -304,13 +304,11 @@ func (p *player) command(text string) []byte {
 			p.Sanctions = append(p.Sanctions, x)
 		}
 		return encode(&rpc.Command{Op: &rpc.Command_PatternSanctions{PatternSanctions: p}})
-	case "raise":
-		return raiseLevel(uint32(a.number("level")))
 	case "tick":
 		return tick()
 	case "term":
 		return term()
-	case "level":
+	case "raise":
 		return raiseLevel(uint32(a.number("level")))
 	case "webhook":
 		w := &rpc.Webhook{Name: a["name"], Url: "https://example.com", Off: a["off"]}

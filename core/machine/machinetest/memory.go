@@ -3,6 +3,8 @@ package machinetest
 import (
 	"bytes"
 	"slices"
+
+	"github.com/barrage-im/barrage/core/machine"
 )
 
 // Memory is a key space in memory, for tests and simulations. It is a Batch whose writes take effect at once, and the
@@ -105,3 +107,15 @@ func (m *Memory) Diff(other *Memory) []byte {
 
 // Same reports whether m and other have the same content.
 func (m *Memory) Same(other *Memory) bool { return m.Diff(other) == nil }
+
+// Keys returns the keys of r that begin with kind, in order. It panics if r returns an error.
+func Keys(r machine.Reader, kind byte) (keys [][]byte) {
+	err := r.Scan([]byte{kind}, []byte{kind + 1}, false, func(key, _ []byte) bool {
+		keys = append(keys, bytes.Clone(key))
+		return true
+	})
+	if err != nil {
+		panic(err)
+	}
+	return keys
+}
