@@ -142,6 +142,10 @@ func TestOneTransferAtATime(t *testing.T) {
 	if err := leader.Shard(1).Transfer(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}
+	if !leader.Shard(1).transfers.TryLock() {
+		t.Fatal("the transfer has returned, but the next one would be refused")
+	}
+	leader.Shard(1).transfers.Unlock()
 	<-changes
 	eventually(t, "another leader", func() bool { return c.leader(1) != leader })
 }

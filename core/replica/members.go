@@ -94,11 +94,11 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	// transfers is unlocked when Raft has finished, even if the caller has stopped waiting.
 	done := make(chan error, 1)
 	started := s.node.run(func(life context.Context) {
-		defer s.transfers.Unlock()
 		err := s.await(life, f)
 		if s.elected.Load() { // the transfer failed, so check whether Raft accepts entries again
 			s.transferSeen(s.probe(life))
 		}
+		s.transfers.Unlock() // before the answer, so that the caller can begin the next transfer
 		done <- err
 	})
 	if !started {
