@@ -45,7 +45,6 @@ func near(a, b time.Time) bool { return a.Sub(b).Abs() < 20*time.Second } // eno
 
 // A node cannot know how long its machine was down after a restart of the machine. It must ask the other nodes.
 func TestARestartedNodeAsksHowLateItIs(t *testing.T) {
-	skipIfShort(t)
 	c := startCluster(t, 3)
 	for _, n := range c.nodes {
 		eventually(t, "every node knows the time", func() bool { _, sure := n.ShardTime(1); return sure })

@@ -33,6 +33,7 @@ type cluster struct {
 	clock replica.Clock // for nodes that are started from now on
 
 	// For nodes that are added from now on.
+	heartbeat   time.Duration
 	understands uint32 // the level that they support; 0: that of this version
 	levelAfter  time.Duration
 	hold        string // the file that holds the level
@@ -47,13 +48,28 @@ type node struct {
 
 const shards = 2
 
+// startCluster starts n nodes. They elect quickly, so on a busy machine a leader may change at any time.
 func startCluster(t testing.TB, n int) *cluster {
 	t.Helper()
+	return startWithHeartbeat(t, n, 300*time.Millisecond)
+}
+
+// startSteadyCluster starts n nodes whose leaders stay even on a busy machine. Each election takes seconds.
+func startSteadyCluster(t testing.TB, n int) *cluster {
+	t.Helper()
+	return startWithHeartbeat(t, n, 2*time.Second)
+}
+
+func startWithHeartbeat(t testing.TB, n int, heartbeat time.Duration) *cluster {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
 	ca, err := pki.NewCA("test", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{t: t, ca: ca, dir: t.TempDir()}
+	c := &cluster{t: t, ca: ca, dir: t.TempDir(), heartbeat: heartbeat}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
 			if n.Core != nil {
@@ -78,7 +94,7 @@ func startFirstRelease(t testing.TB) (*cluster, *node) {
 func (c *cluster) config(i int) core.Config {
 	cfg := core.Default()
 	cfg.Node, cfg.Region, cfg.Data = fmt.Sprintf("n%d", i), fmt.Sprintf("r%d", i), filepath.Join(c.dir, fmt.Sprintf("n%d", i))
-	cfg.Listen, cfg.Shards, cfg.Heartbeat, cfg.Drain = "127.0.0.1:0", shards, 300*time.Millisecond, 3*time.Second
+	cfg.Listen, cfg.Shards, cfg.Heartbeat, cfg.Drain = "127.0.0.1:0", shards, c.heartbeat, 10*time.Second
 	cfg.Storage.Cache, cfg.LevelAfter, cfg.LevelHold = 4<<20, c.levelAfter, c.hold
 	if i == 1 {
 		cfg.Bootstrap = true
@@ -120,7 +136,7 @@ func (c *cluster) start(n *node) {
 
 func (c *cluster) ready(n *node) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 	if err := n.WaitReady(ctx); err != nil {
 		c.t.Fatal(err)
@@ -247,10 +263,3 @@ func (n *node) kill(t testing.TB) {
 }
 
 var eventually = await.True
-
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("several nodes, several elections")
-	}
-}

@@ -77,7 +77,7 @@ func TestOneNodePublishesAndFeeds(t *testing.T) {
 
 func TestPublishThroughAFollowerSurvivesTheLeader(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startSteadyCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
 	e := c.attach(follower, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
@@ -127,15 +127,10 @@ func TestSecondAttachFencesTheFirst(t *testing.T) {
 	first := c.attach(c.nodes[0], 7, 1)
 	_ = first.published()
 	second := c.attach(c.nodes[0], 7, 1)
-	second.generation = 1
-	second.mu.Lock()
-	second.unanswered = nil
-	second.again() // above the first one's generation
-	second.mu.Unlock()
 	if err := <-first.ended; !errors.Is(err, io.EOF) { // no error, because a service mesh would count an error against the node
 		t.Fatalf("first attach ended with %v", err)
 	}
-	_ = second.published()
+	_ = second.published() // after a reset, because the first attach has used generation 1
 	stranger := rpc.NewCoreClient(c.dial(c.nodes[0], "edge", "mallory"))
 	stream, err := stranger.Attach(t.Context())
 	if err != nil {
@@ -158,11 +153,12 @@ func TestAttachedEdgesAreInTheControlState(t *testing.T) {
 		return len(state.GetEdges())
 	}
 	eventually(t, "the edge is in the control state", func() bool { return edges() == 1 })
-	eventually(t, "the edge receives the new state", func() bool { e.mu.Lock(); defer e.mu.Unlock(); return e.states > 0 })
+	c.attach(c.nodes[0], 8, 1) // a change that cannot be in the first edge's welcome
+	eventually(t, "the edge receives the new state", func() bool { e.mu.Lock(); defer e.mu.Unlock(); return len(e.state.GetEdges()) == 2 })
 	if err := e.stream.CloseSend(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the edge has left the control state", func() bool { return edges() == 0 })
+	eventually(t, "the edge has left the control state", func() bool { return edges() == 1 })
 }
 
 // An edge that sends nothing must still receive heartbeats from its node.
@@ -211,7 +207,6 @@ func TestDeadlinesByATimeOfDayDecideNothing(t *testing.T) {
 
 func TestNothingAcknowledgedIsLostWhenAllNodesDieAtOnce(t *testing.T) {
 	t.Parallel()
-	skipIfShort(t)
 	c := startCluster(t, 3)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")

@@ -32,7 +32,6 @@ func (e *testEdge) disconnected() map[string]*rpc.Disconnect {
 
 func TestEveryEdgeHearsOfADisconnect(t *testing.T) {
 	t.Parallel()
-	skipIfShort(t)
 	c := startCluster(t, 3)
 	here, there := c.attach(c.nodes[0], 7, 1), c.attach(c.nodes[1], 8, 1)
 	core := rpc.NewCoreClient(c.dial(c.follows(0), pki.Edge, "e"))

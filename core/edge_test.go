@@ -31,9 +31,9 @@ type testEdge struct {
 	unanswered [][]byte // oldest first; unanswered[0] has ordinal next-len(unanswered)
 	results    []*rpc.Result
 	resets     int
-	states     int
-	time       int64 // the shard's time in the last results
-	beats      int   // empty answers, which are heartbeats
+	state      *rpc.ControlState // the newest one after the welcome
+	time       int64             // the shard's time in the last results
+	beats      int               // empty answers, which are heartbeats
 
 	disconnects []*rpc.Disconnect
 	pieces      int // in which they came
@@ -114,7 +114,7 @@ func (e *testEdge) receive() {
 		case nil:
 			e.beats++
 		case *rpc.AttachResponse_State:
-			e.states++
+			e.state = f.State
 		case *rpc.AttachResponse_Disconnects:
 			e.disconnects = append(e.disconnects, f.Disconnects.GetDisconnects()...)
 			e.pieces++
@@ -221,7 +221,7 @@ func (f *testFeed) next() *rpc.FeedResponse {
 		return m
 	case err := <-f.ended:
 		f.t.Fatalf("feed ended: %v", err)
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		f.t.Fatal("the feed sends nothing")
 	}
 	return nil

@@ -33,6 +33,7 @@ func TestWhatAUserWroteIsErasedInAllRooms(t *testing.T) {
 	for i, room := range []string{quiet, live, long} {
 		e.publish(room, "ann", fmt.Sprint("k", i), "hello")
 	}
+	_ = e.published()
 	erase := func(rooms string) (found []string) {
 		t.Helper()
 		req := &rpc.EraseUserRequest{User: "eve", Rooms: rooms, Reason: "on request"}
@@ -84,6 +85,7 @@ func TestErasingSearchesMoreRoomsThanOnePageHas(t *testing.T) {
 	}
 	last := roomOf(t, state, 1, "z")
 	e.publish(last, "eve", "k", "private")
+	_ = e.published()
 	var found []string
 	searched := 0
 	for req := (&rpc.EraseUserRequest{User: "eve"}); searched == 0 || req.Cursor != ""; {

@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -32,10 +33,15 @@ func (c *cluster) setWebhook(w *rpc.Webhook) {
 		res, err := op.SetWebhook(c.t.Context(), &rpc.PutWebhook{Webhook: w})
 		return err == nil && res.GetCode() == 0
 	})
-	reader := c.follow(c.leads(1), &rpc.FollowStart{Webhook: w.GetName(), Shard: 1})
-	if m, err := reader.Recv(); err != nil || m.GetAdmitted() == nil {
-		c.t.Fatalf("%v, %v", m, err)
-	}
+	var reader grpc.BidiStreamingClient[rpc.FollowRequest, rpc.FollowResponse]
+	await.Success(c.t, "the shard's leader knows the webhook", func() error {
+		reader = c.follow(c.leads(1), &rpc.FollowStart{Webhook: w.GetName(), Shard: 1})
+		m, err := reader.Recv()
+		if err == nil && m.GetAdmitted() == nil {
+			c.t.Fatalf("the first frame is %v", m)
+		}
+		return err
+	})
 	_ = reader.CloseSend()
 	for err := error(nil); err == nil; {
 		_, err = reader.Recv()
@@ -193,7 +199,7 @@ func TestNoEventIsLostWithTheLeader(t *testing.T) {
 
 func TestAReplaySurvivesTheLeader(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startSteadyCluster(t, 3)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: rpc.EventTypes(), ReplayMs: rpc.MaxEventAgeMS})
 	e := c.attach(c.follows(1), 7, 1)
 	lobby := roomOf(t, e.welcome.GetState(), 1, "lobby")
@@ -238,7 +244,7 @@ func TestAReplaySurvivesTheLeader(t *testing.T) {
 
 func TestOnlyTheLeaderServesEvents(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2)
+	c := startSteadyCluster(t, 2)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com"})
 	start := func(webhook string, shard, queue uint32) *rpc.FollowStart {
 		return &rpc.FollowStart{Webhook: webhook, Shard: shard, Queue: queue}

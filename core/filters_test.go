@@ -111,6 +111,7 @@ func TestABundleIsPushedFetchedAndRemoved(t *testing.T) {
 	for _, n := range c.nodes {
 		c.arrives(n, bundle)
 	}
+	eventually(t, "the follower has the set", func() bool { return len(c.status(follower).GetFilters()) > 0 })
 	sets := c.status(follower).GetFilters()
 	if digest := sha256.Sum256(bundle); len(sets) != 1 || sets[0].GetRooms() != "*" || !bytes.Equal(sets[0].GetStages()[0].GetDigest(), digest[:]) ||
 		sets[0].GetStages()[0].GetSize() != uint32(len(bundle)) {

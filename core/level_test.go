@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -68,9 +70,12 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 	first, second, third := c.add(), c.add(), c.add()
 	c.upgrade(first)
 	c.upgrade(second)
-	if out := c.command(first, "level"); out != "level 1; level 2 needs a newer version on n3\n" {
-		t.Errorf("core level printed %q", out)
-	}
+	await.Success(t, "core level names the node that is behind", func() error {
+		if out := c.command(first, "level"); out != "level 1; level 2 needs a newer version on n3\n" {
+			return fmt.Errorf("it printed %q", out)
+		}
+		return nil
+	})
 	c.command(first, "level", "hold", "a", "trial")
 	knows := func(n *node) func() bool {
 		return func() bool {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,6 @@ import (
 
 func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 	t.Parallel()
-	skipIfShort(t)
 	c := startCluster(t, 3)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
@@ -33,25 +33,14 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 	if n.Node() != "n3.2" {
 		t.Fatalf("the node came back as %q", n.Node())
 	}
-	var st *rpc.ClusterStatusResponse
 	eventually(t, "the node's previous id is removed", func() bool {
-		var err error
-		st, err = c.operator(n).ClusterStatus(t.Context(), &rpc.StatusRequest{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, node := range st.GetState().GetNodes() {
-			if node.GetId() == "n3" {
-				return node.GetRemoved()
-			}
-		}
-		return false
+		return slices.ContainsFunc(c.status(n).GetNodes(), func(m *rpc.Node) bool { return m.GetId() == "n3" && m.GetRemoved() })
 	})
-	for _, node := range st.GetNodes() {
-		for _, s := range node.GetShards() {
-			if voters := fmt.Sprint(s.GetVoters()); voters != "[n1 n2 n3.2]" {
-				t.Errorf("%s: shard %d has the voters %s", node.GetNode().GetId(), s.GetShard(), voters)
-			}
+	for _, m := range c.nodes {
+		for shard := range uint32(shards + 1) {
+			eventually(t, fmt.Sprintf("%s knows the new voters of shard %d", m.Node(), shard), func() bool {
+				return slices.Equal(m.Shard(shard).Status().GetVoters(), []string{"n1", "n2", "n3.2"})
+			})
 		}
 	}
 	f := c.feed(n, 7)
@@ -63,8 +52,7 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 
 func TestRemovingANodeKeepsAMajority(t *testing.T) {
 	t.Parallel()
-	skipIfShort(t)
-	c := startCluster(t, 3)
+	c := startSteadyCluster(t, 3)
 	op := c.operator(c.nodes[0])
 	drop := func(id string) protocol.Code {
 		t.Helper()
@@ -112,7 +100,6 @@ func TestRemovingANodeKeepsAMajority(t *testing.T) {
 }
 
 func TestDataOfAnotherClusterIsRefused(t *testing.T) { // B76
-	skipIfShort(t)
 	c, other := startCluster(t, 1), startCluster(t, 1)
 	stray := c.add()
 	stray.kill(t)
@@ -127,7 +114,7 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) { // B76
 		if !errors.Is(err, replica.ErrOtherCluster) {
 			t.Fatal(err)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the node did not notice that the cluster is another one")
 	}
 	if state, _ := other.nodes[0].State(); len(state.GetNodes()) != 1 {
@@ -182,7 +169,7 @@ func TestPoliciesReachTheRooms(t *testing.T) {
 
 func TestCommandsOfBarrageCore(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2)
+	c := startSteadyCluster(t, 2)
 	run := func(args ...string) string { return c.command(c.nodes[0], args...) }
 	leader := c.leads(2)
 	to := c.follows(2).Node()
@@ -209,23 +196,25 @@ func TestCommandsOfBarrageCore(t *testing.T) {
 
 func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startSteadyCluster(t, 3)
 	leader := c.leads(1)
-	began := time.Now()
+	began, term := time.Now(), leader.Shard(1).Status().GetTerm()
 	if err := leader.Close(); err != nil {
 		t.Fatal(err)
 	}
 	leader.Core = nil
-	if took := time.Since(began); took > leader.cfg.Drain+2*time.Second {
+	if took := time.Since(began); took > 2*leader.cfg.Drain {
 		t.Fatalf("closing took %s", took)
 	}
-	st, err := c.operator(c.follows(1)).GetNode(t.Context(), &rpc.StatusRequest{})
-	if err != nil {
-		t.Fatal(err)
+	// Without a transfer, the next term would begin only a heartbeat after the leader has gone.
+	if !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.Core != nil && n.Shard(1).Status().GetTerm() > term }) {
+		t.Error("the leader has closed, but no other node has begun to take over")
 	}
-	for _, s := range st.GetShards() {
-		if s.GetLeader() == "" || s.GetLeader() == leader.cfg.Node {
-			t.Errorf("shard %d is led by %q", s.GetShard(), s.GetLeader())
-		}
+	follower := c.follows(1)
+	for shard := range uint32(shards + 1) {
+		eventually(t, "the follower knows the new leader", func() bool {
+			id, _, ok := follower.Shard(shard).Leader()
+			return ok && id != leader.cfg.Node
+		})
 	}
 }

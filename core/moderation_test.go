@@ -158,10 +158,14 @@ func (c *cluster) checkModerated(n *node, room string) {
 
 func TestEdgesReceiveModeration(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1)
+	const muted = 30 * time.Second // longer than the test takes, and shorter than the lease of the edge's lane
+	var h hardware
+	c := startCluster(t, 0)
+	c.clock = h.clock("one")
+	c.add()
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
-	c.operate(c.nodes[0], &rpc.Moderate{Room: room, Action: "mute", User: "mallory", DurationMs: 2500})
+	c.operate(c.nodes[0], &rpc.Moderate{Room: room, Action: "mute", User: "mallory", DurationMs: uint64(muted.Milliseconds())})
 	c.operate(c.nodes[0], &rpc.Moderate{Room: room, Action: "slow", DurationMs: 3000})
 	e.publish(room, "ann", "k1", "one")
 	if r := e.last(); r.GetSlowModeMs() != 3000 {
@@ -185,6 +189,7 @@ func TestEdgesReceiveModeration(t *testing.T) {
 	awaitUpdate(func(u *rpc.RoomUpdate) bool {
 		return u.GetModeration().GetSlowModeMs() == 0 && u.GetPolicy() != nil && u.GetPolicy().GetSlowModeMs() == 0
 	})
+	h.fast.Add(int64(muted))
 	awaitUpdate(func(u *rpc.RoomUpdate) bool { return len(u.GetModeration().GetSanctions()) == 0 })
 	e.publish(room, "mallory", "k1", "I am back")
 	if r := e.last(); r.GetCode() != 0 || r.GetSlowModeMs() != 0 {

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -25,7 +26,7 @@ func TestASanctionForAllRoomsOfAPattern(t *testing.T) {
 	key := 0
 	code := func(room string) protocol.Code {
 		key++
-		e.publish(room, "eve", strings.Repeat("k", 2+key), "spam")
+		e.publish(room, "eve", fmt.Sprint("try", key), "spam")
 		return e.lastCode()
 	}
 	eventually(t, "eve is banned in the room", func() bool { return code(here) == protocol.Banned })

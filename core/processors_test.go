@@ -51,11 +51,11 @@ func TestTheProcessFollowsItsLoad(t *testing.T) {
 	single := func() bool { return runtime.GOMAXPROCS(0) == 1 }
 
 	await.True(t, "one processor when idle", single)
-	work <- struct{}{}
-	work <- struct{}{} // the first one has been handled
-	if single() {
-		t.Error("one processor for announced work")
-	}
+	await.True(t, "all processors for announced work", func() bool {
+		work <- struct{}{}
+		work <- struct{}{} // the first one has been handled
+		return !single()
+	})
 	await.True(t, "one processor after the work", single)
 	for range 64 { // they also queue on a machine that has no whole processor to give
 		running.Go(func() {

@@ -49,7 +49,7 @@ func TestAPurgeHoldsAfterTheLeaderIsLost(t *testing.T) {
 	}
 	check := func(n *node) {
 		t.Helper()
-		if got := brief(c.history(n, room, 8)); !slices.Equal(got, want) {
+		if got := brief(c.history(n, room, uint64(len(want)))); !slices.Equal(got, want) {
 			t.Errorf("%s has %q", n.cfg.Node, got)
 		}
 	}

@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -25,7 +27,6 @@ func (c *cluster) setRegion(n *node, name, state, expect string) *rpc.ControlRes
 // the region is active again.
 func TestLeadersLeaveARegion(t *testing.T) {
 	t.Parallel()
-	skipIfShort(t)
 	c := startCluster(t, 3)
 	all := []uint32{api.ControlShard, 1, 2}
 	leader := c.leads(1)
@@ -53,8 +54,9 @@ func TestLeadersLeaveARegion(t *testing.T) {
 		}
 	}
 	// If a leader is transferred to the region, it must leave again.
-	if res, err := c.operator(c.leads(1)).TransferLeader(t.Context(), &rpc.TransferLeaderRequest{Shard: 1, Node: leader.cfg.Node}); err != nil || res.GetCode() != 0 {
-		t.Fatalf("transfer: %v, %v", res, err)
-	}
+	await.Success(t, "transfer", func() error { // it fails if there is an election at the same time
+		res, err := c.operator(c.leads(1)).TransferLeader(t.Context(), &rpc.TransferLeaderRequest{Shard: 1, Node: leader.cfg.Node})
+		return cmp.Or(err, res.Err())
+	})
 	eventually(t, "the leader leaves the region again", func() bool { return c.leads(1) != leader })
 }

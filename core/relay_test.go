@@ -32,7 +32,6 @@ func (s *stallable) Write(b []byte) (int, error) {
 // break.
 func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
-	skipIfShort(t)
 	c := startCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
 	var stalled atomic.Bool

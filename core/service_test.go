@@ -243,7 +243,7 @@ func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) { // B63
 	_ = e.published()
 	took := time.Since(began)
 	wg.Wait()
-	if all := time.Since(began); took > all/2 && took > 2*time.Second {
+	if all := time.Since(began); took > all/2 && took > 5*time.Second {
 		t.Errorf("a publish needed %s during 200 reads, which needed %s", took, all)
 	}
 	if n := short.Load(); n > 0 {

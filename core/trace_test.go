@@ -46,7 +46,7 @@ func (c *cluster) spans(n *node, room string, seq uint64) (names []string) {
 // and an operator gets all spans from every node.
 func TestATracedMessageIsFollowedThroughTheCluster(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startSteadyCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
 	c.awaitLevel(rpc.Level)
 	e := c.attach(follower, 7, 1) // so that the proposal is relayed

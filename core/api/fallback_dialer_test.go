@@ -5,13 +5,17 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func TestTheDialerFallsBackToTheLastKnownAddress(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testFallback)
+}
+
+func testFallback(t *testing.T) {
 	const name, there = "core-eu-1-0.core.example.com:7000", "192.0.2.2:7000"
 	s := newState()
 	s.put(&rpc.ControlState{Version: 1, Nodes: []*rpc.Node{{Id: "core-eu-1-0.2", Address: name}}})

@@ -125,6 +125,7 @@ func TestEveryLeaderCountsOn(t *testing.T) {
 		return time.UnixMilli(ms)
 	}
 	start := time0()
+	started := time.Now()
 	led := map[string]bool{}
 	for len(led) < 3 {
 		leader := c.leader(1)
@@ -136,8 +137,9 @@ func TestEveryLeaderCountsOn(t *testing.T) {
 			}
 		}
 	}
-	if passed, real := time0().Sub(start), time.Since(began); passed < 0 || passed > real+time.Second || real-passed > 2*time.Second {
-		t.Errorf("the shard's time has advanced by %s, the real time by %s", passed, real)
+	least := time.Since(started)
+	if passed, most := time0().Sub(start), time.Since(began); passed < 0 || passed > most+time.Second || least-passed > 2*time.Second {
+		t.Errorf("the shard's time has advanced by %s, the real time by %s to %s", passed, least, most)
 	}
 }
 

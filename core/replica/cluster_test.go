@@ -104,6 +104,9 @@ type cluster struct {
 // patient is a heartbeat that keeps a leader in office even on a busy machine.
 const patient = 2 * time.Second
 
+// steadyLeader tunes a cluster for tests that cannot handle an unexpected election.
+func steadyLeader(cfg *Config) { cfg.Heartbeat = patient }
+
 type member struct {
 	*Node
 	cfg     Config
@@ -117,6 +120,9 @@ type member struct {
 }
 
 func newCluster(t testing.TB, tune func(*Config), shards ...uint32) *cluster {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
 	if len(shards) == 0 {
 		shards = []uint32{1}
 	}

@@ -153,6 +153,7 @@ func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Pointer[string]
 	c := three(t, func(cfg *Config) {
+		cfg.Heartbeat = patient
 		cfg.hooks.store = func() error {
 			if b := broken.Load(); b != nil && *b == cfg.Node {
 				return unix.EIO

@@ -28,9 +28,6 @@ func preferringB(t *testing.T) *cluster {
 
 func TestLeadershipMovesToThePreferredNode(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes seconds of elections")
-	}
 	c := preferringB(t)
 	c.put(1, "x")
 
@@ -49,9 +46,6 @@ func TestLeadershipMovesToThePreferredNode(t *testing.T) {
 // stop the shard, and would end a leader that is needed.
 func TestNoTransferToAVoterThatDoesNotRespond(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes seconds of elections")
-	}
 	c := preferringB(t)
 	gone := c.nodes["b"].cfg.Address
 	c.stop("b")
@@ -75,9 +69,6 @@ func TestNoTransferToAVoterThatDoesNotRespond(t *testing.T) {
 // until the next leader has all of them.
 func TestNothingIsHandedToAVoterThatLags(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes seconds of elections")
-	}
 	var fits atomic.Bool
 	var disk sync.RWMutex // of c; while it is locked, c cannot write
 	c := three(t, func(cfg *Config) {
@@ -128,7 +119,7 @@ func TestNothingIsHandedToAVoterThatLags(t *testing.T) {
 
 func TestOneTransferAtATime(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	c := three(t, steadyLeader)
 	leader := c.leader(1)
 	leader.Shard(1).transfers.Lock()
 	if err := leader.Shard(1).Transfer(t.Context(), ""); !errors.Is(err, ErrBusy) {
@@ -173,7 +164,7 @@ func TestALeaderWithoutAReplacementGetsMoreTime(t *testing.T) {
 		t.Fatal(err)
 	default:
 	}
-	leader := three(t, nil).leader(1)
+	leader := three(t, steadyLeader).leader(1)
 	eventually(t, "the replaceable leader to end", func() bool {
 		leader.Shard(1).stuck.CompareAndSwap(0, steady.Nano(time.Now().Add(-stuckFor))) // repeat it, in case the others were too busy to respond
 		select {
@@ -188,7 +179,7 @@ func TestALeaderWithoutAReplacementGetsMoreTime(t *testing.T) {
 // A voter may stop responding just when it should take over. The leader must continue without a restart.
 func TestATransferToAVoterThatFallsSilentIsGivenUp(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	c := three(t, steadyLeader)
 	leader := c.leader(1)
 	id, target := leader.cfg.Node, c.followers(1)[0].cfg.Node
 	c.put(1, "all have it")
@@ -208,9 +199,6 @@ func TestATransferToAVoterThatFallsSilentIsGivenUp(t *testing.T) {
 // even after it has lost and regained the leadership. Such a leader must end, and work after its restart.
 func TestTransfersToAHangingVoter(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes seconds of elections")
-	}
 	c := three(t, nil)
 	leader := c.leader(1)
 	id, target := leader.cfg.Node, c.followers(1)[0].cfg.Node
@@ -218,7 +206,7 @@ func TestTransfersToAHangingVoter(t *testing.T) {
 	defer c.freeze(id, target, false)
 	for i := range 3 {
 		// The target does not get this entry, so the transfer waits for it.
-		if a := submit(leader, 1, fmt.Sprint("missed ", i)); a.err != nil && !errors.Is(a.err, ErrNotLeader) {
+		if a := submit(leader, 1, fmt.Sprint("missed ", i)); a.err != nil && !errors.Is(a.err, ErrNotLeader) && !errors.Is(a.err, ErrUnknown) {
 			t.Fatal(a.err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

@@ -20,7 +20,7 @@ func value(t *testing.T, m prometheus.Metric) float64 {
 // leader. Alerts depend on both metrics.
 func TestMetricsCountUnreachablePeers(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	c := three(t, steadyLeader)
 	leader, lost := c.leader(1), c.followers(1)[0]
 	c.setCut(lost.cfg.Node, true)
 	eventually(t, "the leader to report an unreachable peer", func() bool { return value(t, leader.Shard(1).metrics.unreachable) == 1 })

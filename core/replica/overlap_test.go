@@ -12,9 +12,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
-// slowDisks lets a test hold the writes of one node.
+// slowDisks lets a test hold the writes of one node, or those of all others.
 type slowDisks struct {
 	node    atomic.Pointer[string]
+	others  bool
 	release chan struct{}
 	once    sync.Once
 }
@@ -23,7 +24,7 @@ func (d *slowDisks) tune(cfg *Config) {
 	cfg.Heartbeat = patient
 	id := cfg.Node
 	cfg.hooks.store = func() error {
-		if slow := d.node.Load(); slow != nil && *slow == id {
+		if slow := d.node.Load(); slow != nil && (*slow == id) != d.others {
 			<-d.release
 		}
 		return nil
@@ -77,7 +78,8 @@ func TestAnAnswerThatWasHeldForLongCountsOnlyIfTheFollowerConfirmsIt(t *testing.
 	t.Parallel()
 	for term, want := range map[uint64]error{1: nil, 2: errSuperseded} {
 		write := &overlappingWrite{first: 7, done: make(chan struct{})}
-		leader := transport{NetworkTransport: listenForRaft(t), logs: &guardedLog{}, beats: newBeats(time.Now(), minHeartbeat, nil)}
+		// With a heartbeat of 0, every wait counts as long, whenever the leader begins it.
+		leader := transport{NetworkTransport: listenForRaft(t), logs: &guardedLog{}, beats: newBeats(time.Now(), 0, nil)}
 		leader.logs.overlapping.Store(write)
 		follower := listenForRaft(t)
 		ended := make(chan error, 1)
@@ -87,7 +89,7 @@ func TestAnAnswerThatWasHeldForLongCountsOnlyIfTheFollowerConfirmsIt(t *testing.
 		}()
 		call := <-follower.Consumer()
 		call.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
-		time.AfterFunc(time.Second, func() { close(write.done) })
+		close(write.done)
 		select {
 		case err := <-ended:
 			t.Fatalf("Raft got the answer without a confirmation: %v", err)

@@ -2,12 +2,18 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // The distance of a majority decides whether an entry waits for the one in flight.
 func TestAnEntryWaitsForTheOneInFlightOnlyWhereAMajorityIsNear(t *testing.T) {
+	synctest.Test(t, testEntryWaits)
+}
+
+func testEntryWaits(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		commit      time.Duration
@@ -23,9 +29,8 @@ func TestAnEntryWaitsForTheOneInFlightOnlyWhereAMajorityIsNear(t *testing.T) {
 		if p.far() != (c.commit >= farCommit) {
 			t.Errorf("%s: far is %t", c.name, p.far())
 		}
-		p.inFlight, p.last = 1, time.Now().Add(time.Minute) // in the future, so that the test's own time does not matter
-		due := p.due() - time.Until(p.last)
-		if due < c.least || due > c.most+time.Millisecond {
+		p.inFlight, p.last = 1, time.Now()
+		if due := p.due(); due < c.least || due > c.most+time.Millisecond {
 			t.Errorf("%s: the next entry is due in %s; want %s to %s", c.name, due, c.least, c.most)
 		}
 		p.bytes = entryBytes
@@ -38,19 +43,22 @@ func TestAnEntryWaitsForTheOneInFlightOnlyWhereAMajorityIsNear(t *testing.T) {
 // Sections that wait for the entry in flight must be proposed soon after it is answered, even if no more sections
 // arrive. They must not wait for the later time at which they would have overtaken it.
 func TestAnAnswerBringsTheNextEntryForward(t *testing.T) {
+	synctest.Test(t, testAnswerBringsForward)
+}
+
+func testAnswerBringsForward(t *testing.T) {
 	p := newProposer(nil)
 	p.mu.Lock() // blocks the timer's function
 	defer p.mu.Unlock()
 	defer p.timer.Stop()
 	p.committed(2 * time.Millisecond)
-	later := time.Now().Add(time.Minute) // in the future, so that the test's own time does not matter
-	p.leading, p.busy, p.inFlight, p.last = true, true, 1, later
+	p.leading, p.busy, p.inFlight, p.last = true, true, 1, time.Now()
 	p.queue, p.bytes = []section{{bytes: make([]byte, busyBytes)}}, busyBytes
 	p.wakeIfReady()
 	if after := p.timerAt.Sub(p.last); after < batchDelayFar {
 		t.Fatalf("while an entry is in flight, the next one is due after %s; want %s or more", after, batchDelayFar)
 	}
-	p.inFlight, p.ended = 0, later
+	p.inFlight, p.ended = 0, time.Now()
 	p.wakeIfReady()
 	if after := p.timerAt.Sub(p.ended); after > gatherMax {
 		t.Errorf("after the entry in flight has ended, the next one is due in %s; want at most %s", after, gatherMax)
@@ -60,19 +68,19 @@ func TestAnAnswerBringsTheNextEntryForward(t *testing.T) {
 // The followers of an idle shard must learn about a commit much earlier than Raft would notify them.
 func TestFollowersAreNotifiedOfACommit(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	c := three(t, steadyLeader)
 	leader := c.leader(1)
+	var took []time.Duration
 	for i := range 5 {
 		c.put(1, fmt.Sprint(i))
-		put := time.Now()
-		want := leader.Shard(1).AppliedIndex()
-		for _, f := range c.followers(1) {
-			for f.Shard(1).AppliedIndex() < want {
-				if time.Since(put) > commitTimeout*9/10 {
-					t.Fatalf("%s has applied %d of %d entries after %s", f.cfg.Node, f.Shard(1).AppliedIndex(), want, time.Since(put))
-				}
-				time.Sleep(time.Millisecond)
-			}
+		put, want := time.Now(), leader.Shard(1).AppliedIndex()
+		for _, m := range c.nodes {
+			eventually(t, m.cfg.Node+" to apply the entry", func() bool { return m.Shard(1).AppliedIndex() >= want })
 		}
+		took = append(took, time.Since(put))
+	}
+	// The median, because a busy machine may delay any one round.
+	if slices.Sort(took); took[len(took)/2] > commitTimeout*9/10 {
+		t.Errorf("all followers had applied the entries after %v", took)
 	}
 }

@@ -63,7 +63,7 @@ func TestDoneIsCalledInTheOrderOfSubmit(t *testing.T) {
 
 func TestFollowerRefusesAtOnce(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	c := three(t, steadyLeader)
 	f := c.followers(1)[0]
 	if got := submit(f, 1, "x"); !errors.Is(got.err, ErrNotLeader) {
 		t.Fatalf("got %v, want ErrNotLeader", got.err)
@@ -184,7 +184,7 @@ func TestNewNodeCatchesUpBySnapshotAfterTruncation(t *testing.T) {
 
 func TestMembership(t *testing.T) {
 	t.Parallel()
-	c := three(t, func(cfg *Config) { cfg.Heartbeat = patient })
+	c := three(t, steadyLeader)
 	d := c.must(c.open("d", "", nil))
 	leader := c.leader(1)
 	ctx := t.Context()
@@ -216,20 +216,19 @@ func TestMembership(t *testing.T) {
 // latency.
 func TestEntriesAreProposedWhileOthersAreInFlight(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	disks := &slowDisks{others: true, release: make(chan struct{})} // heartbeats go on, so the leader stays
+	defer disks.free()
+	c := three(t, disks.tune)
 	leader := c.leader(1)
-	from := leader.cfg.Node
-	for _, f := range c.followers(1) {
-		c.freeze(from, f.cfg.Node, true)
-		defer c.freeze(from, f.cfg.Node, false)
-	}
+	disks.node.Store(&leader.cfg.Node)
+
 	s := leader.Shard(1)
-	before := s.raft.LastIndex()
+	before, applied := s.raft.LastIndex(), count(leader, 1)
 	for i := range 3 {
 		s.Submit(tallySection(fmt.Sprint(i)), func(int, any, error) {})
 		eventually(t, fmt.Sprint("entry ", i, " in the log"), func() bool { return s.raft.LastIndex() > before+uint64(i) })
 	}
-	if got := count(leader, 1); got > 1 {
+	if got := count(leader, 1) - applied; got > 0 {
 		t.Fatalf("%d sections were applied without a majority", got)
 	}
 }
@@ -238,7 +237,7 @@ func TestEntriesAreProposedWhileOthersAreInFlight(t *testing.T) {
 // next message, after one to two commitTimeouts.
 func TestFollowersApplyACommitAtOnce(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	c := three(t, steadyLeader)
 	f, leader := c.followers(1)[0], c.leader(1)
 	type moment struct {
 		index uint64
@@ -268,7 +267,7 @@ func TestFollowersApplyACommitAtOnce(t *testing.T) {
 	}
 	slices.Sort(delays)
 	t.Logf("a follower applies %s after the leader (median; worst %s)", delays[len(delays)/2], delays[len(delays)-1])
-	if d := delays[len(delays)/2]; d > 40*time.Millisecond {
+	if d := delays[len(delays)/2]; d > commitTimeout/4 {
 		t.Fatalf("a follower applies %s after the leader", d)
 	}
 }

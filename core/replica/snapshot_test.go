@@ -126,9 +126,6 @@ var errCrash = errors.New("crash")
 func TestInstallingASnapshotSurvivesACrashAtEveryStep(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"chunk", "loaded", "switched", "marked"} {
-		if testing.Short() && step != "switched" {
-			continue
-		}
 		t.Run(step, func(t *testing.T) {
 			t.Parallel()
 			c, a := one(t, func(cfg *Config) { cfg.TrailingEntries = 5 })
