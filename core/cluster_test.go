@@ -128,7 +128,7 @@ func (c *cluster) start(n *node) {
 	}
 	n.registry = prometheus.NewRegistry()
 	opts := core.Options{Credentials: c.credentials(pki.Core, n.cfg.Node), Listener: ln, Log: log, Clock: c.clock, Registry: n.registry}
-	n.Core, err = core.Start(c.t.Context(), n.cfg, opts.Understanding(n.understands))
+	n.Core, err = core.Start(c.t.Context(), n.cfg, opts.WithLevel(n.understands))
 	if err != nil {
 		c.t.Fatal(err)
 	}

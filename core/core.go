@@ -104,10 +104,10 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 		case <-ctx.Done():
 			status.SetReady("core", errors.New("stopping"))
 			log.Info("stopping")
-			hurried := make(chan error, 1)
-			go func() { hurried <- c.Close() }()
+			closed := make(chan error, 1)
+			go func() { closed <- c.Close() }()
 			select {
-			case err := <-hurried:
+			case err := <-closed:
 				return err
 			case <-ops.Hurry(ctx):
 				return errors.New("second signal received: stopped without transferring leadership")
@@ -268,7 +268,8 @@ func (c *Core) becomeMember(ctx context.Context) {
 	c.log.Info("this node is a member of the cluster", "cluster", c.member.Cluster)
 }
 
-// pause waits for most, or until this node is a member. It returns false when the node closes.
+// pause waits until the time most has passed, or until this node is a member. It returns false when the node
+// closes.
 func (c *Core) pause(ctx context.Context, most time.Duration) bool {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()

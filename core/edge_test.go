@@ -36,7 +36,7 @@ type testEdge struct {
 	beats      int               // empty answers, which are heartbeats
 
 	disconnects []*rpc.Disconnect
-	pieces      int // in which they came
+	pieces      int // number of frames in which the disconnects came
 }
 
 func (c *cluster) attach(n *node, incarnation uint64, shard uint32) *testEdge {

@@ -19,7 +19,7 @@ func TestWhatAUserWroteIsErasedInAllRooms(t *testing.T) {
 	state := e.welcome.GetState()
 	live, lobby, quiet := roomOf(t, state, 1, "live"), roomOf(t, state, 1, "lobby"), roomOf(t, state, 1, "quiet")
 	long := "long-" + strings.Repeat("x", protocol.MaxRoomName-7)
-	for i := 0; ; i++ { // its feed's name does not contain the room's
+	for i := 0; ; i++ { // the name of its moderation feed does not contain the room's name
 		if s, ok := rpc.ShardOf(state, fmt.Sprint(long, i)); ok && s == 1 {
 			if s, ok = rpc.ShardOf(state, protocol.FeedRoom(fmt.Sprint(long, i))); ok && s == 1 {
 				long = fmt.Sprint(long, i)

@@ -2,8 +2,8 @@ package core
 
 import "github.com/barrage-im/barrage/core/replica"
 
-// Understanding returns o for a node whose version supports only a level.
-func (o Options) Understanding(level uint32) Options {
+// WithLevel returns o for a node whose version supports no level above the given one.
+func (o Options) WithLevel(level uint32) Options {
 	o.level = level
 	return o
 }

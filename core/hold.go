@@ -12,8 +12,8 @@ import (
 // maxHold bounds how much of the file is read, in bytes: it should be one line of text.
 const maxHold = 256
 
-// heldBy returns the reason why a file holds the level of the cluster, or "" if it does not. A file that cannot be
-// read holds the level, because the way back may still be needed.
+// heldBy returns the text of the file level_hold: the reason why the level of the cluster must not rise, or "" if it
+// may. A file that cannot be read holds the level, because operators may still need to go back to the old version.
 func heldBy(name string) string {
 	if name == "" {
 		return ""

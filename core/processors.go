@@ -10,14 +10,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// When a node changes between one processor and all of them.
+// These values decide when a node changes between one processor and all of them.
 const (
 	loadEvery = 500 * time.Millisecond
 	// Above highUse of a processor, a node takes all. Below lowUse it returns to one.
 	highUse = 0.75
 	lowUse  = 0.6
-	// A node also takes all if more than lateShare of its goroutines have waited lateWait to run. That happens at
-	// little use when they block on the disk.
+	// A node also takes all if more than lateShare of its goroutines have waited lateWait to run. That can happen at
+	// low processor use, when goroutines block on the disk.
 	lateWait  = 4 * time.Millisecond
 	lateShare = 0.25
 	// lateSamples is the smallest number of waits from which a share is calculated.
@@ -55,8 +55,8 @@ func (g *governor) check(l load) {
 // expectWork takes all processors for at least one whole interval.
 func (g *governor) expectWork() { g.single, g.hold = false, max(g.hold, 1) }
 
-// governProcessors adapts the process's number of processors to its load until ctx ends. work announces a long
-// calculation, for which messages should not wait. An operator who sets GOMAXPROCS keeps that number.
+// governProcessors adapts the process's number of processors to its load until ctx ends. The store sends on work
+// when it begins a long calculation, which must not delay messages. If GOMAXPROCS is set, the number is not changed.
 func governProcessors(ctx context.Context, work <-chan struct{}) {
 	var meter loadMeter
 	if meter.read(); meter.cpu == 0 || os.Getenv("GOMAXPROCS") != "" { // 0: this system does not report the load

@@ -16,7 +16,7 @@ import (
 )
 
 // Renew creates a new cluster from the data of one node, and returns the IDs of the cluster and the node. All rooms
-// get new epochs, so that clients do not take a room for the one that they knew.
+// get new epochs, so that clients do not continue from positions in the old cluster.
 func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) {
 	b, err := os.ReadFile(filepath.Join(from, memberFile))
 	if err != nil {
@@ -31,25 +31,25 @@ func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) 
 	}
 	m.Cluster = rand.Text()
 	// The directory gets its final name only when it is complete, so that no node can start with an incomplete one.
-	making := filepath.Clean(to) + ".new"
-	if err := os.RemoveAll(making); err != nil {
+	partial := filepath.Clean(to) + ".new"
+	if err := os.RemoveAll(partial); err != nil {
 		return "", "", err
 	}
 	cfg := replica.Config{Node: m.Node, Dir: from, Shards: m.all(), Machine: api.NewMachine, Codec: api.NewCodec}
-	err = replica.Renew(cfg, making, log, func(shard uint32, by uint64, key, value []byte) (k, v []byte, err error) {
+	err = replica.Renew(cfg, partial, log, func(shard uint32, by uint64, key, value []byte) (k, v []byte, err error) {
 		if shard == api.ControlShard {
 			return control.Move(key, value, m.Cluster)
 		}
 		return room.Move(key, value, by)
 	})
 	if err == nil {
-		err = m.write(filepath.Join(making, memberFile))
+		err = m.write(filepath.Join(partial, memberFile))
 	}
 	if err == nil {
-		err = os.Rename(making, to)
+		err = os.Rename(partial, to)
 	}
 	if err != nil {
-		return "", "", errors.Join(err, os.RemoveAll(making))
+		return "", "", errors.Join(err, os.RemoveAll(partial))
 	}
 	return m.Cluster, m.Node, nil
 }

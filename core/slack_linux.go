@@ -6,7 +6,7 @@ import (
 )
 
 // timerSlack is how late the kernel may end a thread's sleep. Go's monitor thread sleeps for 20 µs at a time during
-// every sync; with the kernel's own 50 µs, that takes an eighth of a node's processor time.
+// every sync. With the default slack of 50 µs, its wake-ups take an eighth of a node's processor time.
 const timerSlack = 300 * time.Microsecond
 
 // relaxTimers sets timerSlack. It stops the process until every thread has answered, so call it before a thread can

@@ -71,7 +71,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	moved := changed // nil until stateEvery has passed since the last state was sent
 	pause := time.NewTimer(stateEvery)
 	defer pause.Stop()
-	told := disconnectCursor{moved: ready}
+	sent := disconnectCursor{moved: ready}
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
 	for err == nil {
@@ -87,8 +87,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			pause.Reset(stateEvery)
 		case <-pause.C:
 			moved = changed
-		case <-told.moved:
-			err = s.sendDisconnects(stream, &told)
+		case <-sent.moved:
+			err = s.sendDisconnects(stream, &sent)
 		case h := <-e.hellos:
 			lease.renew(h)
 		case <-e.fenced:

@@ -33,7 +33,7 @@ func (s *Server) followClocks() {
 	for {
 		voters, ahead := s.askClocks()
 		if len(ahead) > 0 {
-			off := -middle(append(ahead, 0))
+			off := -median(append(ahead, 0))
 			s.clockAhead.Store(&off)
 			s.metrics.clockAhead.Set(off.Seconds())
 		} else {
@@ -133,8 +133,7 @@ func (s *Server) askClock(ctx context.Context, n *rpc.Node) (ahead time.Duration
 	return time.UnixMicro(res.GetDayUs()).Sub(day.Add(-took / 2)), nil
 }
 
-// middle returns the median.
-func middle(of []time.Duration) time.Duration {
+func median(of []time.Duration) time.Duration {
 	of = slices.Sorted(slices.Values(of))
 	return (of[(len(of)-1)/2] + of[len(of)/2]) / 2
 }
@@ -167,7 +166,7 @@ func majority(ahead []time.Duration, voters int) (time.Duration, bool) {
 	sorted, need := slices.Sorted(slices.Values(ahead)), voters/2+1
 	for i := 0; i+need <= len(sorted); i++ {
 		if group := sorted[i : i+need]; group[need-1]-group[0] <= clockAgree {
-			return middle(group), true
+			return median(group), true
 		}
 	}
 	return 0, false

@@ -50,19 +50,19 @@ type disconnectCursor struct {
 
 // sendDisconnects sends the next disconnects to an edge, at most maxDisconnects of them, so that answers to publishes
 // do not wait for long.
-func (s *Server) sendDisconnects(stream rpc.Core_AttachServer, told *disconnectCursor) error {
-	told.moved = s.disconnects.next() // before the read, so that none is missed
+func (s *Server) sendDisconnects(stream rpc.Core_AttachServer, sent *disconnectCursor) error {
+	sent.moved = s.disconnects.next() // before the read, so that none is missed
 	out := &rpc.Disconnects{}
 	s.viewControl(func(c *control.Control) {
-		out.TimeMs, out.Disconnects = c.Time(), c.Disconnects(told.version, maxDisconnects)
+		out.TimeMs, out.Disconnects = c.Time(), c.Disconnects(sent.version, maxDisconnects)
 	})
 	n := len(out.Disconnects)
 	if n == 0 {
 		return nil
 	}
-	told.version = out.Disconnects[n-1].GetVersion()
+	sent.version = out.Disconnects[n-1].GetVersion()
 	if n == maxDisconnects {
-		told.moved = ready
+		sent.moved = ready
 	}
 	return stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: out}})
 }

@@ -23,7 +23,7 @@ func (s *Server) followShard(shard *replica.Shard) {
 		} else {
 			s.resetStale(shard)
 			s.syncTables(shard)
-			s.bringLevel(shard)
+			s.raiseShardLevel(shard)
 			s.logDelivered(shard)
 		}
 		select {

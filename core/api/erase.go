@@ -20,8 +20,8 @@ import (
 // eraseFor is how long one call of EraseUser searches rooms. It leaves enough of callTimeout for the last purge.
 const eraseFor = callTimeout / 4
 
-// EraseUser purges what a user has written in all rooms that match a pattern. It searches the rooms' histories, so that
-// rooms where the user never wrote get no message about it.
+// EraseUser purges what a user has written in all rooms that match a pattern, and in their moderation feeds. It
+// searches the rooms' histories, so that rooms where the user never wrote get no message about it.
 func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserRequest) (*rpc.EraseUserResponse, error) {
 	s, pattern := o.s, cmp.Or(req.GetRooms(), "*")
 	if err := rpc.CheckModerate(&rpc.Moderate{Room: "any", Action: protocol.Purge, User: req.GetUser(), Reason: req.GetReason()}); err != nil {
@@ -34,15 +34,16 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 	}
 	out := &rpc.EraseUserResponse{Cursor: req.GetCursor()}
 	names := s.roomsAfter(req.GetCursor(), func(name string) bool {
-		of, feed := protocol.FeedOf(name)
-		return protocol.MatchPattern(pattern, name) || feed && protocol.MatchPattern(pattern, of)
+		about, isModFeed := protocol.FeedOf(name)
+		return protocol.MatchPattern(pattern, name) || isModFeed && protocol.MatchPattern(pattern, about)
 	})
 	lastPage := len(names) < maxRoomPage
 	for began := time.Now(); len(names) > 0 && (out.Searched == 0 || time.Since(began) < eraseFor); names = names[1:] {
 		targets := names[:1:1]
-		if feed := protocol.FeedRoom(names[0]); !protocol.IsFeed(names[0]) {
-			if _, ok := protocol.FeedOf(feed); !ok { // the feed's name does not contain the room's
-				targets = append(targets, feed)
+		if modFeed := protocol.FeedRoom(names[0]); !protocol.IsFeed(names[0]) {
+			// The name of a long room's moderation feed does not contain the room's name, so the pattern misses it.
+			if _, ok := protocol.FeedOf(modFeed); !ok {
+				targets = append(targets, modFeed)
 			}
 		}
 		for _, name := range targets {
@@ -91,7 +92,7 @@ func (o operatorService) eraseIn(ctx context.Context, name string, req *rpc.Eras
 		return false, nil, err
 	}
 	switch code := protocol.Code(res.GetResult().GetCode()); code {
-	case protocol.OK: // a duplicate if this replica did not have the last purge yet
+	case protocol.OK: // it is a duplicate if the leader has a purge that this replica does not have yet
 		return !res.GetResult().GetDuplicate(), nil, nil
 	case protocol.NotFound:
 		return false, nil, nil

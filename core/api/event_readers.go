@@ -34,7 +34,7 @@ type eventReader struct {
 	evicted chan struct{} // closed when another stream replaces this one
 	ended   chan struct{} // closed when this one has ended
 
-	unanswered time.Time // since when events are sent and nothing is acknowledged; zero: nothing is open
+	unanswered time.Time // since when events are sent and nothing is acknowledged; zero: all are acknowledged
 }
 
 func newEventReaders() *eventReaders {
@@ -44,8 +44,8 @@ func newEventReaders() *eventReaders {
 }
 
 // admit waits until no other stream reads the queue for this webhook, or until that one has acknowledged nothing for
-// takeOverAfter although it has events. given is closed when waiting is pointless.
-func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string, given <-chan struct{}) (*eventReader, error) {
+// takeOverAfter although it has events. It returns no reader and no error when leaderChanged is closed.
+func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string, leaderChanged <-chan struct{}) (*eventReader, error) {
 	for {
 		r, other, wait := e.tryAdmit(at, webhook, time.Now())
 		if r != nil {
@@ -54,7 +54,7 @@ func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string,
 		select {
 		case <-other.ended:
 		case <-time.After(wait):
-		case <-given:
+		case <-leaderChanged:
 			return nil, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -94,12 +94,12 @@ func (e *eventReaders) leave(at eventQueue, webhook string, r *eventReader) {
 	close(r.ended)
 }
 
-// open records whether a reader has sent events that are not acknowledged. Every call restarts the timeout.
-func (e *eventReaders) open(r *eventReader, open bool) {
+// setUnanswered records whether a reader has sent events that are not acknowledged. Every call restarts the timeout.
+func (e *eventReaders) setUnanswered(r *eventReader, unanswered bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r.unanswered = time.Time{}
-	if open {
+	if unanswered {
 		r.unanswered = time.Now()
 	}
 }

@@ -31,9 +31,9 @@ func TestOneReaderForEachWebhookAndQueue(t *testing.T) {
 		if len(waiting) > 0 {
 			t.Fatal("two readers at the same time")
 		}
-		e.open(first, true)
+		e.setUnanswered(first, true)
 		time.Sleep(takeOverAfter - time.Second)
-		e.open(first, true) // it has acknowledged some of its events
+		e.setUnanswered(first, true) // it has acknowledged some of its events
 		time.Sleep(takeOverAfter - time.Second)
 		synctest.Wait()
 		if len(waiting) > 0 {
@@ -67,9 +67,9 @@ func TestAWaitingReaderCanLeave(t *testing.T) {
 	if _, err := e.admit(ctx, at, "a", nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("the stream has ended: %v", err)
 	}
-	given := make(chan struct{})
-	close(given)
-	if r, err := e.admit(t.Context(), at, "a", given); r != nil || err != nil {
+	leaderChanged := make(chan struct{})
+	close(leaderChanged)
+	if r, err := e.admit(t.Context(), at, "a", leaderChanged); r != nil || err != nil {
 		t.Errorf("the node no longer leads the shard: %v, %v", r, err)
 	}
 }

@@ -20,7 +20,7 @@ func (e eventsService) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc
 		return nil, status.Errorf(codes.InvalidArgument, "a replay goes back at most %.0f hours", rpc.MaxEventAge.Hours())
 	}
 	// A shard that has a webhook is at a level at which all replicas know the command.
-	f := &follower{s: e.s, shard: shard, webhook: req.GetWebhook(), at: eventQueue{shard: req.GetShard()}}
+	f := &eventStream{s: e.s, shard: shard, webhook: req.GetWebhook(), at: eventQueue{shard: req.GetShard()}}
 	if err := f.awaitWebhook(ctx); err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func (e eventsService) Follow(stream rpc.Events_FollowServer) error {
 	case <-s.ctx.Done():
 		return errClosing
 	}
-	f := &follower{s: s, stream: stream, acks: acks, broken: broken, webhook: start.GetWebhook(), at: eventQueue{start.GetShard(), start.GetQueue()}}
+	f := &eventStream{s: s, stream: stream, acks: acks, broken: broken, webhook: start.GetWebhook(), at: eventQueue{start.GetShard(), start.GetQueue()}}
 	if f.shard = s.roomShard(start.GetShard()); f.shard == nil || start.GetQueue() >= rpc.EventQueues {
 		return status.Errorf(codes.InvalidArgument, "there is no queue %d of a shard %d with rooms; a shard has queues 0 to %d", start.GetQueue(), start.GetShard(), rpc.EventQueues-1)
 	}
@@ -78,8 +78,8 @@ func receiveAcks(ctx context.Context, recv func() (*rpc.FollowRequest, error), s
 	}
 }
 
-// follower is one call of Follow.
-type follower struct {
+// An eventStream is one call of Follow.
+type eventStream struct {
 	s       *Server
 	stream  rpc.Events_FollowServer
 	shard   *replica.Shard
@@ -96,7 +96,7 @@ type follower struct {
 	last    uint64            // the highest cursor that was sent
 }
 
-func (f *follower) run(ctx context.Context) error {
+func (f *eventStream) run(ctx context.Context) error {
 	moved := f.shard.LeaderChanges()
 	switch err := f.shard.Verify(ctx); {
 	case errors.Is(err, replica.ErrNotLeader):
@@ -134,7 +134,7 @@ func (f *follower) run(ctx context.Context) error {
 var errReplayed = errors.New("the webhook's cursors were moved back")
 
 // hook returns the webhook as the shard has it; nil: it is off, or was removed.
-func (f *follower) hook() (w *rpc.Webhook, cursor, replays uint64) {
+func (f *eventStream) hook() (w *rpc.Webhook, cursor, replays uint64) {
 	viewRooms(f.shard, func(rooms *room.Shard) {
 		w, cursor = rooms.Webhook(f.webhook, f.at.queue)
 		replays = rooms.Replays(f.webhook)
@@ -143,7 +143,7 @@ func (f *follower) hook() (w *rpc.Webhook, cursor, replays uint64) {
 }
 
 // awaitWebhook waits until the shard has the webhook, which may be a moment after control has it.
-func (f *follower) awaitWebhook(ctx context.Context) error {
+func (f *eventStream) awaitWebhook(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	for {
@@ -162,12 +162,12 @@ func (f *follower) awaitWebhook(ctx context.Context) error {
 	}
 }
 
-func (f *follower) gone() error {
+func (f *eventStream) gone() error {
 	return status.Errorf(codes.NotFound, "there is no webhook %.80q, or it is off", f.webhook)
 }
 
 // follow sends events until the stream ends.
-func (f *follower) follow(ctx context.Context, moved <-chan struct{}) error {
+func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 	more := true // whether there may be unread references
 	for {
 		for {
@@ -206,7 +206,7 @@ func (f *follower) follow(ctx context.Context, moved <-chan struct{}) error {
 }
 
 // readMore reads the next references. more is false if there were none.
-func (f *follower) readMore(ctx context.Context) (more bool, err error) {
+func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	w, _, replays := f.hook()
 	if w == nil {
 		return false, f.gone()
@@ -237,11 +237,11 @@ func (f *follower) readMore(ctx context.Context) (more bool, err error) {
 }
 
 // send sends the events that were read, up to the limit of unacknowledged ones.
-func (f *follower) send() error {
+func (f *eventStream) send() error {
 	for len(f.pending) > 0 && len(f.sent) < maxOpenEvents {
 		b := f.pending[0]
 		if len(f.sent) == 0 {
-			f.s.events.open(f.reader, true)
+			f.s.events.setUnanswered(f.reader, true)
 		}
 		f.pending, f.sent, f.last = f.pending[1:], append(f.sent, b.GetCursor()), b.GetCursor()
 		if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Events{Events: b}}); err != nil {
@@ -252,16 +252,16 @@ func (f *follower) send() error {
 	return nil
 }
 
-func (f *follower) acknowledge(cursor uint64) {
+func (f *eventStream) acknowledge(cursor uint64) {
 	f.sent = slices.DeleteFunc(f.sent, func(c uint64) bool { return c <= cursor })
 	f.s.events.receive(f.at, f.round, cursor)
-	f.s.events.open(f.reader, len(f.sent) > 0)
+	f.s.events.setUnanswered(f.reader, len(f.sent) > 0)
 	f.settle()
 }
 
 // settle records that the webhook has received everything that was read, if all of it is acknowledged. That moves the
 // cursor past references that the webhook does not want.
-func (f *follower) settle() {
+func (f *eventStream) settle() {
 	if len(f.pending) == 0 && len(f.sent) == 0 {
 		f.s.events.receive(f.at, f.round, f.read)
 	}

@@ -26,14 +26,14 @@ type cursor struct {
 	room  string
 
 	// Owned by the feed's sender.
-	ask       rpc.Subscribe // the edge's request
-	answered  bool          // whether Subscribed was sent for epoch
-	early     bool          // subscribed before the room existed: send all messages
-	life      life          // whether the epoch in ask belongs to this cluster
-	lifeAsked time.Time     // when life was first needed
-	updated   time.Time     // when the last update was sent
-	heldUntil time.Time     // do not send an update before this time
-	corrupt   int           // consecutive reads that found damaged records
+	ask         rpc.Subscribe // the edge's request
+	answered    bool          // whether Subscribed was sent for epoch
+	early       bool          // subscribed before the room existed: send all messages
+	origin      origin        // whether the epoch in ask belongs to this cluster
+	originAsked time.Time     // when origin was first needed
+	updated     time.Time     // when the last update was sent
+	heldUntil   time.Time     // do not send an update before this time
+	corrupt     int           // consecutive reads that found damaged records
 
 	// Guarded by tails.mu. The sender writes epoch and next, the tail cache writes update.
 	epoch  uint64
@@ -282,13 +282,13 @@ func (w *feedWriter) serve(ctx context.Context, c *cursor) (again, hold bool, er
 		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
 	}
 	info, exists, index := w.roomInfo(c)
-	if !c.answered && c.ask.Epoch > index && c.life == lifeUnknown {
-		if c.life = w.s.lifeOf(c); c.life == lifeUnknown { //nolint:contextcheck // the request is for all feeds, so it must not end with this one
+	if !c.answered && c.ask.Epoch > index && c.origin == originUnknown {
+		if c.origin = w.s.originOf(c); c.origin == originUnknown { //nolint:contextcheck // the request is for all feeds, so it must not end with this one
 			c.heldUntil = time.Now().Add(updateEvery)
 			return false, true, nil
 		}
 	}
-	other := c.life == lifeOther
+	other := c.origin == otherCluster
 	switch {
 	case c.answered && (!exists || info.Epoch != c.epoch):
 		// The room was dropped. If it was created again, it is a new room, and all of its messages are new.

@@ -106,9 +106,9 @@ func (p *pushed) check() error {
 // push proposes the bundle to control, unless a set already uses it, and then the set.
 func (s *Server) push(ctx context.Context, p *pushed) *rpc.ControlResult {
 	by := actor(ctx)
-	named := false
-	s.viewControl(func(c *control.Control) { _, _, named = c.Bundle(p.put.Stage.Digest) })
-	for at := 0; at < len(p.data) && !named; at += control.MaxChunk {
+	used := false
+	s.viewControl(func(c *control.Control) { _, _, used = c.Bundle(p.put.Stage.Digest) })
+	for at := 0; at < len(p.data) && !used; at += control.MaxChunk {
 		res := s.proposeUntilKnown(ctx, &rpc.ControlCommand{Actor: by, Op: &rpc.ControlCommand_PutChunk{PutChunk: &rpc.PutChunk{
 			Digest: p.put.Stage.Digest, Offset: uint32(at), Size: p.put.Stage.Size, Data: p.data[at:min(at+control.MaxChunk, len(p.data))],
 		}}})

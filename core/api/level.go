@@ -15,15 +15,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// docs/adr/0021-a-cluster-has-a-level.md describes how the level of the cluster rises: control's leader raises it,
-// the leaders of the other shards follow, and edges may use it when all shards have it.
+// levels is what a node needs to raise the level of the cluster. Control's leader raises it, the leaders of the other
+// shards follow, and edges may use it when all shards have it: see docs/adr/0021-a-cluster-has-a-level.md.
 type levels struct {
 	after time.Duration // how long every node must have understood a level before it is used
 
 	// registering is read-locked while a node's record is being proposed to control, and locked while a higher level
 	// is. So when the level rises, no node record is pending that the new level would not allow.
 	registering sync.RWMutex
-	asked       sync.Map // shard → a level is being written to its log
+	asked       sync.Map // has a shard's number while a level is being written to its log
 
 	// Owned by the goroutine that follows control.
 	trial trial
@@ -226,8 +226,8 @@ func (s *Server) allReady(level uint32) (ready, held bool) {
 	return ready, held
 }
 
-// bringLevel raises the level of a room shard that this node leads to the level of the cluster.
-func (s *Server) bringLevel(shard *replica.Shard) {
+// raiseShardLevel raises the level of a room shard that this node leads to the level of the cluster.
+func (s *Server) raiseShardLevel(shard *replica.Shard) {
 	level := s.state.now().GetLevel()
 	if !shard.IsLeader() || shard.Allows(level) {
 		return

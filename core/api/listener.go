@@ -49,21 +49,21 @@ func newListener(ctx context.Context, ln net.Listener, creds *pki.Credentials, r
 }
 
 // run accepts connections until the listener is closed.
-func (d *listener) run() error {
-	defer close(d.ended)
-	defer d.wg.Wait()
+func (l *listener) run() error {
+	defer close(l.ended)
+	defer l.wg.Wait()
 	pause := 5 * time.Millisecond
 	for {
 		select {
-		case d.handshakes <- struct{}{}:
-		case <-d.closed:
+		case l.handshakes <- struct{}{}:
+		case <-l.closed:
 			return nil
 		}
-		conn, err := d.ln.Accept()
+		conn, err := l.ln.Accept()
 		if err != nil {
-			<-d.handshakes
+			<-l.handshakes
 			select {
-			case <-d.closed:
+			case <-l.closed:
 				return nil
 			default:
 			}
@@ -71,56 +71,56 @@ func (d *listener) run() error {
 				return err
 			}
 			// For example, the process has no free file descriptors. Other connections may be closed meanwhile.
-			d.refused("accept")
-			d.log.Warn("accept", "error", err)
+			l.refused("accept")
+			l.log.Warn("accept", "error", err)
 			select {
 			case <-time.After(pause):
-			case <-d.closed:
+			case <-l.closed:
 				return nil
 			}
 			pause = min(2*pause, time.Second)
 			continue
 		}
 		pause = 5 * time.Millisecond
-		if d.conns.Add(1) > maxConns {
-			<-d.handshakes
-			d.conns.Add(-1)
-			d.refused("too_many")
+		if l.conns.Add(1) > maxConns {
+			<-l.handshakes
+			l.conns.Add(-1)
+			l.refused("too_many")
 			_ = conn.Close()
 			continue
 		}
-		d.wg.Go(func() { d.admit(&counted{Conn: conn, open: &d.conns}) })
+		l.wg.Go(func() { l.admit(&counted{Conn: conn, open: &l.conns}) })
 	}
 }
 
 // admit owns conn until the handshake has finished and gRPC or Raft has accepted the connection.
-func (d *listener) admit(raw net.Conn) {
-	conn, id, reason, err := d.handshake(raw)
-	<-d.handshakes
+func (l *listener) admit(raw net.Conn) {
+	conn, id, reason, err := l.handshake(raw)
+	<-l.handshakes
 	if err != nil || reason != "" {
-		d.refused(reason)
-		d.log.Debug("connection refused", "remote", raw.RemoteAddr().String(), "reason", reason, "error", err)
+		l.refused(reason)
+		l.log.Debug("connection refused", "remote", raw.RemoteAddr().String(), "reason", reason, "error", err)
 		_ = raw.Close()
 		return
 	}
 	if id.Role == pki.Core {
-		d.learn(id.Name, raw.RemoteAddr())
+		l.learn(id.Name, raw.RemoteAddr())
 	}
 	if conn.ConnectionState().NegotiatedProtocol == ALPNRaft {
-		d.raft(conn)
+		l.raft(conn)
 		return
 	}
 	select {
-	case d.rpc <- &verifiedConn{Conn: conn, id: id}:
-	case <-d.closed:
+	case l.rpc <- &verifiedConn{Conn: conn, id: id}:
+	case <-l.closed:
 		_ = conn.Close()
 	}
 }
 
-func (d *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, reason string, err error) {
-	ctx, cancel := context.WithTimeout(d.ctx, handshakeTimeout)
+func (l *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, reason string, err error) {
+	ctx, cancel := context.WithTimeout(l.ctx, handshakeTimeout)
 	defer cancel()
-	conn = tls.Server(raw, d.config)
+	conn = tls.Server(raw, l.config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, id, "handshake", err
 	}
@@ -141,25 +141,25 @@ func (d *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, rea
 }
 
 // Close stops accepting connections. run returns when all handshakes have ended.
-func (d *listener) Close() error {
-	d.closeOnce.Do(func() {
-		close(d.closed)
-		_ = d.ln.Close()
+func (l *listener) Close() error {
+	l.closeOnce.Do(func() {
+		close(l.closed)
+		_ = l.ln.Close()
 	})
 	return nil
 }
 
 // Accept, Close and Addr make this the net.Listener of a gRPC server.
-func (d *listener) Accept() (net.Conn, error) {
+func (l *listener) Accept() (net.Conn, error) {
 	select {
-	case c := <-d.rpc:
+	case c := <-l.rpc:
 		return c, nil
-	case <-d.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-func (d *listener) Addr() net.Addr { return d.ln.Addr() }
+func (l *listener) Addr() net.Addr { return l.ln.Addr() }
 
 // counted is a connection that is counted in open until it is closed.
 type counted struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// networks is what edges have learnt about their clients' networks: how long each class of networks keeps a silent
+// networks is what edges have learned about their clients' networks: how long each class of networks keeps a silent
 // connection open. It exists only in memory. Each report of an edge is sent to every other node once. A node that was
 // down at that time has less data for a day; a node that restarts gets everything again from its edges.
 type networks struct {

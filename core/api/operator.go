@@ -178,8 +178,8 @@ func (o operatorService) DropWebhook(ctx context.Context, req *rpc.RemoveWebhook
 	return o.s.changeWebhooks(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_RemoveWebhook{RemoveWebhook: proto.CloneOf(req)}})
 }
 
-// changeWebhooks is change for commands at which replicas of the first release would stop. If this node's log allows
-// them, the leader's does too.
+// changeWebhooks is change for commands about webhooks. Replicas of the first release would stop at them, so it first
+// checks the level. If this node's replica has reached the level, the leader has too.
 func (s *Server) changeWebhooks(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	if err := control.WebhooksAllowed(s.node.Shard(ControlShard).Level()); err != nil {
 		return refusal(err.Code, err.Message), nil

@@ -165,7 +165,7 @@ func (s *Server) Applied(shard uint32, _ uint64, effects any) {
 	if e, ok := effects.(*room.Effects); ok {
 		s.metrics.reactCommands.Add(float64(e.ReactCommands))
 		s.tails[shard].applied(e)
-		s.follow(shard, e)
+		s.traceApplied(shard, e)
 		s.eventsApplied(shard, e)
 	}
 }

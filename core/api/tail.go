@@ -31,58 +31,58 @@ type tail struct {
 func newTailCache() *tailCache { return &tailCache{rooms: map[string]*tail{}} }
 
 // watch adds a cursor.
-func (h *tailCache) watch(c *cursor) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	t := h.rooms[c.room]
+func (tc *tailCache) watch(c *cursor) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	t := tc.rooms[c.room]
 	if t == nil {
 		t = &tail{subs: map[*cursor]struct{}{}}
-		h.rooms[c.room] = t
+		tc.rooms[c.room] = t
 	}
 	t.subs[c] = struct{}{}
 }
 
 // unwatch removes a cursor. The tail is removed with its last cursor.
-func (h *tailCache) unwatch(c *cursor) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	t := h.rooms[c.room]
+func (tc *tailCache) unwatch(c *cursor) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	t := tc.rooms[c.room]
 	if t == nil {
 		return
 	}
 	delete(t.subs, c)
 	if len(t.subs) == 0 {
-		h.bytes -= t.bytes
-		delete(h.rooms, c.room)
+		tc.bytes -= t.bytes
+		delete(tc.rooms, c.room)
 	}
 }
 
 // applied stores the effects of an entry. It is called by the shard's apply goroutine.
-func (h *tailCache) applied(e *room.Effects) {
+func (tc *tailCache) applied(e *room.Effects) {
 	if len(e.Blocks) == 0 && len(e.Updates) == 0 && len(e.Gone) == 0 {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.rooms) == 0 {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	if len(tc.rooms) == 0 {
 		return
 	}
 	for _, g := range e.Gone {
-		if t := h.rooms[g.Room]; t != nil {
-			h.beginLocked(t, 0)
+		if t := tc.rooms[g.Room]; t != nil {
+			tc.beginLocked(t, 0)
 			t.wakeLocked()
 		}
 	}
 	for i := range e.Blocks {
 		b := &e.Blocks[i]
-		if t := h.rooms[b.Room]; t != nil {
-			h.appendLocked(t, b)
+		if t := tc.rooms[b.Room]; t != nil {
+			tc.appendLocked(t, b)
 			t.wakeLocked()
 		}
 	}
 	for i := range e.Updates {
 		u := &e.Updates[i]
-		if t := h.rooms[u.Room]; t != nil {
+		if t := tc.rooms[u.Room]; t != nil {
 			for c := range t.subs {
 				c.update.add(u)
 			}
@@ -93,11 +93,11 @@ func (h *tailCache) applied(e *room.Effects) {
 
 // restored is called after a snapshot has replaced the state. The tails are emptied because they do not continue.
 // Every cursor gets a full update because the changes are unknown.
-func (h *tailCache) restored() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, t := range h.rooms {
-		h.beginLocked(t, 0)
+func (tc *tailCache) restored() {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	for _, t := range tc.rooms {
+		tc.beginLocked(t, 0)
 		for c := range t.subs {
 			c.update = update{pending: true, all: true}
 		}
@@ -106,24 +106,24 @@ func (h *tailCache) restored() {
 }
 
 // beginLocked empties a tail and sets its epoch; 0: unknown.
-func (h *tailCache) beginLocked(t *tail, epoch uint64) {
-	h.bytes -= t.bytes
+func (tc *tailCache) beginLocked(t *tail, epoch uint64) {
+	tc.bytes -= t.bytes
 	clear(t.blocks)
 	t.blocks, t.bytes, t.head, t.epoch = t.blocks[:0], 0, 0, epoch
 }
 
-func (h *tailCache) appendLocked(t *tail, b *room.Block) {
+func (tc *tailCache) appendLocked(t *tail, b *room.Block) {
 	if n := len(t.blocks); b.Epoch != t.epoch || n > 0 && end(&t.blocks[n-1]) != b.First {
-		h.beginLocked(t, b.Epoch)
+		tc.beginLocked(t, b.Epoch)
 	}
 	t.blocks = append(t.blocks, *b)
 	t.bytes += len(b.Records)
-	h.bytes += len(b.Records)
+	tc.bytes += len(b.Records)
 	t.head = max(t.head, end(b)-1)
 	n := 0
-	for n < len(t.blocks)-1 && (len(t.blocks)-n > maxTailBlocks || t.bytes > maxTailBytes || h.bytes > maxTailsBytes) {
+	for n < len(t.blocks)-1 && (len(t.blocks)-n > maxTailBlocks || t.bytes > maxTailBytes || tc.bytes > maxTailsBytes) {
 		t.bytes -= len(t.blocks[n].Records)
-		h.bytes -= len(t.blocks[n].Records)
+		tc.bytes -= len(t.blocks[n].Records)
 		n++
 	}
 	t.blocks = slices.Delete(t.blocks, 0, n)
@@ -150,15 +150,15 @@ const (
 
 // read appends the blocks from the cursor's position on, about feedRound bytes. The first block may begin before the
 // cursor.
-func (h *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPosition) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	t := h.rooms[c.room]
+func (tc *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPosition) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	t := tc.rooms[c.room]
 	switch {
 	case t == nil || t.epoch != c.epoch:
 		return to, otherEpoch
 	case c.next > t.head:
-		h.passLocked(t)
+		tc.passLocked(t)
 		return to, atHead
 	case len(t.blocks) == 0 || c.next < t.blocks[0].First || c.next >= end(&t.blocks[len(t.blocks)-1]):
 		return to, belowTail
@@ -179,7 +179,7 @@ func (h *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPosition
 }
 
 // passLocked removes the blocks that all cursors have passed.
-func (h *tailCache) passLocked(t *tail) {
+func (tc *tailCache) passLocked(t *tail) {
 	least := t.head + 1
 	for c := range t.subs {
 		if c.epoch == t.epoch {
@@ -189,23 +189,23 @@ func (h *tailCache) passLocked(t *tail) {
 	n := 0
 	for n < len(t.blocks) && end(&t.blocks[n]) <= least {
 		t.bytes -= len(t.blocks[n].Records)
-		h.bytes -= len(t.blocks[n].Records)
+		tc.bytes -= len(t.blocks[n].Records)
 		n++
 	}
 	t.blocks = slices.Delete(t.blocks, 0, n)
 }
 
 // place sets the position of a cursor, and stores the room's head in the tail.
-func (h *tailCache) place(c *cursor, epoch, next, head uint64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (tc *tailCache) place(c *cursor, epoch, next, head uint64) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
 	c.epoch, c.next = epoch, next
-	t := h.rooms[c.room]
+	t := tc.rooms[c.room]
 	if t == nil || epoch == 0 {
 		return
 	}
 	if t.epoch < epoch { // if the tail's epoch is newer, it is from a block that the cursor will reach
-		h.beginLocked(t, epoch)
+		tc.beginLocked(t, epoch)
 	}
 	if t.epoch == epoch {
 		t.head = max(t.head, head)
@@ -213,9 +213,9 @@ func (h *tailCache) place(c *cursor, epoch, next, head uint64) {
 }
 
 // advance moves a cursor forward to next.
-func (h *tailCache) advance(c *cursor, next uint64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (tc *tailCache) advance(c *cursor, next uint64) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
 	c.next = next
 }
 
@@ -269,17 +269,17 @@ func without(users []*rpc.UserPresence, user string) []*rpc.UserPresence {
 }
 
 // takeUpdate returns a cursor's pending update and clears it.
-func (h *tailCache) takeUpdate(c *cursor) (update, bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (tc *tailCache) takeUpdate(c *cursor) (update, bool) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
 	u := c.update
 	c.update = update{}
 	return u, u.pending && (u.all || u.epoch == c.epoch)
 }
 
-func (h *tailCache) hasUpdate(c *cursor) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (tc *tailCache) hasUpdate(c *cursor) bool {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
 	return c.update.pending
 }
 

@@ -98,8 +98,8 @@ func outcomeOf(span *trace.Span, did *room.Effects, section, command int) (why s
 	return ""
 }
 
-// follow records a span for traced messages that this node has applied as a follower.
-func (s *Server) follow(shard uint32, e *room.Effects) {
+// traceApplied records a span for traced messages that this node has applied as a follower.
+func (s *Server) traceApplied(shard uint32, e *room.Effects) {
 	for i := range e.Blocks {
 		b := &e.Blocks[i]
 		if len(b.Traces) == 0 {

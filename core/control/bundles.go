@@ -106,7 +106,7 @@ func (c *Control) beginUpload(i int, in *rpc.PutChunk) *protocol.Error {
 	return nil
 }
 
-// addRefs adds by to the reference counts of the bundles that a set uses. Call dropUnnamed after all changes, to
+// addRefs adds by to the reference counts of the bundles that a set uses. Call dropUnused after all changes, to
 // delete bundles without references.
 func (c *Control) addRefs(set *rpc.FilterSet, by int) {
 	for _, s := range set.GetStages() {
@@ -116,8 +116,8 @@ func (c *Control) addRefs(set *rpc.FilterSet, by int) {
 	}
 }
 
-// dropUnnamed deletes the bundles of removed stages if nothing else uses them.
-func (c *Control) dropUnnamed(was *rpc.FilterSet) {
+// dropUnused deletes the bundles of removed stages if nothing else uses them.
+func (c *Control) dropUnused(was *rpc.FilterSet) {
 	for _, s := range was.GetStages() {
 		if i, ok := c.findBundle(s.Digest); ok && c.bundles[i].refs == 0 {
 			c.dropBundle(i)
@@ -146,7 +146,7 @@ func (c *Control) expireUploads() {
 }
 
 // Bundle returns the size of a bundle, whether it is completely stored, and whether a set uses it.
-func (c *Control) Bundle(digest []byte) (size uint32, complete, named bool) {
+func (c *Control) Bundle(digest []byte) (size uint32, complete, used bool) {
 	i, ok := c.findBundle(digest)
 	if !ok {
 		return 0, false, false

@@ -77,7 +77,7 @@ type Control struct {
 
 	// Derived.
 	state       *rpc.ControlState
-	nextExpiry  int64 // no lease and no upload expires before this
+	nextExpiry  int64 // no lease, upload, sanction or disconnect ends before this
 	reportBytes int   // size of all edges' reports
 
 	// State of the entry that is being applied.
@@ -210,7 +210,7 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 	case *rpc.ControlCommand_Moderate:
 		return c.moderate(cmd.Actor, op.Moderate)
 	case *rpc.ControlCommand_Tick:
-		return nil // the entry itself has already done the work
+		return nil // a tick only moves the time, which Apply has done
 	default:
 		return protocol.Errorf(protocol.BadCommand, "the command is empty")
 	}
@@ -288,7 +288,7 @@ func (c *Control) build() {
 	}
 }
 
-// Due returns when the leader should propose a tick: when the next lease or upload expires.
+// Due returns when the leader should propose a tick: when the next lease, upload, sanction or disconnect ends.
 func (c *Control) Due() int64 {
 	if c.nextExpiry >= never {
 		return 0

@@ -79,8 +79,8 @@ func (d *disconnects) unindex(e *rpc.Disconnect) {
 	}
 }
 
-// disconnectUser writes only what operators do to the audit log. Applications may disconnect thousands of users a day,
-// and their entries would replace those of operators.
+// disconnectUser adds a disconnect. Only those by operators go into the audit log: applications may disconnect
+// thousands of users a day, and their records would push out those of operators.
 func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol.Error {
 	if err := DisconnectAllowed(c.Level()); err != nil {
 		return err

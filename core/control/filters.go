@@ -78,7 +78,7 @@ func (c *Control) putFilter(actor string, in *rpc.PutFilter) *protocol.Error {
 	c.addRefs(next, 1)
 	if ok {
 		c.addRefs(was, -1)
-		c.dropUnnamed(was)
+		c.dropUnused(was)
 	}
 	c.putMessage(filterKey(next.Name), next)
 	c.record(actor, "put_filter", describe(next, in.Stage))
@@ -188,7 +188,7 @@ func (c *Control) removeFilter(actor, name string) *protocol.Error {
 	c.filters = slices.Delete(c.filters, i, i+1)
 	c.batch.Delete(filterKey(name))
 	c.addRefs(was, -1)
-	c.dropUnnamed(was)
+	c.dropUnused(was)
 	c.record(actor, "remove_filter", fmt.Sprintf("%s, for rooms %s", name, was.Rooms))
 	return nil
 }

@@ -27,16 +27,16 @@ func BoundReports(reports []*rpc.FilterReport) []*rpc.FilterReport {
 	return boundReports(reports, maxEdgeReport)
 }
 
-// boundReports also keeps the reports within room, the unused part of maxAllReports.
-func boundReports(reports []*rpc.FilterReport, room int) []*rpc.FilterReport {
-	room = min(room, maxEdgeReport)
+// boundReports also keeps the reports within space, the unused part of maxAllReports.
+func boundReports(reports []*rpc.FilterReport, space int) []*rpc.FilterReport {
+	space = min(space, maxEdgeReport)
 	for i, r := range reports {
 		if i == maxReports {
 			return reports[:i]
 		}
 		r.Name, r.Mode, r.Engine = cut(r.Name, maxSetName), cut(r.Mode, maxReportText), cut(r.Engine, maxReportText)
 		r.Problem = cut(r.Problem, maxProblem)
-		if room -= reportSize(r); room < 0 {
+		if space -= reportSize(r); space < 0 {
 			return reports[:i]
 		}
 	}

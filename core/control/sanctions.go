@@ -59,7 +59,7 @@ func (c *Control) setSanctions(list []*rpc.Sanction) {
 	c.changed = true
 }
 
-// endsAt makes expire run when a sanction ends.
+// endsAt schedules expire for the end of a sanction.
 func (c *Control) endsAt(x *rpc.Sanction) {
 	if x.OverMs != 0 {
 		c.nextExpiry = min(c.nextExpiry, x.OverMs-1)

@@ -144,7 +144,7 @@ func (c *Control) Load(r machine.Reader) error {
 	return nil
 }
 
-// loaded calculates the values that are not stored.
+// loaded calculates the values that are not stored, and checks that the bundles of all sets exist.
 func (c *Control) loaded() error {
 	for _, e := range c.edges {
 		c.nextExpiry = min(c.nextExpiry, e.until)

@@ -101,7 +101,7 @@ type cluster struct {
 	tune   func(*Config)
 }
 
-// patient is a heartbeat that keeps a leader in office even on a busy machine.
+// patient is a heartbeat that is long enough that no leader is replaced, even on a busy machine.
 const patient = 2 * time.Second
 
 // steadyLeader tunes a cluster for tests that cannot handle an unexpected election.

@@ -15,6 +15,7 @@ import (
 // process can therefore calculate how long the node was down.
 const clockFile = "CLOCK"
 
+// counted is the content of clockFile.
 type counted struct {
 	Boot  string           `json:"boot"`  // see Clock
 	Zeros map[uint32]int64 `json:"zeros"` // by shard, only for clocks that are sure: the shard's time when the counter was at 0, in microseconds

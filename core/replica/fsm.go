@@ -38,7 +38,7 @@ type applied struct {
 func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 	if len(logs) > 0 {
 		// A former leader may learn of a commit while it still writes the entry. The state must not get ahead of the
-		// log. If the write has failed, the entries are committed all the same, and this node ends.
+		// log. If the write has failed, the entries are still committed, and this node stops.
 		_ = f.logs.await(logs[len(logs)-1].Index)
 	}
 	return f.applyBatch(logs)

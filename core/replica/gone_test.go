@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// take moves the data directory away, and back at the end of the test. While the store cannot write, its goroutines
+// moveAway moves the data directory away, and back at the end of the test. While the store cannot write, its goroutines
 // retry, so the directory must exist again before they end.
-func take(t *testing.T, m *member) {
+func moveAway(t *testing.T, m *member) {
 	t.Helper()
 	away := m.cfg.Dir + ".away"
 	if err := os.Rename(m.cfg.Dir, away); err != nil {
@@ -27,7 +27,7 @@ func TestANodeWithoutItsDirectoryEnds(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "something to write out")
-	take(t, m)
+	moveAway(t, m)
 	select {
 	case err := <-m.fatal:
 		if !strings.Contains(err.Error(), m.cfg.Dir+" is gone") {
@@ -42,7 +42,7 @@ func TestANodeIsStoppedInTimeWhenItCannotWrite(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "something to write out")
-	take(t, m)
+	moveAway(t, m)
 	closed := make(chan error, 1)
 	go func() { closed <- m.Close() }()
 	select {

@@ -75,8 +75,8 @@ const (
 	// maxConns bounds the Raft connections to one shard. A peer uses about five.
 	maxConns = 256
 
-	// unstoredBytes bounds the writes that a node's room shards keep back from the store, together. A shard applies no
-	// entry while they are stored, which takes about 2 ms for each MiB.
+	// unstoredBytes bounds the writes of all room shards together that are not in the store yet. A shard applies no
+	// entry while they are being stored, which takes about 2 ms for each MiB.
 	unstoredBytes = 4 << 20
 
 	// snapshotChunk is the target size of a chunk in a snapshot stream, in bytes.

@@ -59,7 +59,7 @@ func (l hcLog) Log(level hclog.Level, msg string, args ...any) {
 		to = slog.LevelWarn
 	case hclog.NoLevel, hclog.Trace, hclog.Debug, hclog.Info, hclog.Off:
 	}
-	if slices.Contains(routine, msg) || slices.ContainsFunc(args, closedInOrder) || to > slog.LevelDebug && l.dedup.again(msg) {
+	if slices.Contains(routine, msg) || slices.ContainsFunc(args, closedOnPurpose) || to > slog.LevelDebug && l.dedup.again(msg) {
 		to = slog.LevelDebug
 	}
 	if l.log.Enabled(context.Background(), to) {
@@ -77,9 +77,9 @@ var routine = []string{
 	"peer has newer term, stopping replication",
 }
 
-// closedInOrder reports whether v is the error of a connection that was closed on purpose, by this node or by a peer
+// closedOnPurpose reports whether v is the error of a connection that was closed on purpose, by this node or by a peer
 // that stops.
-func closedInOrder(v any) bool {
+func closedOnPurpose(v any) bool {
 	err, ok := v.(error)
 	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) || errors.Is(err, io.EOF))
 }

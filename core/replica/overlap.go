@@ -73,7 +73,8 @@ func (g *guardedLog) settle() error { return g.await(1<<64 - 1) }
 // errSuperseded: a follower has accepted entries, but has gone on to a newer term since.
 var errSuperseded = errors.New("the follower has a newer term")
 
-// hold is called when a follower has accepted a request. It returns when Raft may see the answer, or with an error.
+// hold delays a follower's answer to a request until this leader has the same entries on disk. After an error, Raft
+// must not see the answer.
 func (t transport) hold(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest) error {
 	if len(req.Entries) == 0 {
 		return nil

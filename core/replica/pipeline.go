@@ -10,9 +10,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport is Raft's transport with four changes. Answers wait for the leader's own disk (overlap.go), and heartbeats
-// for each other (beats.go). A leadership transfer does not wait for a voter that does not respond. And a pipeline ends
-// when a follower refuses a request.
+// transport is Raft's transport with four changes:
+//
+//   - A follower's answer waits until the leader has written the same entries (overlap.go).
+//   - Heartbeats of all shards are sent at the same time (beats.go).
+//   - A leadership transfer does not wait for a voter that does not respond.
+//   - A pipeline ends when a follower refuses a request.
 //
 // At the first refusal, which happens at every change of leaders, Raft stops reading the answers of a pipeline but
 // may still send requests. Its pipeline then waits for ever for a reader. That follower would get heartbeats but no

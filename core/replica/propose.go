@@ -174,6 +174,7 @@ func (p *proposer) paced() bool {
 func (p *proposer) committed(took time.Duration) {
 	p.ended = time.Now()
 	p.avgCommit += (took - p.avgCommit) / 8
+	// bestCommit grows slowly, so that it follows when the voters move further away.
 	if p.bestCommit += p.bestCommit / 256; took < p.bestCommit || p.bestCommit == 0 {
 		p.bestCommit = took
 	}

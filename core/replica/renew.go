@@ -30,10 +30,10 @@ func Renew(cfg Config, to string, log *slog.Logger, move Move) (err error) {
 	defer func() { err = errors.Join(err, old.Close()) }()
 	next := cfg
 	next.Dir = to
-	var young *Node
+	var created *Node
 	defer func() {
-		if young != nil {
-			err = errors.Join(err, young.Close())
+		if created != nil {
+			err = errors.Join(err, created.Close())
 		}
 	}()
 	for _, id := range old.shardIDs() {
@@ -42,13 +42,13 @@ func Renew(cfg Config, to string, log *slog.Logger, move Move) (err error) {
 			return err
 		}
 		address, err := s.replay()
-		if err == nil && young == nil {
+		if err == nil && created == nil {
 			next.Address = address
 			next.Bootstrap = []Peer{{ID: cfg.Node, Address: address, Voter: true}}
-			young, err = openDir(next, log, nil)
+			created, err = openDir(next, log, nil)
 		}
 		if err == nil {
-			err = s.copyTo(young, move)
+			err = s.copyTo(created, move)
 		}
 		if err = errors.Join(err, s.logs.Close()); err != nil {
 			return fmt.Errorf("shard %d: %w", id, err)

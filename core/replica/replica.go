@@ -44,7 +44,7 @@ var (
 // cases, both sides are already authenticated. replica itself writes the shard into the connection.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
-// Applied receives the effects of an entry, after its writes are in the store. It is called by the shard's apply
+// Applied receives the effects of an entry, as soon as View and Reader show it. It is called by the shard's apply
 // goroutine, in log order, and must not block. It is not called for entries that the state already contained when the
 // node started or installed a snapshot from a peer: see Restored.
 type Applied func(shard uint32, index uint64, effects any)

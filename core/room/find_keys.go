@@ -5,8 +5,8 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// MaxSearched bounds the blocks that one search for keys reads, in bytes. That is the whole history under the default
-// policy, sixteen times over, and takes a few milliseconds.
+// MaxSearched bounds the blocks that one search for keys reads, in bytes. That is sixteen times the history of the
+// default policy, and takes a few milliseconds.
 const MaxSearched = 16 << 20
 
 // A SoughtKey is a publish that may be in a room's history.

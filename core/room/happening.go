@@ -79,7 +79,7 @@ func (s *Shard) noteEvents(r *room) {
 	s.happened(&h, r)
 }
 
-// noteNames does the same for names with sanctions that had no room when those changed.
+// noteNames does the same for changed sanctions of rooms that do not exist.
 func (s *Shard) noteNames() {
 	for i := range s.sanctionChanges {
 		if name := s.sanctionChanges[i].room; name != "" {

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Level returns the level that the shard's log has reached. No entry uses features of a higher level yet.
+// Level returns the level that the shard's log has reached. No entry so far uses features of a higher level.
 func (s *Shard) Level() uint32 { return rpc.AsLevel(s.level) }
 
 // checkRaise returns an error if this version does not support the raised level.

@@ -126,8 +126,8 @@ func (r *room) blockOf(seq uint64) *blockInfo {
 	if n == 0 {
 		return nil
 	}
-	// Every block has at least one record. So seq is in this block or in an earlier one; in a quiet room, in this
-	// one.
+	// Every block has at least one record, so seq is in block i or in an earlier one. In a quiet room every block has
+	// exactly one, and no search is needed.
 	i := int(min(seq-min(seq, r.blocks.at(0).first), uint64(n-1)))
 	if r.blocks.at(i).first > seq {
 		i = sort.Search(i, func(i int) bool { return r.blocks.at(i).last() >= seq })

@@ -31,7 +31,7 @@ type outbox struct {
 	queues  [rpc.EventQueues]eventQueue
 	lost    int64 // when a reference was last deleted before all webhooks had received it; as people see it
 	bytes   int64 // of all references
-	whole   int64 // no reference of this time or later was deleted; the shard's time
+	whole   int64 // all references from this time on are still kept; the shard's time
 
 	// From the table of webhooks.
 	keepBytes, replayMS int64  // the most that a webhook asks for
@@ -71,7 +71,7 @@ func queueOf(room string) int {
 	return int(h * mix >> 60)
 }
 
-// pass calculates passed.
+// pass updates passed from the cursors of the webhooks.
 func (o *outbox) pass() {
 	for q := range o.passed {
 		o.passed[q] = math.MaxUint64

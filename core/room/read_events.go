@@ -240,7 +240,7 @@ func (e *eventReader) message(h *happening, about string, m *wire.Message, encod
 	switch {
 	case protocol.IsFeed(h.room):
 		if x.Room == "" {
-			x.Room = feedSubject(m)
+			x.Room = heldRoom(m)
 		}
 		if m.Kind != protocol.KindHeld || !e.hook.WantsRoom(x.Room) {
 			return
@@ -277,9 +277,9 @@ func (e *eventReader) author(h *happening, seq uint64) (user, name string, shado
 	return m.Sender, m.Name, m.Shadow
 }
 
-// feedSubject returns the room that a message of a moderation feed is about. It is only needed if the room's name is too
-// long to be part of the feed's name.
-func feedSubject(m *wire.Message) string {
+// heldRoom returns the room that a message of a moderation feed is about. It is only needed if the room's name is too
+// long to be part of the moderation feed's name.
+func heldRoom(m *wire.Message) string {
 	var item struct {
 		Room string `json:"room"`
 	}

@@ -175,7 +175,7 @@ func (s *Shard) apply(sec *section) SectionResult {
 		} else {
 			s.laneCommand(l, c, &results[i])
 			if len(sec.traces) > 0 {
-				s.follow(sec, i, &results[i])
+				s.addTrace(sec, i, &results[i])
 			}
 		}
 	}
@@ -221,7 +221,7 @@ func (s *Shard) laneCommand(l *lane, c command, res *rpc.Result) {
 // leaderCommand applies a command of the shard's leader.
 func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 	switch c.op {
-	case opTick, opTerm: // the entry itself has already done their work
+	case opTick, opTerm: // ApplyDeferred has already moved the time and renewed the leases
 	case opRaiseLevel:
 		s.raiseLevel(c.body, res)
 	case opModerate:

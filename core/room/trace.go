@@ -40,9 +40,9 @@ func (sec *section) trace(b []byte) {
 	}
 }
 
-// follow adds the trace of command i to the room's block, if that command has appended a message. The block's readers
+// addTrace adds the trace of command i to the room's block, if that command has appended a message. The block's readers
 // then know that the message is traced.
-func (s *Shard) follow(sec *section, i int, res *rpc.Result) {
+func (s *Shard) addTrace(sec *section, i int, res *rpc.Result) {
 	if sec.commands[i].op != opPublish || protocol.Code(res.GetCode()) != protocol.OK || res.GetDuplicate() {
 		return
 	}

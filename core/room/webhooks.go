@@ -64,8 +64,8 @@ func (o *outbox) hook(name string) *hook {
 // active reports whether any webhook is on.
 func (o *outbox) active() bool { return o != nil && len(o.hooks) > 0 }
 
-// kindsOf returns the events of a room that at least one webhook wants. A moderation feed has only held messages; they
-// are events of the room that the feed is about.
+// kindsOf returns the events of a room that at least one webhook wants. Of a moderation feed, only the held
+// messages are events. They count as events of the moderated room.
 func (o *outbox) kindsOf(room string) (k kinds) {
 	about, known := aboutRoom(room)
 	for _, h := range o.hooks {

@@ -9,19 +9,20 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A life says whether an epoch belongs to this cluster, for an epoch that this replica has not reached yet.
-type life int
+// An origin says which cluster an epoch is from. It is needed for an epoch that this replica has not reached yet.
+type origin int
 
 const (
-	lifeUnknown life = iota
-	lifeThis         // this replica will reach it
-	lifeOther        // the edge has it from another cluster, which no longer exists
+	originUnknown origin = iota
+	thisCluster          // this replica will reach it
+	otherCluster         // the edge has it from another cluster, which no longer exists
 )
 
 // maxLag is the largest number of entries that a replica can be behind: about one month of them.
 const maxLag = 1 << 32
 
-// frontiers hold the last log index of each shard, as its leader reported it.
+// frontiers hold the last log index of each shard, as its leader reported it. An epoch that an edge already had
+// when the leader was asked, and that is above this index, must be from another cluster.
 type frontiers struct {
 	mu sync.Mutex // guards the field below
 	by map[uint32]frontier
@@ -33,30 +34,30 @@ type frontier struct {
 	asking time.Time // when a leader was last asked
 }
 
-// lifeOf reports whether the epoch that a cursor asks for belongs to this cluster. If only the shard's leader can
-// know, lifeOf asks it in the background and returns lifeUnknown, and the cursor must try again later. So other
+// originOf reports whether the epoch that a cursor asks for belongs to this cluster. If only the shard's leader can
+// know, originOf asks it in the background and returns originUnknown, and the cursor must try again later. So other
 // cursors do not wait.
-func (s *Server) lifeOf(c *cursor) life {
+func (s *Server) originOf(c *cursor) origin {
 	now, epoch := time.Now(), c.ask.GetEpoch()
-	if c.lifeAsked.IsZero() {
-		c.lifeAsked = now
+	if c.originAsked.IsZero() {
+		c.originAsked = now
 	}
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
 	known := s.frontiers.by[c.shard.ID()]
 	switch {
 	case epoch > c.shard.AppliedIndex()+maxLag:
-		return lifeOther
+		return otherCluster
 	case epoch <= known.index:
-		return lifeThis
-	case known.index > 0 && !known.since.Before(c.lifeAsked): // the leader was asked after the edge had the epoch
-		return lifeOther
+		return thisCluster
+	case known.index > 0 && !known.since.Before(c.originAsked): // the leader was asked after the edge had the epoch
+		return otherCluster
 	case now.Sub(known.asking) >= updateEvery: // at most one request per updateEvery, however many cursors need it
 		known.asking = now
 		s.frontiers.by[c.shard.ID()] = known
 		s.wg.Go(func() { s.askFrontier(c.shard, c.room, now) })
 	}
-	return lifeUnknown
+	return originUnknown
 }
 
 func (s *Server) askFrontier(shard *replica.Shard, room string, now time.Time) {
