@@ -114,10 +114,11 @@ func TestWhichTokensAreRevoked(t *testing.T) {
 
 func TestDisconnectsAreBounded(t *testing.T) {
 	r := level2(t)
+	// The users are added in sorted order, because the store of the tests is slow for any other.
 	fill := func(n int, prefix string, change ...func(*rpc.DisconnectUser)) (last string) {
 		commands := make([]*rpc.ControlCommand, n)
 		for i := range commands {
-			commands[i] = disconnect(fmt.Sprint(prefix, i), change...)
+			commands[i] = disconnect(fmt.Sprintf("%s%05d", prefix, i), change...)
 		}
 		e := r.must(t, 1000, commands...)
 		return e.Results[n-1].Message
@@ -131,7 +132,7 @@ func TestDisconnectsAreBounded(t *testing.T) {
 	if says := fill(1, "r", revoke); says != "" {
 		t.Errorf("a user who is there already: %q", says)
 	}
-	if says := fill(control.MaxDisconnected, "d"); says != "" {
+	if says := fill(control.MaxDisconnected, "s"); says != "" {
 		t.Errorf("disconnects have a limit of their own: %q", says)
 	}
 	if says := fill(1, "another"); !strings.Contains(says, "try again in a minute") {

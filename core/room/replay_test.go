@@ -127,6 +127,9 @@ func TestAReplayAtTheLimitLeavesSpaceForNewEvents(t *testing.T) {
 // TestAReceiverIsDownForAnHour publishes a message in every second of an hour of the shard's time. Publishers get the same
 // answers as with a receiver that takes everything. Afterwards, each message is an event or is named by events.lost.
 func TestAReceiverIsDownForAnHour(t *testing.T) {
+	if testing.Short() {
+		t.Skip("applies 20,000 entries")
+	}
 	const messages, size = 3600, 1000
 	const counted = size + 256 + 32 // at most: with its reference, and the rest of its record
 	text := strings.Repeat("x", size)
