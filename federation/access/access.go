@@ -170,7 +170,7 @@ func (v *Verifier) keys(t *jwt.Token) (any, error) {
 // refusal turns an error of the parser into a Refusal that contains nothing of the
 // token. parsed is what the parser has read of raw.
 func refusal(err error, parsed *jwt.Token, raw string) *Refusal {
-	if r := (*Refusal)(nil); errors.As(err, &r) {
+	if r, ok := errors.AsType[*Refusal](err); ok {
 		return r
 	}
 	if wrong := token.Misfit(raw); errors.Is(err, jwt.ErrTokenMalformed) && wrong != "" {

@@ -5,6 +5,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -177,7 +178,7 @@ func (a *API) authorise(r *http.Request, need access.Role) (*access.Caller, erro
 
 func (a *API) tokenProblem(err error) *Problem {
 	p := &Problem{Status: http.StatusUnauthorized, Code: "unauthenticated", Message: err.Error(), Hint: "get a new token"}
-	if r, ok := err.(*access.Refusal); ok { //nolint:errorlint // Verify returns it as it is
+	if r, ok := errors.AsType[*access.Refusal](err); ok {
 		a.refused.WithLabelValues(r.Reason).Inc()
 		if r.Temporary {
 			p.Status, p.Code, p.Hint = http.StatusServiceUnavailable, "unavailable", "try again later"

@@ -26,10 +26,7 @@ func (a *API) erase(ctx context.Context, in *eraseIn) (*erased, error) {
 		return nil, err
 	}
 	res, err := a.core.EraseUser(ctx, &rpc.EraseUserRequest{User: in.User, Rooms: in.Rooms, Reason: in.Reason, Cursor: in.Cursor})
-	if err != nil {
-		return nil, err
-	}
-	if err := refused(res.GetCode(), res.GetMessage()); err != nil {
+	if err := failure(res, err); err != nil {
 		return nil, err
 	}
 	return &erased{append([]string{}, res.GetRooms()...), res.GetSearched(), res.GetCursor()}, nil

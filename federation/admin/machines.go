@@ -72,10 +72,7 @@ type leadership struct {
 
 func (a *API) transfer(ctx context.Context, in *transferIn) (*leadership, error) {
 	res, err := a.core.TransferLeader(ctx, &rpc.TransferLeaderRequest{Shard: in.Shard, Node: in.Node})
-	if err != nil {
-		return nil, err
-	}
-	if err := refused(res.GetCode(), res.GetMessage()); err != nil {
+	if err := failure(res, err); err != nil {
 		return nil, err
 	}
 	out := &leadership{Shard: in.Shard}

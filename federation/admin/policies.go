@@ -32,10 +32,7 @@ func (a *API) setPolicies(ctx context.Context, in *policyTable) (*policyTable, e
 		put.Policies = append(put.Policies, in.Policies[i].Wire())
 	}
 	res, err := a.core.SetPolicies(ctx, put)
-	if err != nil {
-		return nil, err
-	}
-	if err := refused(res.GetCode(), res.GetMessage()); err != nil {
+	if err := failure(res, err); err != nil {
 		return nil, err
 	}
 	return &policyTable{Version: res.GetVersion(), Policies: in.Policies}, nil

@@ -17,8 +17,6 @@ import (
 // Problem is the body of every error.
 type Problem = rest.Problem
 
-func invalid(format string, args ...any) *Problem { return rest.Invalid(format, args...) }
-
 func notFound(format string, args ...any) *Problem {
 	return &Problem{Status: http.StatusNotFound, Code: "not_found", Message: fmt.Sprintf(format, args...)}
 }
@@ -53,12 +51,26 @@ func refused(code uint32, message string) error {
 	return &protocol.Error{Code: protocol.Code(code), Message: message}
 }
 
+// A result is core's answer to a change.
+type result interface {
+	GetCode() uint32
+	GetMessage() string
+}
+
+// failure returns the error of a call to core or, if core has answered, its refusal.
+func failure(res result, err error) error {
+	if err != nil {
+		return err
+	}
+	return refused(res.GetCode(), res.GetMessage())
+}
+
 // problemOf turns any error into the answer for the caller.
 func problemOf(err error) *Problem {
-	if p := (*Problem)(nil); errors.As(err, &p) {
+	if p, ok := errors.AsType[*Problem](err); ok {
 		return p
 	}
-	if e := (*protocol.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		at := statuses[e.Code]
 		switch {
 		case at != 0:
@@ -81,7 +93,7 @@ func problemOf(err error) *Problem {
 	case code == codes.PermissionDenied, code == codes.Unauthenticated:
 		p.Code, p.Message, p.Hint = "misconfigured", "core refuses connections of this process: "+rpc.Detail(err), "its certificate (tls) must be of role federation: barrage cert issue --role federation"
 	case code == codes.InvalidArgument:
-		p = invalid("%s", rpc.Detail(err))
+		p = rest.Invalid("%s", rpc.Detail(err))
 	case code == codes.NotFound:
 		p = notFound("%s", rpc.Detail(err))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/protocol/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -148,10 +149,7 @@ func (a *API) put(ctx context.Context, name, state, reason string, check func(*r
 
 func (a *API) change(ctx context.Context, expect string, to *rpc.Region) (*region.Region, error) {
 	res, err := a.core.SetRegion(ctx, &rpc.PutRegion{Region: to, Expect: expect})
-	if err != nil {
-		return nil, err
-	}
-	if err := refused(res.GetCode(), res.GetMessage()); err != nil {
+	if err := failure(res, err); err != nil {
 		return nil, err
 	}
 	for began := time.Now(); ; {
@@ -182,7 +180,7 @@ type setEndpointsIn struct {
 func (a *API) setEndpoints(ctx context.Context, in *setEndpointsIn) (*region.Region, error) {
 	for _, e := range in.Endpoints {
 		if err := transport.CheckURL(e); err != nil {
-			return nil, invalid("endpoint %v", err)
+			return nil, rest.Invalid("endpoint %v", err)
 		}
 	}
 	s := a.cluster.Refresh(ctx)

@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -16,12 +18,7 @@ const (
 )
 
 // page returns how many items to request.
-func page(limit uint32) uint32 {
-	if limit == 0 {
-		return defaultPage
-	}
-	return min(limit, maxPage)
-}
+func page(limit uint32) uint32 { return min(cmp.Or(limit, defaultPage), maxPage) }
 
 type roomsIn struct {
 	Pattern string `query:"pattern" doc:"pattern of room names; * matches any characters"`
@@ -74,7 +71,7 @@ func ofRoom(room string, code uint32) error {
 	case protocol.Future:
 		return notFound("the room has no such message yet; see head of GET /v1/rooms/{room}")
 	case protocol.BadRoom:
-		return invalid("%.200q cannot be a room's name", room)
+		return rest.Invalid("%.200q cannot be a room's name", room)
 	}
 	return refused(code, "")
 }

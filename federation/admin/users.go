@@ -35,10 +35,7 @@ func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, 
 	res, err := a.core.DropUser(ctx, &rpc.DisconnectUser{
 		User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMs: in.BeforeMS, LeewayMs: uint32(issuerLeeway.Milliseconds()),
 	})
-	if err != nil {
-		return nil, err
-	}
-	if err := refused(res.GetCode(), res.GetMessage()); err != nil {
+	if err := failure(res, err); err != nil {
 		return nil, err
 	}
 	return &disconnected{in.User, in.Revoke}, nil

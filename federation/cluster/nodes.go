@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -129,7 +130,7 @@ func (n *Nodes) ask(ctx context.Context, conn *grpc.ClientConn, method string, a
 		defer cancel()
 	}
 	var to peer.Peer
-	err = conn.Invoke(ctx, method, args, reply, append(opts[:len(opts):len(opts)], grpc.Peer(&to))...)
+	err = conn.Invoke(ctx, method, args, reply, append(slices.Clip(opts), grpc.Peer(&to))...)
 	return to.Addr != nil, err
 }
 

@@ -81,8 +81,7 @@ func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
 		r.State, r.Reason, r.Endpoints = said.GetState(), said.GetReason(), append(r.Endpoints, said.GetEndpoints()...)
 		r.balanced = len(r.Endpoints) > 0
 		if said.GetSinceMs() > 0 {
-			since := time.UnixMilli(said.GetSinceMs()).UTC()
-			r.Since = &since
+			r.Since = new(time.UnixMilli(said.GetSinceMs()).UTC())
 		}
 	}
 	home := map[string]string{} // of nodes

@@ -102,8 +102,7 @@ func OfModeration(room string, m *rpc.Moderation) Moderation {
 	for _, s := range m.GetSanctions() {
 		one := Sanction{User: s.GetUser(), Action: s.GetAction(), By: s.GetActor(), Rank: rankName(s.GetRank()), Reason: s.GetReason(), Rooms: s.GetRooms()}
 		if s.GetUntilMs() != 0 {
-			until := time.UnixMilli(s.GetUntilMs()).UTC()
-			one.Until = &until
+			one.Until = new(time.UnixMilli(s.GetUntilMs()).UTC())
 		}
 		v.Sanctions = append(v.Sanctions, one)
 	}

@@ -1,6 +1,8 @@
 package webhook
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/barrage-im/barrage/federation/view"
@@ -27,10 +29,8 @@ func (a *attempts) add(webhook string, one view.WebhookAttempt) {
 func (a *attempts) newest(webhook string) []view.WebhookAttempt {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	list := []view.WebhookAttempt{}
-	for i := len(a.by[webhook]) - 1; i >= 0; i-- {
-		list = append(list, a.by[webhook][i])
-	}
+	list := append([]view.WebhookAttempt{}, a.by[webhook]...)
+	slices.Reverse(list)
 	return list
 }
 
@@ -42,9 +42,5 @@ func (a *attempts) keep(webhooks []*rpc.Webhook) {
 	for _, w := range webhooks {
 		known[w.GetName()] = true
 	}
-	for name := range a.by {
-		if !known[name] {
-			delete(a.by, name)
-		}
-	}
+	maps.DeleteFunc(a.by, func(name string, _ []view.WebhookAttempt) bool { return !known[name] })
 }

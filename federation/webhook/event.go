@@ -69,12 +69,10 @@ func eventOf(e *rpc.RoomEvent) event {
 		out.Epoch = protocol.FormatEpoch(e.GetEpoch())
 	}
 	if strings.HasPrefix(e.GetType(), "room.") || strings.HasPrefix(e.GetType(), "member") {
-		members := e.GetMembers() // 0 is meaningful here
-		out.Members = &members
+		out.Members = new(e.GetMembers()) // 0 is meaningful here
 	}
 	if e.GetUntilMs() != 0 {
-		until := time.UnixMilli(e.GetUntilMs()).UTC()
-		out.Until = &until
+		out.Until = new(time.UnixMilli(e.GetUntilMs()).UTC())
 	}
 	if len(e.GetMessage()) > 0 {
 		record := protowire.AppendBytes(protowire.AppendTag(nil, recordField, protowire.BytesType), e.GetMessage())

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/hkdf"
 	"crypto/sha256"
@@ -45,10 +46,7 @@ func readKeys(path string) (*keys, error) {
 	}
 	// Editors and shells add or remove the last newline, and the keys must not depend
 	// on it.
-	for len(root) > 0 && (root[len(root)-1] == '\n' || root[len(root)-1] == '\r') {
-		root = root[:len(root)-1]
-	}
-	return &keys{root: root}, nil
+	return &keys{root: bytes.TrimRight(root, "\r\n")}, nil
 }
 
 // pair returns a key of a webhook by its number.

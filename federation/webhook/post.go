@@ -119,7 +119,7 @@ func (p *poster) try(ctx context.Context, address, id string, body []byte, pairs
 // failure describes an attempt without an answer. It leaves out the URL, which may
 // contain a password of the receiver.
 func failure(err error) outcome {
-	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		if wrapped.Timeout() {
 			return outcome{result: resultTimeout, err: fmt.Errorf("no answer within %s", postTimeout)}
 		}

@@ -31,6 +31,11 @@ func wait(failures int, chance float64) time.Duration {
 	if doublings := failures - 1; doublings < 9 {
 		d = min(firstWait<<doublings, longestWait)
 	}
+	return spread(d, chance)
+}
+
+// spread returns a time between d/2 and d.
+func spread(d time.Duration, chance float64) time.Duration {
 	return d/2 + time.Duration(chance*float64(d)/2)
 }
 
@@ -80,7 +85,7 @@ func (s *sender) run(ctx context.Context) {
 		}
 		s.target.service.log.Debug("stopped reading events", "webhook", s.target.name, "shard", s.shard, "queue", s.queue, "error", err)
 		if !errors.Is(err, errStale) {
-			sleep(ctx, pause/2+time.Duration(s.target.service.chance()*float64(pause)/2))
+			sleep(ctx, spread(pause, s.target.service.chance()))
 		}
 	}
 }

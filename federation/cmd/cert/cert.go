@@ -4,6 +4,7 @@
 package cert
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,23 +94,17 @@ func issue(args []string, stdout io.Writer) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	if o.Out == "" {
-		o.Out = o.Name
-	}
+	o.Out = cmp.Or(o.Out, o.Name)
 	if err := certificate.Write(o.Out); err != nil {
 		return err
 	}
-	id := fmt.Stringer(pki.Identity{Cluster: ca.Cluster(), Role: pki.Role(o.Role), Name: o.Name})
+	id := pki.Identity{Cluster: ca.Cluster(), Role: pki.Role(o.Role), Name: o.Name}.String()
 	if pki.Role(o.Role) == pki.Public {
-		id = hosts(o.Host)
+		id = "certificate of " + strings.Join(o.Host, ", ")
 	}
 	_, err = fmt.Fprintf(stdout, "%s written to %s, valid until %s\n", id, o.Out, ops.Time(time.Now().Add(o.TTL)))
 	return err
 }
-
-type hosts []string
-
-func (h hosts) String() string { return "certificate of " + strings.Join(h, ", ") }
 
 func noArguments(rest []string, err error) error {
 	if err == nil && len(rest) > 0 {

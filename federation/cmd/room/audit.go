@@ -20,17 +20,17 @@ func (c *client) audit(ctx context.Context, _ []string) error {
 			return &ops.UsageError{Err: err}
 		}
 	}
-	records, left, err := view.ReadAudit(ctx, c.rpc, c.Room, int(c.Limit))
+	records, more, err := view.ReadAudit(ctx, c.rpc, c.Room, int(c.Limit))
 	if err != nil {
 		return err
 	}
 	if c.Output == "json" {
 		return ops.WriteJSON(c.stdout, records)
 	}
-	return writeAudit(c.stdout, records, left)
+	return writeAudit(c.stdout, records, more)
 }
 
-func writeAudit(w io.Writer, views []view.Audit, left bool) error {
+func writeAudit(w io.Writer, views []view.Audit, more bool) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "TIME\tWHERE\tACTOR\tACTION\tDETAIL") // Flush reports
 	for _, v := range views {
@@ -40,9 +40,5 @@ func writeAudit(w io.Writer, views []view.Audit, left bool) error {
 		}
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", ops.Time(v.Time), where, operator.Printable(v.Actor), operator.Printable(v.Action), operator.Printable(v.Detail))
 	}
-	if err := t.Flush(); err != nil || !left {
-		return err
-	}
-	_, err := fmt.Fprintln(w, "there are more; raise --limit to see them")
-	return err
+	return flushList(t, w, more)
 }

@@ -21,6 +21,11 @@ func writeRooms(w io.Writer, rooms []view.Room, more bool) error {
 		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, r.Bytes,
 			ops.Time(r.Active), r.Survive)
 	}
+	return flushList(t, w, more)
+}
+
+// flushList ends a table. If more is set, it adds that --limit has cut the table short.
+func flushList(t *tabwriter.Writer, w io.Writer, more bool) error {
 	if err := t.Flush(); err != nil || !more {
 		return err
 	}

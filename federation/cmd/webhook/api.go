@@ -129,3 +129,8 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string { return e.message }
+
+func isNotFound(err error) bool {
+	e, ok := errors.AsType[*statusError](err)
+	return ok && e.status == http.StatusNotFound
+}

@@ -45,7 +45,7 @@ func runListen(ctx context.Context, args []string, stdout, _ io.Writer) error {
 			o.Key = h.PublicKey
 			return err
 		})
-		if missing := (*statusError)(nil); errors.As(err, &missing) && missing.status == http.StatusNotFound {
+		if isNotFound(err) {
 			return ops.Usagef("%w. To add it, run: barrage webhook set %s http://%s/", err, rest[0], o.Listen)
 		}
 		if err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -79,14 +78,10 @@ func (c *call) print(h view.Webhook) error {
 }
 
 func runSet(ctx context.Context, args []string, stdout, _ io.Writer) error {
-	const usage = "webhook set [flags] NAME [URL]"
 	o := setOptions{Options: defaults()}
-	rest, err := ops.Flags(usage, &o, args)
+	rest, err := ops.Arguments("webhook set [flags] NAME [URL]", &o, args, 1, 2)
 	if err != nil {
 		return err
-	}
-	if len(rest) == 0 || len(rest) > 2 {
-		return ops.Usagef("usage: barrage %s", usage)
 	}
 	return o.connect(ctx, stdout, func(ctx context.Context, c *call) error { return c.set(ctx, rest, o) })
 }
@@ -95,8 +90,7 @@ func runSet(ctx context.Context, args []string, stdout, _ io.Writer) error {
 func (c *call) set(ctx context.Context, args []string, o setOptions) error {
 	var h view.Webhook
 	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)
-	missing := (*statusError)(nil)
-	if errors.As(err, &missing) && missing.status == http.StatusNotFound {
+	if isNotFound(err) {
 		if len(args) == 1 {
 			return ops.Usagef("%w. To add it, name the URL of its receiver: barrage webhook set %s URL", err, args[0])
 		}

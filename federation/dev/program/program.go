@@ -132,7 +132,7 @@ func (p *Program) Run(ctx context.Context, args []string, stdout, stderr io.Writ
 		args = append([]string{"version"}, args[1:]...)
 	}
 	run, rest, err := p.commands.Find(args)
-	if unknown := (*ops.UsageError)(nil); errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*ops.UsageError](err); ok {
 		_, _ = fmt.Fprintf(stderr, "barrage: %v\n", err)
 		return unknown.ExitCode()
 	}
