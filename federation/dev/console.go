@@ -3,9 +3,7 @@ package dev
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -43,7 +41,9 @@ func (f *federation) startConsole(ctx, life context.Context) error {
 	cfg.Name, cfg.Region, cfg.TLS, cfg.Core = "dev", f.sites[0].region, dir, nil
 	cfg.Auth.Keys = []string{token.EdDSA + ":" + public}
 	cfg.Webhooks = webhook.Config{Secret: filepath.Join(dir, "webhooks.secret"), Private: true, Loopback: true}
-	if err := keepSecret(cfg.Webhooks.Secret); err != nil {
+	// The keys of webhooks are derived from this secret. It stays the same after a restart,
+	// because receivers know the keys.
+	if _, err := kept(cfg.Webhooks.Secret, func() ([]byte, error) { return []byte(rand.Text() + rand.Text() + "\n"), nil }); err != nil {
 		return err
 	}
 	if cfg.Listen, err = next(f.cfg.HTTP, consolePort); err != nil {
@@ -74,15 +74,6 @@ func (f *federation) startConsole(ctx, life context.Context) error {
 		}
 	})
 	return os.WriteFile(filepath.Join(f.operatorDir(), fileConsole), []byte(f.console+"\n"), 0o600)
-}
-
-// keepSecret creates the secret from which the keys of webhooks are derived. It stays the
-// same after a restart, because receivers know the keys.
-func keepSecret(path string) error {
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return os.WriteFile(path, []byte(rand.Text()+rand.Text()+"\n"), 0o600)
 }
 
 // admission creates a token for the user who started this process, and writes the

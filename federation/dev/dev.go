@@ -64,7 +64,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(cfg.Data)) }()
 	}
-	ca, err := authority(filepath.Join(cfg.Data, "ca"))
+	ca, err := authority(filepath.Join(cfg.Data, folderAuthority))
 	if err != nil {
 		return fmt.Errorf("--data: %w", err)
 	}
@@ -95,13 +95,10 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 // authority loads the certificate authority from a data directory, or creates it.
 func authority(dir string) (*pki.CA, error) {
 	ca, err := pki.LoadCA(dir)
-	if err == nil || !errors.Is(err, os.ErrNotExist) {
+	if !errors.Is(err, os.ErrNotExist) {
 		return ca, err
 	}
 	if ca, err = pki.NewCA(cluster, time.Now()); err != nil {
-		return nil, err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	return ca, ca.Write(dir)

@@ -70,7 +70,7 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 			return nil, err
 		}
 	}
-	if f.gate, err = openGate(filepath.Join(cfg.Data, "visitors"), cfg.Access.Reveal(), cfg.closed()); err != nil {
+	if f.gate, err = openGate(filepath.Join(cfg.Data, folderVisitors), cfg.Access.Reveal(), cfg.closed()); err != nil {
 		return nil, fmt.Errorf("the keys of visitors: %w", err)
 	}
 	if f.serverToken, err = f.gate.signServer(); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-// Folders that "barrage dev keys" creates, in addition to one for each process.
+// Folders in the data directory of "barrage dev", and in that of "barrage dev keys".
 const (
 	folderAuthority = "ca"
 	folderOperator  = "operator"

@@ -2,9 +2,7 @@ package dev
 
 import (
 	"crypto/ed25519"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -23,16 +21,13 @@ const (
 	fileConsole  = "console.url"
 )
 
-func (f *federation) operatorDir() string { return filepath.Join(f.cfg.Data, "operator") }
+func (f *federation) operatorDir() string { return filepath.Join(f.cfg.Data, folderOperator) }
 
 // makeOperator writes the operator's directory. Every start renews the certificate.
 // The key stays the same, because rules that it has signed are in force.
 func makeOperator(ca *pki.CA, dir string, life time.Duration) error {
 	certificate, err := ca.Issue(pki.Operator, operatorName, nil, life)
 	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	if err := certificate.Write(dir); err != nil {
@@ -54,23 +49,19 @@ func (f *federation) publicKey() string { return filepath.Join(f.operatorDir(), 
 
 // signingKey loads the key that signs filter rules, or creates it.
 func signingKey(path string) (ed25519.PrivateKey, error) {
-	text, err := os.ReadFile(path)
-	if err == nil {
-		key, err := bundle.ParsePrivateKey(text)
+	text, err := kept(path, func() ([]byte, error) {
+		_, key, err := ed25519.GenerateKey(nil)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, err
 		}
-		return key, nil
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	_, key, err := ed25519.GenerateKey(nil)
+		return bundle.MarshalPrivateKey(key)
+	})
 	if err != nil {
 		return nil, err
 	}
-	if text, err = bundle.MarshalPrivateKey(key); err != nil {
-		return nil, err
+	key, err := bundle.ParsePrivateKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return key, os.WriteFile(path, text, 0o600)
+	return key, nil
 }

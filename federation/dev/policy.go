@@ -1,15 +1,13 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
-	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // benchPolicy lets "barrage bench" show what the machine can do: its rooms have the
@@ -24,26 +22,18 @@ func benchPolicy() *rpc.Policy {
 // setPolicies sets the policies of a new cluster. A cluster that already has some
 // keeps them.
 func (f *federation) setPolicies(ctx context.Context) error {
-	secure, err := f.credentials(pki.Operator, "dev")
-	if err != nil {
-		return err
-	}
-	conn, err := grpc.NewClient("passthrough:///"+f.sites[0].address, grpc.WithNoProxy(),
-		grpc.WithTransportCredentials(credentials.NewTLS(secure.ClientConfig(pki.Core, "h2"))))
+	conn, err := operator.Options{Server: f.sites[0].address, TLS: f.operatorDir()}.Dial(io.Discard)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	operator := rpc.NewOperatorClient(conn)
-	now, err := operator.GetPolicies(ctx, &rpc.StatusRequest{})
+	core := rpc.NewOperatorClient(conn)
+	now, err := core.GetPolicies(ctx, &rpc.StatusRequest{})
 	if err != nil || now.GetVersion() > 0 {
 		return err
 	}
-	res, err := operator.SetPolicies(ctx, &rpc.PutPolicies{Policies: []*rpc.Policy{benchPolicy()}})
-	if err == nil && res.GetCode() != 0 {
-		err = protocol.Errorf(protocol.Code(res.GetCode()), "%s", res.GetMessage())
-	}
-	if err != nil {
+	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: []*rpc.Policy{benchPolicy()}})
+	if err := cmp.Or(err, res.Err()); err != nil {
 		return fmt.Errorf("set policies: %w", err)
 	}
 	return nil
