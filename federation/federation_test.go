@@ -50,8 +50,6 @@ func (s *said) String() string {
 	return s.out.String()
 }
 
-var within = await.True
-
 // startRegions runs the core nodes and edges of three regions in dir, and returns the
 // function that stops them.
 func startRegions(t *testing.T, dir string) (stop func()) {
@@ -68,7 +66,7 @@ func startRegions(t *testing.T, dir string) (stop func()) {
 		}
 	})
 	t.Cleanup(stop)
-	within(t, "three regions", func() bool {
+	await.True(t, "three regions", func() bool {
 		select {
 		case err := <-ended:
 			ended <- err
@@ -189,6 +187,21 @@ func (o *office) ask(t *testing.T, user, role, request, body string) (int, map[s
 	return response.StatusCode, answer
 }
 
+// dial asks for endpoints with a query, and connects to them as ann.
+func (o *office) dial(t *testing.T, query string) *client.Client {
+	t.Helper()
+	_, discovery := o.ask(t, "", "", "GET /v1/endpoints"+query, "")
+	var endpoints []string
+	for _, e := range discovery["endpoints"].([]any) {
+		endpoints = append(endpoints, e.(string))
+	}
+	ann, err := client.Dial(t.Context(), client.Config{Endpoints: endpoints, Token: func(context.Context) (string, error) { return "anonymous:ann", nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ann
+}
+
 func (o *office) region(t *testing.T, name string) map[string]any {
 	t.Helper()
 	code, r := o.ask(t, "vic", "viewer", "GET /v1/regions/"+name, "")
@@ -212,19 +225,10 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		list, _ := answer["endpoints"].([]any)
 		return len(list)
 	}
-	within(t, "all edges are seen", func() bool { return known() == 6 })
+	await.True(t, "all edges are seen", func() bool { return known() == 6 })
 	_, o.schema = o.ask(t, "", "", "GET /v1/openapi.json", "")
 
-	// A client asks for endpoints and connects.
-	_, discovery := o.ask(t, "", "", "GET /v1/endpoints?region=eu", "")
-	var endpoints []string
-	for _, e := range discovery["endpoints"].([]any) {
-		endpoints = append(endpoints, e.(string))
-	}
-	ann, err := client.Dial(t.Context(), client.Config{Endpoints: endpoints, Token: func(context.Context) (string, error) { return "anonymous:ann", nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	ann := o.dial(t, "?region=eu")
 	defer ann.Close()
 	lobby, err := ann.Join(t.Context(), "lobby", client.JoinOptions{}, client.Events{})
 	if err != nil {
@@ -236,7 +240,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	if ann.Session().Region != "eu" {
 		t.Fatalf("a client of eu was sent to %s", ann.Session().Region)
 	}
-	within(t, "the session is seen", func() bool { return o.region(t, "eu")["sessions"] == 1.0 })
+	await.True(t, "the session is seen", func() bool { return o.region(t, "eu")["sessions"] == 1.0 })
 
 	t.Run("everything that there is to read", func(t *testing.T) {
 		for _, path := range []string{
@@ -256,7 +260,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		if code, answer := o.ask(t, "mia", "moderator", "POST /v1/rooms/lobby/moderation", `{"action":"mute","user":"bob","duration_ms":60000}`); code != http.StatusOK {
 			t.Fatalf("%d %v", code, answer)
 		}
-		within(t, "the sanction", func() bool {
+		await.True(t, "the sanction", func() bool {
 			_, m := o.ask(t, "mia", "moderator", "GET /v1/rooms/lobby/moderation", "")
 			list := m["sanctions"].([]any)
 			return len(list) == 1 && list[0].(map[string]any)["by"] == "mia"
@@ -266,7 +270,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		if code, answer := o.ask(t, "mia", "moderator", "POST /v1/rooms/lob*/moderation", `{"action":"ban","user":"eve"}`); code != http.StatusOK {
 			t.Fatalf("%d %v", code, answer)
 		}
-		within(t, "the ban in the room", func() bool {
+		await.True(t, "the ban in the room", func() bool {
 			_, m := o.ask(t, "mia", "moderator", "GET /v1/rooms/lobby/moderation", "")
 			return slices.ContainsFunc(m["sanctions"].([]any), func(s any) bool { return s.(map[string]any)["rooms"] == "lob*" })
 		})
@@ -277,7 +281,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		if code != http.StatusOK || !slices.Equal(answer["rooms"].([]any), []any{"lobby"}) {
 			t.Fatalf("%d %v", code, answer)
 		}
-		within(t, "the message is gone", func() bool {
+		await.True(t, "the message is gone", func() bool {
 			_, history := o.ask(t, "mia", "moderator", "GET /v1/rooms/lobby/history", "")
 			return history["messages"].([]any)[0].(map[string]any)["gone"] == "retracted"
 		})
@@ -298,7 +302,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		if code, answer := o.ask(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-mars"}`); code == http.StatusOK {
 			t.Errorf("to a node that does not exist: %v", answer)
 		}
-		within(t, "the leader moves", func() bool { // not during an election
+		await.True(t, "the leader moves", func() bool { // not during an election
 			code, _ := o.ask(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-ap"}`)
 			return code == http.StatusOK
 		})
@@ -310,11 +314,11 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/drain", `{"reason":"new switches"}`); code != http.StatusOK || answer["state"] != "draining" {
 		t.Fatalf("%d %v", code, answer)
 	}
-	within(t, "eu is drained", func() bool { return o.region(t, "eu")["state"] == "drained" })
+	await.True(t, "eu is drained", func() bool { return o.region(t, "eu")["state"] == "drained" })
 	if r := o.region(t, "eu"); r["leads"] != 0.0 || r["sessions"] != 0.0 || r["reason"] != "new switches" {
 		t.Errorf("drained: %v", r)
 	}
-	within(t, "the client is elsewhere", func() bool { return ann.Session().Region != "eu" })
+	await.True(t, "the client is elsewhere", func() bool { return ann.Session().Region != "eu" })
 	if n := known(); n != 4 {
 		t.Errorf("clients of eu get %d endpoints, want those of two other regions", n)
 	}
@@ -334,11 +338,11 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/return", ""); code != http.StatusOK || answer["state"] != "active" {
 		t.Errorf("%d %v", code, answer)
 	}
-	within(t, "clients may come to eu again", func() bool { return known() == 6 })
+	await.True(t, "clients may come to eu again", func() bool { return known() == 6 })
 
 	ann.Close()
 	stop()
-	within(t, "core is missed", func() bool {
+	await.True(t, "core is missed", func() bool {
 		_, answer := o.ask(t, "vic", "viewer", "GET /v1/regions", "")
 		return answer["problem"] != nil
 	})

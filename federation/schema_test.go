@@ -2,6 +2,7 @@ package federation_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -32,16 +33,9 @@ func (o *office) conforms(t *testing.T, request string, code int, answer any) {
 
 // fits reports whether a path matches a pattern such as /v1/rooms/{room}.
 func fits(pattern, path string) bool {
-	want, got := strings.Split(pattern, "/"), strings.Split(path, "/")
-	if len(want) != len(got) {
-		return false
-	}
-	for i := range want {
-		if want[i] != got[i] && !strings.HasPrefix(want[i], "{") {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(strings.Split(pattern, "/"), strings.Split(path, "/"), func(want, got string) bool {
+		return want == got || strings.HasPrefix(want, "{")
+	})
 }
 
 func (o *office) faults(schema map[string]any, v any, at string) (list []string) {

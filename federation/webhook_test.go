@@ -1,7 +1,6 @@
 package federation_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/signature"
 )
 
@@ -89,7 +89,7 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 	server := httptest.NewServer(b)
 	defer server.Close()
 	_, second.schema = second.ask(t, "", "", "GET /v1/openapi.json", "")
-	within(t, "the webhook is set", func() bool { // the cluster reaches the level of webhooks a moment after its start
+	await.True(t, "the webhook is set", func() bool { // the cluster reaches the level of webhooks a moment after its start
 		code, answer := second.ask(t, "ada", "admin", "PUT /v1/webhooks/shop", fmt.Sprintf(`{"url":%q,"rooms":["bench-*"],"events":["message.published"]}`, server.URL))
 		if code != http.StatusOK {
 			return false
@@ -100,20 +100,12 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 		}
 		return true
 	})
-	within(t, "a test arrives", func() bool { // even if the receiver fails at first
+	await.True(t, "a test arrives", func() bool { // even if the receiver fails at first
 		code, answer := first.ask(t, "olga", "operator", "POST /v1/webhooks/shop/test", "")
 		return code == http.StatusOK && answer["error"] == nil
 	})
 
-	_, discovery := second.ask(t, "", "", "GET /v1/endpoints", "")
-	var endpoints []string
-	for _, e := range discovery["endpoints"].([]any) {
-		endpoints = append(endpoints, e.(string))
-	}
-	ann, err := client.Dial(t.Context(), client.Config{Endpoints: endpoints, Token: func(context.Context) (string, error) { return "anonymous:ann", nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	ann := second.dial(t, "")
 	defer ann.Close()
 	const rooms, rounds = 8, 60
 	var joined []*client.Room
@@ -132,7 +124,7 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 			t.Fatal(err)
 		}
 		joined = append(joined, r)
-		within(t, "the room's shard knows the webhook", func() bool {
+		await.True(t, "the room's shard knows the webhook", func() bool {
 			publish(i)
 			return b.newest(name) > 0
 		})
@@ -167,7 +159,7 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 		}
 	}
 	for i, seq := range last {
-		within(t, "the newest message arrives", func() bool { return b.newest(fmt.Sprint("bench-", i)) == seq })
+		await.True(t, "the newest message arrives", func() bool { return b.newest(fmt.Sprint("bench-", i)) == seq })
 	}
 	if code, answer := second.ask(t, "ada", "admin", "DELETE /v1/webhooks/shop", ""); code != http.StatusOK {
 		t.Errorf("remove: %d %v", code, answer)

@@ -47,11 +47,17 @@ func newSigner(t *testing.T, algorithm string) signer {
 	if public == nil {
 		public = private
 	}
-	path := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(path, public, 0o600); err != nil {
+	return signer{algorithm, key, string(public), written(t, public)}
+}
+
+// written returns the path of a new file with this content.
+func written(t *testing.T, content []byte) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return signer{algorithm, key, string(public), path}
+	return path
 }
 
 func (s signer) config() access.Config {
@@ -135,11 +141,7 @@ func TestKeySetsAsProvidersPublishThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "set.json")
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := verifier(t, access.Config{JWKSFile: path}).Verify(s.sign(t, "39", nil)); err != nil {
+	if _, err := verifier(t, access.Config{JWKSFile: written(t, text)}).Verify(s.sign(t, "39", nil)); err != nil {
 		t.Error(err)
 	}
 }
@@ -227,11 +229,7 @@ func keySet(t *testing.T, s signer, id string) []byte {
 
 func TestKeysOfAFileWithASet(t *testing.T) {
 	s := newSigner(t, token.ES256)
-	path := filepath.Join(t.TempDir(), "set.json")
-	if err := os.WriteFile(path, keySet(t, s, "k1"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	v := verifier(t, access.Config{JWKSFile: path})
+	v := verifier(t, access.Config{JWKSFile: written(t, keySet(t, s, "k1"))})
 	if _, err := v.Verify(s.sign(t, "k1", nil)); err != nil {
 		t.Error(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -339,7 +338,6 @@ func TestOneAddressIsBounded(t *testing.T) {
 		r.Header.Set("X-Forwarded-For", "6.6.6.6, "+from)
 		w := httptest.NewRecorder()
 		x.api.ServeHTTP(w, r)
-		_, _ = io.Copy(io.Discard, w.Body)
 		return w.Code
 	}
 	refused := 0

@@ -86,6 +86,21 @@ func (r *running) hosts() (list []string) {
 	return list
 }
 
+var (
+	printedServer = regexp.MustCompile(`BARRAGE_CORE_SERVER=(\S+) BARRAGE_OPERATOR_TLS=([^;]+);`)
+	printedToken  = regexp.MustCompile(`export TOKEN=(\S+)`)
+)
+
+// printed returns the groups of a pattern that the greeting must match.
+func (r *running) printed(t *testing.T, pattern *regexp.Regexp) []string {
+	t.Helper()
+	found := pattern.FindStringSubmatch(r.said())
+	if found == nil {
+		t.Fatalf("the greeting has no %s:\n%s", pattern, r.said())
+	}
+	return found[1:]
+}
+
 func dial(t *testing.T, host, name string) *client.Client {
 	t.Helper()
 	c, err := visitor(t, host, "anonymous:"+name)
@@ -201,28 +216,11 @@ func TestRegionsHearEachOther(t *testing.T) {
 
 func TestPageLoadsNothingFromElsewhere(t *testing.T) {
 	host := launch(t).hosts()[0]
-	transport := &http.Transport{DisableKeepAlives: true}
-	get := func(path string) (status int, header http.Header, text string) {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+host+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		response, err := transport.RoundTrip(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		body, err := io.ReadAll(response.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return response.StatusCode, response.Header, string(body)
-	}
 	foreign := regexp.MustCompile(`(src|href|url\(|import .*from)[ =("']*(https?:)?//`)
 	for path, kind := range map[string]string{
 		"/": "text/html", "/main.js": "javascript", "/style.css": "text/css", "/icon.svg": "image/svg",
 	} {
-		status, header, body := get(path)
+		status, header, body := send(t, http.MethodGet, "http://"+host+path, "")
 		if status != http.StatusOK || !strings.Contains(header.Get("Content-Type"), kind) {
 			t.Errorf("%s: %d, %s", path, status, header.Get("Content-Type"))
 		}
@@ -275,8 +273,7 @@ func TestWhatCannotWorkNamesItsFlag(t *testing.T) {
 		{"--access-token-file", written(t, "with a space")},
 	} {
 		err := Command(t.Context(), args, io.Discard, io.Discard)
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) || !strings.Contains(err.Error(), strings.TrimSuffix(args[0], "-file")) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok || !strings.Contains(err.Error(), strings.TrimSuffix(args[0], "-file")) {
 			t.Errorf("%v: %v; want a usage error that names %s", args, err, args[0])
 		}
 	}

@@ -3,10 +3,8 @@ package dev
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -25,10 +24,7 @@ func TestAUserIsDisconnectedInAllRegions(t *testing.T) {
 	}
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "5ms", "--data", dir)
-	server := printedToken.FindStringSubmatch(dev.said())
-	if server == nil {
-		t.Fatalf("the greeting has no token for back ends:\n%s", dev.said())
-	}
+	server := dev.printed(t, printedToken)[0]
 	keys, err := openGate(filepath.Join(dir, folderVisitors), "", false)
 	if err != nil {
 		t.Fatal(err)
@@ -65,25 +61,16 @@ func TestAUserIsDisconnectedInAllRegions(t *testing.T) {
 	}
 	call := func(method, host, path, raw, body string) int {
 		t.Helper()
-		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+host+path, strings.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
+		status, _, text := send(t, method, "http://"+host+path, body, "Authorization", "Bearer "+raw)
+		if status != http.StatusOK {
+			t.Logf("%s %s: %d %s", method, path, status, text)
 		}
-		r.Header.Set("Authorization", "Bearer "+raw)
-		res, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer res.Body.Close()
-		if text, err := io.ReadAll(res.Body); err != nil || res.StatusCode != http.StatusOK {
-			t.Logf("%s %s: %s %s %v", method, path, res.Status, text, err)
-		}
-		return res.StatusCode
+		return status
 	}
 	// A busy machine may refuse a call temporarily, so it is repeated as the API asks.
 	succeeds := func(method, host, path, raw, body string) {
 		t.Helper()
-		eventually(t, path+" succeeds", func() bool {
+		await.True(t, path+" succeeds", func() bool {
 			status := call(method, host, path, raw, body)
 			if status != http.StatusOK && status != http.StatusServiceUnavailable {
 				t.Fatalf("%s %s: status %d", method, path, status)
@@ -91,9 +78,9 @@ func TestAUserIsDisconnectedInAllRegions(t *testing.T) {
 			return status == http.StatusOK
 		})
 	}
-	succeeds(http.MethodPost, hosts[1], "/v1/users/bob/disconnect", server[1], `{"revoke":true}`)
+	succeeds(http.MethodPost, hosts[1], "/v1/users/bob/disconnect", server, `{"revoke":true}`)
 	for i, host := range hosts {
-		eventually(t, "the old token is refused after the connection has ended", func() bool { return refused[i].Load() >= 2 })
+		await.True(t, "the old token is refused after the connection has ended", func() bool { return refused[i].Load() >= 2 })
 		if status := call(http.MethodGet, host, "/v1/rooms?name=lobby", old, ""); status != http.StatusUnauthorized {
 			t.Errorf("region %d accepts the old token: status %d", i, status)
 		}
@@ -101,7 +88,7 @@ func TestAUserIsDisconnectedInAllRegions(t *testing.T) {
 	fresh := sign(time.Now())
 	current.Store(fresh)
 	for i, host := range hosts {
-		eventually(t, "the client is back with a new token", func() bool { return clients[i].State().Phase == client.Connected })
+		await.True(t, "the client is back with a new token", func() bool { return clients[i].State().Phase == client.Connected })
 		succeeds(http.MethodGet, host, "/v1/rooms?name=lobby", fresh, "")
 	}
 }

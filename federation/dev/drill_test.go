@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/federation/cmd/drill"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // A drill cuts off the region of all leaders. Its clients and the leaders move to
@@ -18,12 +18,11 @@ func TestADrillTakesARegionAway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("an outage takes its time")
 	}
-	dir := t.TempDir()
-	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms", "--data", dir)
-	server := serverAddress.FindStringSubmatch(dev.said())[1]
+	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
+	operator := dev.shell(t)
 	run := func(args ...string) (string, error) {
 		var out bytes.Buffer
-		err := drill.Run(t.Context(), append(args, "--server", server, "--tls", filepath.Join(dir, "operator")), &out, io.Discard)
+		err := drill.Run(t.Context(), append(args, operator.flags...), &out, io.Discard)
 		return out.String(), err
 	}
 	if _, err := run("region", "mars"); err == nil || !strings.Contains(err.Error(), "there are: ap, eu, us") {
@@ -32,10 +31,9 @@ func TestADrillTakesARegionAway(t *testing.T) {
 	if _, err := run("region", "eu", "--for", "1h"); err == nil || !strings.Contains(err.Error(), "use 1s to 2m0s") {
 		t.Errorf("for an hour: %v", err)
 	}
-	operator := operatorShell{t, []string{"--server", server, "--tls", filepath.Join(dir, "operator")}}
-	eventually(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
+	await.True(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
 	for _, region := range []string{"eu", "us", "ap"} {
-		eventually(t, "core knows the edge of "+region, func() bool { return len(operator.show(region).Edges) > 0 })
+		await.True(t, "core knows the edge of "+region, func() bool { return len(operator.show(region).Edges) > 0 })
 	}
 
 	// The outage must be noticeable: an objective of one millisecond is missed.

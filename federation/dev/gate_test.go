@@ -19,10 +19,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 )
 
-// request sends a request as a browser does, on its own connection.
+// request is send without a body. It leaves out the header of the answer.
 func request(t *testing.T, method, address string, header ...string) (status int, body string) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), method, address, nil)
+	status, _, body = send(t, method, address, "", header...)
+	return status, body
+}
+
+// send sends a request on a connection of its own. header has names and values in turn.
+func send(t *testing.T, method, address, body string, header ...string) (int, http.Header, string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, address, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +48,7 @@ func request(t *testing.T, method, address string, header ...string) (status int
 	if err != nil {
 		t.Fatal(err)
 	}
-	return res.StatusCode, string(b)
+	return res.StatusCode, res.Header, string(b)
 }
 
 func written(t *testing.T, text string) (path string) {
@@ -98,11 +105,7 @@ func TestOnlyWhoHasTheAddressComesIn(t *testing.T) {
 			t.Errorf("with the token %q: %v", token, err)
 		}
 	}
-	own := regexp.MustCompile(`--token-file (\S+)`).FindStringSubmatch(dev.said())
-	if own == nil {
-		t.Fatalf("the greeting names no token for commands:\n%s", dev.said())
-	}
-	text, err := os.ReadFile(own[1])
+	text, err := os.ReadFile(dev.printed(t, regexp.MustCompile(`--token-file (\S+)`))[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -102,7 +100,11 @@ type operatorShell struct {
 	flags []string
 }
 
-var serverAddress = regexp.MustCompile(`BARRAGE_CORE_SERVER=(\S+)`)
+func (r *running) shell(t *testing.T) operatorShell {
+	t.Helper()
+	at := r.printed(t, printedServer)
+	return operatorShell{t, []string{"--server", at[0], "--tls", at[1]}}
+}
 
 func (o operatorShell) run(args ...string) string {
 	o.t.Helper()
@@ -127,18 +129,11 @@ func (o operatorShell) show(name string) (r shownRegion) {
 	return r
 }
 
-func (o operatorShell) leads(name string) int {
-	o.t.Helper()
-	return len(o.show(name).Leads)
-}
-
 // leadsRooms reports whether the room shard is led in a region. Control has no home.
 func (o operatorShell) leadsRooms(name string) bool {
 	o.t.Helper()
 	return slices.Contains(o.show(name).Leads, 1)
 }
-
-var eventually = await.True
 
 // The home region of all leaders is drained while its clients publish. Clients and
 // leaders move to other regions, and no client notices an error.
@@ -147,11 +142,10 @@ func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
 		t.Skip("three core nodes, and clients that take their time")
 	}
 	const talkers = 12
-	dir := t.TempDir()
-	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms", "--data", dir)
+	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
 	hosts := dev.hosts()
-	operator := operatorShell{t, []string{"--server", serverAddress.FindStringSubmatch(dev.said())[1], "--tls", filepath.Join(dir, "operator")}}
-	eventually(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
+	operator := dev.shell(t)
+	await.True(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
 
 	all := []*talker{join(t, hosts[1], "watcher")}
 	for i := range talkers {
@@ -163,7 +157,7 @@ func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
 	for _, k := range all[1:] {
 		talking.Go(func() { k.talk(ctx) })
 	}
-	eventually(t, "everybody talks", func() bool { return all[0].count() > 10*talkers })
+	await.True(t, "everybody talks", func() bool { return all[0].count() > 10*talkers })
 
 	began := time.Now()
 	t.Logf("barrage region drain eu:\n%s", operator.run("drain", "eu"))
@@ -175,26 +169,21 @@ func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
 	if regions["eu"] > 0 || regions["us"]+regions["ap"] != len(all) {
 		t.Errorf("clients are in %v", regions)
 	}
-	if n := operator.leads("eu"); n > 0 {
+	if n := len(operator.show("eu").Leads); n > 0 {
 		t.Errorf("%d shards are led in a drained region", n)
 	}
 	if late := join(t, hosts[0], "late"); late.Session().Region == "eu" {
 		t.Error("a drained region accepted a new client")
 	}
-	eventually(t, "they go on talking", func() bool { return all[0].count() > before+5*talkers })
+	await.True(t, "they go on talking", func() bool { return all[0].count() > before+5*talkers })
 
 	operator.run("return", "eu")
-	eventually(t, "the region takes clients", func() bool {
-		late, err := client.Dial(t.Context(), client.Config{
-			Endpoints: []string{"ws://" + hosts[0] + "/v1/ws"}, Token: func(context.Context) (string, error) { return "anonymous:late", nil },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+	await.True(t, "the region takes clients", func() bool {
+		late := dial(t, hosts[0], "late")
 		defer late.Close()
 		return late.Session().Region == "eu"
 	})
-	eventually(t, "the leaders are at home again", func() bool { return operator.leadsRooms("eu") })
+	await.True(t, "the leaders are at home again", func() bool { return operator.leadsRooms("eu") })
 	stop()
 	talking.Wait()
 	published := account(t, all)
@@ -220,7 +209,7 @@ func account(t *testing.T, all []*talker) (published int) {
 		k.mu.Unlock()
 	}
 	for _, k := range all {
-		eventually(t, k.name+" has read everything", func() bool { return k.count() >= len(texts) })
+		await.True(t, k.name+" has read everything", func() bool { return k.count() >= len(texts) })
 		for i, m := range k.read {
 			if m.Seq != k.read[0].Seq+uint64(i) || m.Text != texts[m.Seq] {
 				t.Fatalf("%s: message %d is %d %q, where %q was acknowledged", k.name, i+1, m.Seq, m.Text, texts[m.Seq])

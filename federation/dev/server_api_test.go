@@ -4,13 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 )
-
-var printedToken = regexp.MustCompile(`export TOKEN=(\S+)`)
 
 // TestEveryRegionFindsALateRepetition sends a job of an hour ago to each region. Only one of
 // their core nodes leads the room, and the others have to ask it.
@@ -19,10 +15,7 @@ func TestEveryRegionFindsALateRepetition(t *testing.T) {
 		t.Skip("three core nodes")
 	}
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "5ms")
-	token := printedToken.FindStringSubmatch(dev.said())
-	if token == nil {
-		t.Fatalf("the greeting has no token for back ends:\n%s", dev.said())
-	}
+	token := dev.printed(t, printedToken)[0]
 	made := time.Now().Add(-time.Hour).UnixMilli()
 	type published struct {
 		Seq       uint64
@@ -31,21 +24,12 @@ func TestEveryRegionFindsALateRepetition(t *testing.T) {
 	}
 	post := func(host, text string) (status int, answer published) {
 		t.Helper()
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+host+"/v1/rooms/lobby/messages",
-			strings.NewReader(fmt.Sprintf(`{"text":%q,"key":"job-1","sent_ms":%d}`, text, made)))
-		if err != nil {
+		body := fmt.Sprintf(`{"text":%q,"key":"job-1","sent_ms":%d}`, text, made)
+		status, _, reply := send(t, http.MethodPost, "http://"+host+"/v1/rooms/lobby/messages", body, "Authorization", "Bearer "+token)
+		if err := json.Unmarshal([]byte(reply), &answer); err != nil {
 			t.Fatal(err)
 		}
-		r.Header.Set("Authorization", "Bearer "+token[1])
-		res, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer res.Body.Close()
-		if err := json.NewDecoder(res.Body).Decode(&answer); err != nil {
-			t.Fatal(err)
-		}
-		return res.StatusCode, answer
+		return status, answer
 	}
 	for i, host := range dev.hosts() {
 		if status, a := post(host, "once"); status != http.StatusOK || a.Seq != 1 || a.Duplicate != (i > 0) {

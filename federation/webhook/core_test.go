@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -83,15 +84,9 @@ func (c *fakeCore) DropWebhook(_ context.Context, in *rpc.RemoveWebhook, _ ...gr
 }
 
 func (c *fakeCore) drop(name string) (found bool) {
-	var left []*rpc.Webhook
-	for _, w := range c.state.Webhooks.GetWebhooks() {
-		if w.GetName() != name {
-			left = append(left, w)
-		}
-	}
-	found = len(left) < len(c.state.Webhooks.GetWebhooks())
-	c.state.Webhooks.Webhooks = left
-	return found
+	all := c.state.Webhooks.GetWebhooks()
+	c.state.Webhooks.Webhooks = slices.DeleteFunc(all, func(w *rpc.Webhook) bool { return w.GetName() == name })
+	return len(c.state.Webhooks.Webhooks) < len(all)
 }
 
 // queue returns a queue. The caller holds mu.

@@ -6,19 +6,16 @@ import (
 	"errors"
 	"io"
 	"log"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -143,7 +140,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 func (r *receiver) deliveries() []delivery {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.got[:len(r.got):len(r.got)]
+	return slices.Clip(r.got)
 }
 
 // process runs a federation process's service, and returns the function that stops it.
@@ -154,12 +151,8 @@ func process(t *testing.T, core *fakeCore, n *network) (s *Service, stop func())
 
 func processWith(t *testing.T, cfg Config, core *fakeCore, n *network) (s *Service, stop func()) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "webhooks.secret")
-	if err := os.WriteFile(path, []byte(testSecret), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cfg.Secret = path
-	s, err := New(cfg, core, core, core, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	cfg.Secret = secretFile(t, testSecret)
+	s, err := service(t, cfg, core)
 	if err != nil {
 		t.Fatal(err)
 	}

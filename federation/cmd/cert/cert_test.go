@@ -76,8 +76,7 @@ func TestUsageErrors(t *testing.T) {
 		{"issue", "--dir", dir, "--role", "core", "--name", "a", "--ttl", "365"},
 	} {
 		_, err := run(t, args...)
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}

@@ -236,8 +236,7 @@ func TestRefusals(t *testing.T) {
 		{"drain", "eu", "--timeout", "0s"},
 	} {
 		_, err := run(t, flags, args...)
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}

@@ -180,8 +180,7 @@ func TestModeratingRefusals(t *testing.T) {
 		{"audit", "--room", "a b"},
 	} {
 		_, err := run(t, flags, args...)
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}

@@ -128,15 +128,13 @@ func TestBadPolicyFiles(t *testing.T) {
 		"policies:\n  - pattern: x\n    role: king": "role \"king\": use one of [member muted]",
 	} {
 		_, err := run(t, flags, "policy", "set", file(t, text))
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) || !strings.Contains(err.Error(), want) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
 	for _, args := range [][]string{{"policy", "set"}, {"policy", "drop"}, {"policy", "show", "x"}, {"policy"}} {
 		_, err := run(t, flags, args...)
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}

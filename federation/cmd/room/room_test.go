@@ -149,8 +149,7 @@ func TestUsageErrors(t *testing.T) {
 		{"list", "-n", "0"},
 	} {
 		_, err := run(t, nil, args...)
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}

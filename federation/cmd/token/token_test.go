@@ -115,8 +115,7 @@ func TestUsageErrors(t *testing.T) {
 		{"show"},
 	} {
 		_, _, err := run(t, args...)
-		var usage *ops.UsageError
-		if !errors.As(err, &usage) {
+		if _, ok := errors.AsType[*ops.UsageError](err); !ok {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}
