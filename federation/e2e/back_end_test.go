@@ -89,7 +89,7 @@ func (p *backEndProof) round(t *testing.T, n int) {
 	}
 	rest()
 	p.agree(t, "after kill -9 "+c.edges[edge].name)
-	revive(t, c, c.edges[edge])
+	launch(t, c.edges[edge])
 	p.agree(t, "after its return")
 }
 
@@ -104,11 +104,9 @@ func (p *backEndProof) restart(t *testing.T, victims ...*process) {
 	}
 	time.Sleep(between(p.source, 500*time.Millisecond, 2*time.Second)) // how long they are down
 	for _, v := range victims {
-		if err := v.start(); err != nil {
-			t.Fatal(err)
-		}
+		v.start(t)
 	}
-	p.cluster.waitReady(t, slices.DeleteFunc(victims, func(v *process) bool { return v.ops == "" })...)
+	waitReady(t, slices.DeleteFunc(victims, func(v *process) bool { return v.ops == "" })...)
 	p.progress(t, 20)
 	head := p.members[0].in.Position().Seq
 	p.within(t, fmt.Sprintf("events flow after kill -9 %v", names), func(context.Context) error {

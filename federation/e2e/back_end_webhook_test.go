@@ -11,7 +11,6 @@ import (
 	"io"
 	"math"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,11 +33,6 @@ type hookReader struct {
 	heads    map[string]uint64 // by room: the highest seq in it
 }
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	return fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
-}
-
 func startHookReader(t *testing.T, c *cluster) *hookReader {
 	t.Helper()
 	h, o := &hookReader{heads: map[string]uint64{}}, c.command(t, 0)
@@ -46,26 +40,14 @@ func startHookReader(t *testing.T, c *cluster) *hookReader {
 	secret := file(t, "webhooks.secret", hex.EncodeToString([]byte(rand.Text() + rand.Text())[:32]))
 	var api string
 	for _, name := range []string{"f1", "f2"} {
-		api = freeAddress(t)
-		ops := freeAddress(t)
-		office := newProcess(t, name, o.bin, ops, "federation", "--core", strings.Join(c.addresses, ","), "--tls", c.officeDir, "--listen", api, "--ops-listen", ops,
-			"--auth-keys", "EdDSA:"+filepath.Join(filepath.Dir(c.keyFile), "tokens.pub"), "--webhooks-secret", secret, "--webhooks-loopback")
-		revive(t, c, office)
+		var office *process
+		office, api = startOffice(t, name, c.addresses, c.officeDir, c.publicFile, "--webhooks-secret", secret, "--webhooks-loopback")
 		h.offices = append(h.offices, office)
 	}
-	run := func(args ...string) string {
-		out, err := o.local(t, args...)
-		if err != nil {
-			t.Fatalf("barrage %v: %v\n%s", args, err, out)
-		}
-		return out
-	}
-	pass, address := file(t, "token", run("token", "sign", "--key", c.keyFile, "--user", "olga", "--admin", "admin")), freeAddress(t)
-	shown := run("webhook", "set", hookName, "http://"+address+"/", "--events", "message.published,member.joined,member.left", "--api", "http://"+api, "--token-file", pass)
+	pass, address := file(t, "token", o.tool(t, "token", "sign", "--key", c.keyFile, "--user", "olga", "--admin", "admin")), freeAddress(t)
+	shown := o.tool(t, "webhook", "set", hookName, "http://"+address+"/", "--events", "message.published,member.joined,member.left", "--api", "http://"+api, "--token-file", pass)
 	h.receiver = newProcess(t, "receiver", o.bin, "", "webhook", "listen", "--json", "--listen", address, "--key", regexp.MustCompile(`whpk_\S+`).FindString(shown))
-	if err := h.receiver.start(); err != nil {
-		t.Fatal(err)
-	}
+	h.receiver.start(t)
 	h.awaitShards(t, c)
 	return h
 }

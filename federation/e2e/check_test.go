@@ -2,11 +2,8 @@ package e2e
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -21,30 +18,20 @@ func TestExternalChecks(t *testing.T) {
 	g := startTarget(t)
 	secret := "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
 	secretPath := file(t, "check.secret", secret+"\n")
-	modules, err := filepath.Abs(filepath.Join(webDir, "node_modules"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ports := freePorts(t, 2)
+	addresses := []string{freeAddress(t), freeAddress(t)}
 	checks := []struct {
 		file string
 		run  []string
 	}{
 		{"check.mjs", []string{need(t, "node", "nodejs")}},
-		{"check.php", []string{need(t, "php", "php-cli"), "-S", fmt.Sprint("127.0.0.1:", ports[1])}},
+		{"check.php", []string{need(t, "php", "php-cli"), "-S", addresses[1]}},
 	}
 	for i, c := range checks {
-		dir := t.TempDir()
-		path := filepath.Join(dir, c.file)
-		if err := errors.Join(os.Symlink(modules, filepath.Join(dir, "node_modules")), os.WriteFile(path, []byte(guideFile(t, "filter.md", c.file)), 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		path := guideProgram(t, "filter.md", c.file)
 		p := newProcess(t, c.file, c.run[0], "", append(c.run[1:], path)...)
-		p.env = []string{"CHECK_SECRET=" + secret, fmt.Sprint("PORT=", ports[i])}
-		if err := p.start(); err != nil {
-			t.Fatal(err)
-		}
-		url := fmt.Sprintf("http://127.0.0.1:%d/", ports[i])
+		p.env = []string{"CHECK_SECRET=" + secret, "PORT=" + portOf(addresses[i])}
+		p.start(t)
+		url := "http://" + addresses[i] + "/"
 		within(t, c.file+" refuses a request without a signature", func() error {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(`{"text":"hello"}`))
 			if err != nil {
@@ -63,11 +50,9 @@ func TestExternalChecks(t *testing.T) {
 		e := g.edges[i]
 		e.stop(settle)
 		e.args = append(e.args, "--filter-hook-address", url, "--filter-hook-secret", secretPath, "--filter-hook-deadline", "5s")
-		if err := e.start(); err != nil {
-			t.Fatal(err)
-		}
+		e.start(t)
 	}
-	g.waitReady(t, g.edges...)
+	waitReady(t, g.edges...)
 	g.setPolicies(t, &rpc.Policy{Pattern: "*", Hook: "closed"})
 	for i, c := range checks {
 		v := connect(t, g.endpoints[2*i], "ann", g.token)

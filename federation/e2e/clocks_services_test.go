@@ -35,17 +35,11 @@ func (p *process) wrongFor(t *testing.T, w wrongClock, works func()) {
 	if w.good {
 		works()
 		p.stop(10 * time.Second)
-		if err := p.start(); err != nil {
-			t.Fatal(err)
-		}
+		p.start(t)
 		if err := p.setClock(w.ahead); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), settle)
-		defer cancel()
-		if err := p.ready(ctx); err != nil {
-			t.Fatal(err)
-		}
+		waitReady(t, p)
 		p.haveClock(t, w.ahead)
 	}
 	for from := time.Now(); time.Since(from) < 2*time.Second; time.Sleep(100 * time.Millisecond) { // real processes, real time
@@ -63,14 +57,7 @@ func (p *process) wrongFor(t *testing.T, w wrongClock, works func()) {
 // it serves operators and clients as before.
 func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 	t.Helper()
-	ports := freePorts(t, 2)
-	api, ops := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
-	office := newProcess(t, "federation", barrage(t, ""), ops, "federation", "--core", strings.Join(c.addresses, ","), "--tls", c.officeDir,
-		"--listen", api, "--ops-listen", ops, "--auth-keys", "EdDSA:"+filepath.Join(filepath.Dir(c.keyFile), "tokens.pub"))
-	if err := office.start(); err != nil {
-		t.Fatal(err)
-	}
-	c.waitReady(t, office)
+	office, api := startOffice(t, "federation", c.addresses, c.officeDir, c.publicFile)
 	claims := token.Claims{Admin: "operator"}
 	claims.Subject, claims.IssuedAt, claims.ExpiresAt = "olga", numericDate(time.Now()), numericDate(time.Now().Add(c.life))
 	pass, err := token.Sign(claims, token.EdDSA, c.key, "")
@@ -200,14 +187,11 @@ func startPredictorClocks(t *testing.T) (p *process, keda string) {
 		fmt.Fprintln(w, "barrage_edge_connections", predictedLoad)
 	}))
 	t.Cleanup(edge.Close)
-	ports := freePorts(t, 2)
-	ops, keda := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
+	ops, keda := freeAddress(t), freeAddress(t)
 	p = newProcess(t, "predictor", barrage(t, ""), ops, "predictor", "--ops-listen", ops, "--keda-listen", keda, "--mode=publish",
 		"--state", filepath.Join(t.TempDir(), "state"), "--state-every=1s", "--step=1s", "--tick=1s", "--horizon=10s", "--history=1m",
 		"--plan-lead=3s", "--demand-edges", edge.URL)
-	if err := p.start(); err != nil {
-		t.Fatal(err)
-	}
+	p.start(t)
 	for deadline := time.Now().Add(settle); ; time.Sleep(100 * time.Millisecond) { // real processes, real time
 		var text bytes.Buffer
 		if p.get(t.Context(), "/metrics", &text) == nil && metric(t, p, "barrage_predictor_samples_total") >= 8 {

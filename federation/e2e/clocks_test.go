@@ -150,13 +150,11 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 		for _, p := range whose {
 			l.progress(t, 20)
 			p.kill()
-			if err := p.start(); err != nil {
-				t.Fatal(err)
-			}
+			p.start(t)
 			if err := p.setClock(w.ahead); err != nil {
 				t.Fatal(err)
 			}
-			c.waitReady(t, p)
+			waitReady(t, p)
 			p.haveClock(t, w.ahead)
 		}
 	default:

@@ -23,6 +23,8 @@ import (
 // A cluster is three core processes and two edges on loopback, as an operator
 // would start them: own certificates, tokens signed with a key, data on disk.
 type cluster struct {
+	dir          string // has the keys, the certificates and the data
+	ca           *pki.CA
 	cores, edges []*process
 	addresses    []string // of the cores
 	endpoints    []string // of the edges, alternating between WebSocket and TCP
@@ -31,6 +33,7 @@ type cluster struct {
 	officeDir    string        // the credentials of a federation process
 	key          any           // signs tokens
 	keyFile      string        // the same, for commands
+	publicFile   string        // has the key that verifies tokens
 	life         time.Duration // of tokens; 0: an hour
 }
 
@@ -64,36 +67,23 @@ const (
 
 func startCluster(t *testing.T, o clusterOptions) *cluster {
 	t.Helper()
-	bin, dir := o.program, t.TempDir()
+	bin := o.program
 	if bin == "" {
 		bin = barrage(t, o.tags)
 	}
-	ca, err := pki.NewCA("e2e", time.Now().Add(-month))
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &cluster{operatorDir: filepath.Join(dir, "operator")}
-	c.operator = issue(t, ca, pki.Operator, "tester", c.operatorDir)
-	c.officeDir = filepath.Join(dir, "office-tls")
-	issue(t, ca, pki.Federation, "office", c.officeDir)
-	keyFile := c.newKey(t, dir)
-	ports := freePorts(t, 2*coreCount+3*edgeCount)
-	next := func() string {
-		p := ports[0]
-		ports = ports[1:]
-		return fmt.Sprintf("127.0.0.1:%d", p)
-	}
+	c := newCluster(t, time.Now().Add(-month))
+	_, c.officeDir = c.issue(t, pki.Federation, "office")
 	for range coreCount {
-		c.addresses = append(c.addresses, next())
+		c.addresses = append(c.addresses, freeAddress(t))
 	}
 	for i := range coreCount {
 		name := fmt.Sprintf("c%d", i+1)
-		tlsDir, data := filepath.Join(dir, name+"-tls"), filepath.Join(dir, name)
+		data := filepath.Join(c.dir, name)
 		if o.data != nil {
 			data = filepath.Join(o.data[i], "data")
 		}
-		issue(t, ca, pki.Core, name, tlsDir)
-		ops := next()
+		_, tlsDir := c.issue(t, pki.Core, name)
+		ops := freeAddress(t)
 		args := []string{
 			"core", "--node", name, "--listen", c.addresses[i], "--data", data, "--tls", tlsDir, "--ops-listen", ops,
 			"--join", strings.Join(slices.Delete(slices.Clone(c.addresses), i, i+1), ","),
@@ -109,23 +99,22 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 	}
 	for i := range edgeCount {
 		name := fmt.Sprintf("e%d", i+1)
-		tlsDir := filepath.Join(dir, name+"-tls")
-		issue(t, ca, pki.Edge, name, tlsDir)
-		http, tcp, ops := next(), next(), next()
+		_, tlsDir := c.issue(t, pki.Edge, name)
+		http, tcp, ops := freeAddress(t), freeAddress(t), freeAddress(t)
 		// Each edge first connects to a different core node, so that proposals are relayed and feeds
 		// are served by followers.
 		cores := slices.Concat(c.addresses[i+1:], c.addresses[:i+1])
 		args := append([]string{
 			"edge-node", "--name", name, "--core", strings.Join(cores, ","),
 			"--tls", tlsDir, "--listen-http", http, "--listen-tcp", tcp, "--ops-listen", ops,
-			"--auth-keys", "EdDSA:" + keyFile, "--limits-per-user", "100", "--drain", "2s",
+			"--auth-keys", "EdDSA:" + c.publicFile, "--limits-per-user", "100", "--drain", "2s",
 		}, slices.Concat(o.region(i), o.edge)...)
 		c.edges = append(c.edges, newProcess(t, name, bin, ops, args...))
 		c.endpoints = append(c.endpoints, "ws://"+http+"/v1/ws", "tcp://"+tcp)
 	}
 	if o.anyDay {
 		c.life = month
-		backdate(t, ca, dir)
+		backdate(t, c.ca, c.dir)
 	}
 	for _, p := range c.all() {
 		p.env = append(p.env, "BARRAGE_PLANT="+o.plant)
@@ -133,29 +122,13 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 	// Start them one at a time. A core node that is still looking for its cluster has opened its
 	// port but does not answer, so calls to it wait until they time out.
 	for _, part := range [][]*process{c.cores[:1], c.cores[1:], c.edges} {
-		for _, p := range part {
-			if err := p.start(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.waitReady(t, part...)
+		launch(t, part...)
 	}
 	c.generousPolicy(t)
 	return c
 }
 
 func (c *cluster) all() []*process { return slices.Concat(c.cores, c.edges) }
-
-func (c *cluster) waitReady(t *testing.T, of ...*process) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
-	defer cancel()
-	for _, p := range of {
-		if err := p.ready(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 func issue(t *testing.T, ca *pki.CA, role pki.Role, name, dir string) *pki.Credentials {
 	t.Helper()
@@ -175,8 +148,23 @@ func issue(t *testing.T, ca *pki.CA, role pki.Role, name, dir string) *pki.Crede
 	return creds
 }
 
-func (c *cluster) newKey(t *testing.T, dir string) (publicFile string) {
+// issue makes the certificate of a process, and returns it with its directory.
+func (c *cluster) issue(t *testing.T, role pki.Role, name string) (*pki.Credentials, string) {
 	t.Helper()
+	dir := filepath.Join(c.dir, name+"-tls")
+	return issue(t, c.ca, role, name, dir), dir
+}
+
+// newCluster makes what every cluster needs before its processes start: an authority that is
+// valid from the given time, an operator, and a key for tokens.
+func newCluster(t *testing.T, from time.Time) *cluster {
+	t.Helper()
+	ca, err := pki.NewCA("e2e", from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{dir: t.TempDir(), ca: ca}
+	c.operator, c.operatorDir = c.issue(t, pki.Operator, "tester")
 	private, public, err := token.NewKey(token.EdDSA)
 	if err != nil {
 		t.Fatal(err)
@@ -184,11 +172,22 @@ func (c *cluster) newKey(t *testing.T, dir string) (publicFile string) {
 	if c.key, _, err = token.ParsePrivate(private); err != nil {
 		t.Fatal(err)
 	}
-	c.keyFile, publicFile = filepath.Join(dir, "tokens.key"), filepath.Join(dir, "tokens.pub")
-	if err := errors.Join(os.WriteFile(c.keyFile, private, 0o600), os.WriteFile(publicFile, public, 0o600)); err != nil {
+	c.keyFile, c.publicFile = filepath.Join(c.dir, "tokens.key"), filepath.Join(c.dir, "tokens.pub")
+	if err := errors.Join(os.WriteFile(c.keyFile, private, 0o600), os.WriteFile(c.publicFile, public, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	return publicFile
+	return c
+}
+
+// startOffice starts a federation process, and returns it with the address of its API.
+func startOffice(t *testing.T, name string, cores []string, tlsDir, publicKey string, flags ...string) (p *process, api string) {
+	t.Helper()
+	api, ops := freeAddress(t), freeAddress(t)
+	p = newProcess(t, name, barrage(t, ""), ops, append([]string{
+		"federation", "--core", strings.Join(cores, ","), "--tls", tlsDir, "--listen", api, "--ops-listen", ops, "--auth-keys", "EdDSA:" + publicKey,
+	}, flags...)...)
+	launch(t, p)
+	return p, api
 }
 
 // token lets user do everything in every room.

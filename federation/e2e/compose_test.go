@@ -98,9 +98,7 @@ func (c *composition) start(t *testing.T, name string) *process {
 	}
 	p := newProcess(t, name, barrage(t, ""), "", args...)
 	p.env = []string{"BARRAGE_OPS_LISTEN=" + c.address(name) + ":8090"} // a container has its own loopback
-	if err := p.start(); err != nil {
-		t.Fatal(err)
-	}
+	p.start(t)
 	c.processes[name] = p
 	return p
 }
@@ -118,9 +116,7 @@ func (c *composition) balance(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := newProcess(t, "balancer", need(t, "haproxy", "haproxy"), "", "-db", "-f", path)
-	if err := p.start(); err != nil {
-		t.Fatal(err)
-	}
+	p.start(t)
 }
 
 // TestCompose runs the commands of compose.yaml, and connects to the address that they print.

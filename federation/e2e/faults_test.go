@@ -65,12 +65,7 @@ func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
 		}
 		away := between(source, 500*time.Millisecond, 3*time.Second)
 		time.Sleep(away) // how long they are down
-		for _, p := range victims {
-			if err := p.start(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.waitReady(t, victims...)
+		launch(t, victims...)
 		t.Logf("%s: away for %v, then 500 acknowledgements in %v", what, away.Round(time.Millisecond), l.progress(t, 500).Round(time.Millisecond))
 	}
 	leader := c.leader(t)
@@ -126,12 +121,7 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 				t.Fatal(err)
 			}
 		}
-		for _, p := range c.cores {
-			if err := p.start(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.waitReady(t, c.cores...)
+		launch(t, c.cores...)
 		t.Logf("cut %d of %d: %d acknowledged so far", cut+1, cuts, l.acked.Load())
 	}
 	if report := l.finish(t); !report.OK() {

@@ -18,9 +18,7 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 	g := startTarget(t)
 	keys, rules := t.TempDir(), filepath.Join(t.TempDir(), "rules")
 	o := g.command(t, 0)
-	if out, err := o.local(t, "filter", "key", "--out", keys); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	o.tool(t, "filter", "key", "--out", keys)
 	list, key := wordList(t, "block", "zounds"), filepath.Join(keys, "filter.key")
 
 	// An edge without trusted keys refuses rules, and reports that.
@@ -35,11 +33,9 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 		if i == 0 {
 			e.args = append(e.args, "--filter-dir", rules)
 		}
-		if err := e.start(); err != nil {
-			t.Fatal(err)
-		}
+		e.start(t)
 	}
-	g.waitReady(t, g.edges...)
+	waitReady(t, g.edges...)
 	g.inForce(t, edge, 1)
 	// The edges detached cleanly before the restart, so there is no wait of 15 s for their leases
 	// to expire.
@@ -57,18 +53,14 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 
 	edge.stop(settle)
 	g.cores[0].kill()
-	if err := edge.start(); err != nil {
-		t.Fatal(err)
-	}
+	edge.start(t)
 	g.inForce(t, edge, 2)
 	says(t, edge.said(t), "filter rules are in force, restored from a copy")
 	if err := edge.askReady(t.Context()); err == nil {
 		t.Error("an edge without core says that it is ready")
 	}
 
-	if err := g.cores[0].start(); err != nil {
-		t.Fatal(err)
-	}
+	g.cores[0].start(t)
 	v := connect(t, g.endpoints[0], "ann", g.token)
 	if err := v.join(t.Context(), "lobby", client.JoinOptions{}); err != nil {
 		t.Fatal(err)

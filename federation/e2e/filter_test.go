@@ -277,15 +277,11 @@ func (d *dev) refusedRules(t *testing.T, held string) {
 	o, words := d.operator, wordList(t, "block", "innocent")
 
 	keys := t.TempDir()
-	if out, err := o.local(t, "filter", "key", "--out", keys); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	o.tool(t, "filter", "key", "--out", keys)
 	o.fail(t, []string{"3 of 3 edges refuse", "The previous rules stay in force"}, "filter", "push", words, "--key", filepath.Join(keys, "filter.key"))
 
 	rules := filepath.Join(t.TempDir(), "rules.bundle")
-	if out, err := o.local(t, "filter", "compile", words, "--key", filepath.Join(o.dir, "filter.key"), "--version", "90", "-o", rules); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	o.tool(t, "filter", "compile", words, "--key", filepath.Join(o.dir, "filter.key"), "--version", "90", "-o", rules)
 	good, err := os.ReadFile(rules)
 	if err != nil {
 		t.Fatal(err)

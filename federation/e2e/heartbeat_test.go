@@ -21,44 +21,34 @@ import (
 // scout is the identity of one more edge, which the test simulates.
 func twoRegions(t *testing.T, edge ...string) (c *cluster, scout *pki.Credentials) {
 	t.Helper()
-	bin, dir := barrage(t, ""), t.TempDir()
-	ca, err := pki.NewCA("e2e", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c = &cluster{operatorDir: filepath.Join(dir, "operator")}
-	c.operator = issue(t, ca, pki.Operator, "tester", c.operatorDir)
-	keyFile := c.newKey(t, dir)
+	bin, c := barrage(t, ""), newCluster(t, time.Now())
 	var at []string
-	for _, p := range freePorts(t, 10) {
-		at = append(at, fmt.Sprintf("127.0.0.1:%d", p))
+	for range 10 {
+		at = append(at, freeAddress(t))
 	}
 	c.addresses = at[:2]
 	for i, region := range []string{"eu", "us"} {
 		core, edgeName := "core-"+region, "edge-"+region
-		issue(t, ca, pki.Core, core, filepath.Join(dir, core))
-		issue(t, ca, pki.Edge, edgeName, filepath.Join(dir, edgeName))
+		_, coreTLS := c.issue(t, pki.Core, core)
+		_, edgeTLS := c.issue(t, pki.Edge, edgeName)
 		args := []string{
-			"core", "--node", core, "--region", region, "--listen", at[i], "--join", at[1-i], "--data", filepath.Join(dir, core, "data"),
-			"--tls", filepath.Join(dir, core), "--ops-listen", at[2+i], "--survive", "zone",
+			"core", "--node", core, "--region", region, "--listen", at[i], "--join", at[1-i], "--data", filepath.Join(c.dir, core),
+			"--tls", coreTLS, "--ops-listen", at[2+i], "--survive", "zone",
 		}
 		if i == 0 {
 			args = append(args, "--bootstrap")
 		}
 		c.cores = append(c.cores, newProcess(t, core, bin, at[2+i], args...))
 		c.edges = append(c.edges, newProcess(t, edgeName, bin, at[4+i], append([]string{
-			"edge-node", "--name", edgeName, "--region", region, "--core", at[i], "--tls", filepath.Join(dir, edgeName),
-			"--listen-http", at[6+i], "--listen-tcp", at[8+i], "--ops-listen", at[4+i], "--auth-keys", "EdDSA:" + keyFile,
+			"edge-node", "--name", edgeName, "--region", region, "--core", at[i], "--tls", edgeTLS,
+			"--listen-http", at[6+i], "--listen-tcp", at[8+i], "--ops-listen", at[4+i], "--auth-keys", "EdDSA:" + c.publicFile,
 		}, edge...)...))
 		c.endpoints = append(c.endpoints, "tcp://"+at[8+i])
 	}
 	for _, p := range c.cores {
-		if err := p.start(); err != nil {
-			t.Fatal(err)
-		}
-		c.waitReady(t, p)
+		launch(t, p)
 	}
-	return c, issue(t, ca, pki.Edge, "edge-scout", "")
+	return c, issue(t, c.ca, pki.Edge, "edge-scout", "")
 }
 
 // idles connects a client that sends nothing. The returned function reports what it knows about its network.
@@ -125,10 +115,7 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 	}
 	const longest, network = 3 * time.Second, "AS64500"
 	c, scout := twoRegions(t, "--heartbeat-floor", "1s", "--heartbeat-cap", longest.String(), "--heartbeat-networks", "127.0.0.0/8="+network)
-	if err := c.edges[0].start(); err != nil {
-		t.Fatal(err)
-	}
-	c.waitReady(t, c.edges[0])
+	launch(t, c.edges[0])
 
 	const many = 2*rpc.MaxHeartbeatShare + 100
 	var tell []*rpc.HeartbeatClass
@@ -177,10 +164,7 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 	}
 
 	for _, how := range []string{"starts", "starts again"} {
-		if err := c.edges[1].start(); err != nil {
-			t.Fatal(err)
-		}
-		c.waitReady(t, c.edges[1])
+		launch(t, c.edges[1])
 		var known client.IdleLimits
 		for end := time.Now().Add(settle); known.Proven < longest*8/10; time.Sleep(200 * time.Millisecond) {
 			if time.Now().After(end) {

@@ -41,7 +41,13 @@ func (o operator) local(t *testing.T, args ...string) (string, error) {
 // run runs a command that must succeed.
 func (o operator) run(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := o.try(t, args...)
+	return o.tool(t, append(args, "--server", o.server, "--tls", o.dir)...)
+}
+
+// tool is run for a command that asks no core node.
+func (o operator) tool(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := o.local(t, args...)
 	if err != nil {
 		t.Fatalf("barrage %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
@@ -101,9 +107,7 @@ func startDev(t *testing.T, args ...string) *dev {
 	bin := barrage(t, "")
 	args = append([]string{"dev", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0", "--data", t.TempDir()}, args...)
 	d := &dev{process: newProcess(t, "dev", bin, "", args...)}
-	if err := d.start(); err != nil {
-		t.Fatal(err)
-	}
+	d.start(t)
 	deadline := time.Now().Add(settle)
 	for !strings.Contains(d.said(t), "Ctrl-C") {
 		if !d.running() || time.Now().After(deadline) {

@@ -140,12 +140,10 @@ func (c *cluster) revive(t *testing.T) {
 	t.Helper()
 	for _, p := range c.cores {
 		if !p.running() {
-			if err := p.start(); err != nil {
-				t.Fatal(err)
-			}
+			p.start(t)
 		}
 	}
-	c.waitReady(t, c.all()...)
+	waitReady(t, c.all()...)
 }
 
 func untroubled(t *testing.T, l *load, _ []*witness) { l.progress(t, 500) }

@@ -184,9 +184,7 @@ func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
 			name: "syncer", bin: os.Args[0], args: []string{"-test.run=^TestVolumeKeepsEverySyncThatWasReported$"},
 			env: []string{syncerFile + "=" + name}, logs: filepath.Join(t.TempDir(), "syncer"),
 		}
-		if err := p.start(); err != nil {
-			t.Fatal(err)
-		}
+		p.start(t)
 		for begun := time.Now(); time.Since(begun) < 10*time.Second; { // a busy machine is slow to start it
 			if st, err := os.Stat(p.logs); err == nil && st.Size() > 0 {
 				break

@@ -17,13 +17,6 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	o := operator{bin: barrage(t, "")}
 	dir := t.TempDir()
-	file := func(text string) string {
-		path := filepath.Join(dir, fmt.Sprintf("%x.yaml", len(text)))
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
 	const source = "--demand-edges=http://127.0.0.1:1/metrics"
 	taken := httptest.NewServer(http.NotFoundHandler())
 	defer taken.Close()
@@ -39,8 +32,8 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 		"two sources":       {[]string{source, "--demand-dns=edges:1"}, 2, "give one of prometheus, edges and dns"},
 		"mode":              {[]string{source, "--mode=on"}, 2, "use forecast-only or publish"},
 		"no such file":      {[]string{"--config", filepath.Join(dir, "none.yaml")}, 2, "none.yaml"},
-		"unknown key":       {[]string{"--config", file("demand:\n  promtheus: http://a\n")}, 2, ":2: demand.promtheus: unknown key; did you mean prometheus"},
-		"no YAML":           {[]string{"--config", file("{\n")}, 2, ".yaml"},
+		"unknown key":       {[]string{"--config", file(t, "c.yaml", "demand:\n  promtheus: http://a\n")}, 2, ":2: demand.promtheus: unknown key; did you mean prometheus"},
+		"no YAML":           {[]string{"--config", file(t, "c.yaml", "{\n")}, 2, ".yaml"},
 		"no certificates":   {[]string{source, "--ops-listen=127.0.0.1:0", "--demand-ca-file", filepath.Join(dir, "none.pem")}, 1, "ca_file"},
 		"the port is taken": {[]string{source, "--ops-listen", strings.TrimPrefix(taken.URL, "http://")}, 1, "address already in use"},
 	} {
@@ -61,13 +54,11 @@ func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
 	}))
 	defer page.Close()
 	state := filepath.Join(t.TempDir(), "state")
-	ops := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
+	ops := freeAddress(t)
 	p := newProcess(t, "predictor", barrage(t, ""), ops, "predictor", "--ops-listen", ops, "--state", state, "--state-every=24h",
 		"--step=1s", "--tick=1s", "--horizon=10s", "--history=1m", "--plan-lead=3s", "--demand-edges", page.URL)
 	for _, said := range []string{`msg="no stored state yet"`, `msg="stored state"`} {
-		if err := p.start(); err != nil {
-			t.Fatal(err)
-		}
+		p.start(t)
 		sampled := false
 		for deadline := time.Now().Add(30 * time.Second); !sampled && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 			var metrics strings.Builder

@@ -72,12 +72,13 @@ func newProcess(t *testing.T, name, bin, ops string, args ...string) *process {
 	return p
 }
 
-func (p *process) start() error {
+func (p *process) start(t *testing.T) {
+	t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out, err := os.OpenFile(p.logs, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
 	defer out.Close()
 	cmd := exec.Command(p.bin, p.args...) //nolint:noctx // it is ended by kill and stop
@@ -85,7 +86,7 @@ func (p *process) start() error {
 	cmd.Env = append(os.Environ(), p.env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", p.name, err)
+		t.Fatalf("start %s: %v", p.name, err)
 	}
 	done := make(chan struct{})
 	p.cmd, p.done = cmd, done
@@ -96,7 +97,26 @@ func (p *process) start() error {
 		p.mu.Unlock()
 		close(done)
 	}()
-	return nil
+}
+
+// launch starts processes, and waits until all of them are ready.
+func launch(t *testing.T, all ...*process) {
+	t.Helper()
+	for _, p := range all {
+		p.start(t)
+	}
+	waitReady(t, all...)
+}
+
+func waitReady(t *testing.T, all ...*process) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	defer cancel()
+	for _, p := range all {
+		if err := p.ready(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // kill is kill -9: the process gets no chance to clean up.
@@ -243,19 +263,17 @@ func (p *process) askReady(ctx context.Context) error {
 	return nil
 }
 
-// freePorts reserves n loopback ports for servers that will be restarted on
-// the same address. They are below the range from which the kernel takes the
-// ports of outgoing connections, so that nobody else gets them meanwhile.
-func freePorts(t *testing.T, n int) []int {
+// freeAddress reserves a loopback address for a server that will be restarted on it. Its
+// port is below the range from which the kernel takes the ports of outgoing connections, so
+// that nobody else gets it meanwhile.
+func freeAddress(t *testing.T) string {
 	t.Helper()
 	portMu.Lock()
 	defer portMu.Unlock()
-	var ports []int
-	for ; len(ports) < n; nextPort++ {
-		if nextPort >= 32000 {
-			t.Fatal("no free ports between 20000 and 32000")
-		}
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", nextPort))
+	for nextPort < 32000 {
+		address := fmt.Sprint("127.0.0.1:", nextPort)
+		nextPort++
+		l, err := net.Listen("tcp", address)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			continue
 		}
@@ -263,10 +281,13 @@ func freePorts(t *testing.T, n int) []int {
 			t.Fatal(err)
 		}
 		l.Close()
-		ports = append(ports, nextPort)
+		return address
 	}
-	return ports
+	t.Fatal("no free ports between 20000 and 32000")
+	return ""
 }
+
+func portOf(address string) string { return strings.TrimPrefix(address, "127.0.0.1:") }
 
 var (
 	portMu   sync.Mutex

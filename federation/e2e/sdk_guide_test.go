@@ -85,6 +85,17 @@ func guideFile(t *testing.T, page, name string) string {
 	return string(block[1])
 }
 
+// guideProgram writes such a file beside the Node packages of the tests, and returns its path.
+func guideProgram(t *testing.T, page, name string) string {
+	t.Helper()
+	path := file(t, name, guideFile(t, page, name))
+	modules, err := filepath.Abs(filepath.Join(webDir, "node_modules"))
+	if err := errors.Join(err, os.Symlink(modules, filepath.Join(filepath.Dir(path), "node_modules"))); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // TestTokensOfBackEnds lets a real edge judge the tokens that the guide's Node, Python and
 // PHP make with a key of "barrage token new-key".
 func TestTokensOfBackEnds(t *testing.T) {

@@ -246,12 +246,12 @@ func provePromises(t *testing.T, rounds, messages int) {
 		edge := c.edges[round%edgeCount]
 		edge.kill()
 		js.progress(t, 100)
-		revive(t, c, edge)
+		launch(t, edge)
 
 		leader := c.leader(t)
 		c.cores[leader].kill()
 		js.progress(t, 100)
-		revive(t, c, c.cores[leader])
+		launch(t, c.cores[leader])
 
 		// All clients have moved to the other edge, so drain its region.
 		region := []string{"us", "eu"}[round%edgeCount]
@@ -264,12 +264,4 @@ func provePromises(t *testing.T, rounds, messages int) {
 	if report.Sends < messages {
 		t.Errorf("%d messages were sent, want %d", report.Sends, messages)
 	}
-}
-
-func revive(t *testing.T, c *cluster, p *process) {
-	t.Helper()
-	if err := p.start(); err != nil {
-		t.Fatal(err)
-	}
-	c.waitReady(t, p)
 }

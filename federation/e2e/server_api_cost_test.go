@@ -88,7 +88,7 @@ func TestFullOneMessageToAThousandRooms(t *testing.T) {
 	edge := g.edges[0]
 	edge.stop(settle)
 	edge.args = append(edge.args, "--listen-api", g.api, "--limits-service-rate", "1000000", "--limits-service-burst", "1000000")
-	revive(t, g.cluster, edge)
+	launch(t, edge)
 	g.command(t, 0).atLevel(t, 2)
 	granted := g.serviceToken(t)
 	var took [2][]time.Duration

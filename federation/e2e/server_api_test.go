@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -38,10 +37,7 @@ func TestServerAPIGuide(t *testing.T) {
 				t.Fatalf("the greeting has no token for back ends:\n%s", d.said(t))
 			}
 			api := "http://" + d.pages[0] + "/v1"
-			path := filepath.Join(t.TempDir(), c.file)
-			if err := os.WriteFile(path, []byte(guideFile(t, "server-api.md", c.file)), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			path := file(t, c.file, guideFile(t, "server-api.md", c.file))
 			cmd := exec.CommandContext(t.Context(), c.run[0], append(c.run[1:], path)...)
 			cmd.Env = append(os.Environ(), "API="+api, "TOKEN="+granted[1])
 			if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "Sold out!") {

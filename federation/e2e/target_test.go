@@ -31,7 +31,6 @@ import (
 // operator would start them, with a short timeout for stuck writers.
 type target struct {
 	*cluster
-	ca                    *pki.CA
 	http, https, tcp, tls string // listeners of the first edge
 	roots                 *x509.CertPool
 	api                   string // of the second edge, for applications' servers
@@ -52,58 +51,40 @@ func startTarget(t *testing.T) *target {
 	if testing.Short() {
 		t.Skip("starts three processes")
 	}
-	bin, dir := barrage(t, ""), t.TempDir()
-	ca, err := pki.NewCA("e2e", time.Now())
-	if err != nil {
+	bin, g := barrage(t, ""), &target{cluster: newCluster(t, time.Now())}
+	var err error
+	if g.publicKey, err = os.ReadFile(g.publicFile); err != nil {
 		t.Fatal(err)
 	}
-	g := &target{cluster: &cluster{operatorDir: filepath.Join(dir, "operator")}, ca: ca}
-	g.operator = issue(t, ca, pki.Operator, "tester", g.operatorDir)
-	keyFile := g.newKey(t, dir)
-	if g.publicKey, err = os.ReadFile(keyFile); err != nil {
-		t.Fatal(err)
-	}
-	ports := freePorts(t, 11)
-	next := func() string {
-		p := ports[0]
-		ports = ports[1:]
-		return fmt.Sprintf("127.0.0.1:%d", p)
-	}
-	core, ops, tlsDir := next(), next(), filepath.Join(dir, "core-tls")
-	issue(t, ca, pki.Core, "c1", tlsDir)
+	core, ops := freeAddress(t), freeAddress(t)
+	_, tlsDir := g.issue(t, pki.Core, "c1")
 	g.addresses = []string{core}
-	g.cores = []*process{newProcess(t, "c1", bin, ops, "core", "--node", "c1", "--listen", core, "--data", filepath.Join(dir, "c1"),
+	g.cores = []*process{newProcess(t, "c1", bin, ops, "core", "--node", "c1", "--listen", core, "--data", filepath.Join(g.dir, "c1"),
 		"--tls", tlsDir, "--ops-listen", ops, "--bootstrap", "--log-level", "debug")}
-	g.http, g.tcp, g.https, g.tls = next(), next(), next(), next()
-	cert, key := g.certificate(t, dir)
-	g.edge(t, bin, dir, keyFile, next(), "--listen-http", g.http, "--listen-tcp", g.tcp,
+	g.http, g.tcp, g.https, g.tls = freeAddress(t), freeAddress(t), freeAddress(t), freeAddress(t)
+	cert, key := g.certificate(t)
+	g.edge(t, bin, "--listen-http", g.http, "--listen-tcp", g.tcp,
 		"--listen-https", g.https, "--listen-tcps", g.tls, "--listen-cert", cert, "--listen-key", key)
-	http2, tcp2 := next(), next()
-	g.api = next()
-	g.edge(t, bin, dir, keyFile, next(), "--listen-http", http2, "--listen-tcp", tcp2, "--listen-api", g.api,
+	http2, tcp2 := freeAddress(t), freeAddress(t)
+	g.api = freeAddress(t)
+	g.edge(t, bin, "--listen-http", http2, "--listen-tcp", tcp2, "--listen-api", g.api,
 		"--limits-service-rate", "1000000", "--limits-service-burst", "1000000")
 	g.endpoints = []string{"ws://" + g.http + "/v1/ws", "tcp://" + g.tcp, "ws://" + http2 + "/v1/ws", "tcp://" + tcp2}
-	for _, p := range g.all() {
-		if err := p.start(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	g.waitReady(t, g.all()...)
+	launch(t, g.all()...)
 	return g
 }
 
-func (g *target) edge(t *testing.T, bin, dir, keyFile, ops string, args ...string) {
-	name := fmt.Sprintf("e%d", len(g.edges)+1)
-	tlsDir := filepath.Join(dir, name+"-tls")
-	issue(t, g.ca, pki.Edge, name, tlsDir)
+func (g *target) edge(t *testing.T, bin string, args ...string) {
+	name, ops := fmt.Sprintf("e%d", len(g.edges)+1), freeAddress(t)
+	_, tlsDir := g.issue(t, pki.Edge, name)
 	g.edges = append(g.edges, newProcess(t, name, bin, ops, slices.Concat([]string{
 		"edge-node", "--name", name, "--core", g.addresses[0], "--tls", tlsDir, "--ops-listen", ops, "--log-level", "debug",
-		"--auth-keys", "EdDSA:" + keyFile, "--limits-per-user", "100", "--drain", "500ms", "--write-stall", writeStall.String(),
+		"--auth-keys", "EdDSA:" + g.publicFile, "--limits-per-user", "100", "--drain", "500ms", "--write-stall", writeStall.String(),
 	}, args)...))
 }
 
 // certificate creates a self-signed certificate for the client listeners.
-func (g *target) certificate(t *testing.T, dir string) (cert, key string) {
+func (g *target) certificate(t *testing.T) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -127,7 +108,7 @@ func (g *target) certificate(t *testing.T, dir string) (cert, key string) {
 	}
 	g.roots = x509.NewCertPool()
 	g.roots.AddCert(parsed)
-	cert, key = filepath.Join(dir, "public.crt"), filepath.Join(dir, "public.key")
+	cert, key = filepath.Join(g.dir, "public.crt"), filepath.Join(g.dir, "public.key")
 	for path, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "PRIVATE KEY", Bytes: secret}} {
 		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)

@@ -283,7 +283,7 @@ func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 	one := twice(r.Wait(t, settle, "a commit that failed beside one that did not", func(parts []trace.Part) bool { return twice(parts) != nil }))
 	t.Logf("frozen, replaced and woken:\n%s", tracetest.Text(one))
 
-	c.waitReady(t, c.cores...)
+	waitReady(t, c.cores...)
 	leader = c.coreOf(t, c.edges[0])
 	c.lead(t, leader)
 	began := time.Now()

@@ -72,9 +72,7 @@ func newUpgrade(t *testing.T, from release) *upgrade {
 	u := &upgrade{old: from.program(t), new: barrage(t, "")}
 	keys := t.TempDir()
 	owner := operator{bin: u.old}
-	if out, err := owner.local(t, "filter", "key", "--out", keys); err != nil {
-		t.Fatalf("make a key for rules: %v\n%s", err, out)
-	}
+	owner.tool(t, "filter", "key", "--out", keys)
 	u.cluster = startCluster(t, clusterOptions{program: u.old, edge: []string{"--filter-keys", filepath.Join(keys, "filter.pub")}})
 	for _, p := range u.cores { // passed at startup to versions that support it
 		p.env = append(p.env, "BARRAGE_LEVEL_AFTER=0s")
@@ -228,18 +226,13 @@ func (u *upgrade) release(t *testing.T, l *load) {
 	p := u.cores[2]
 	p.stop(settle)
 	p.bin = u.old
-	if err := p.start(); err != nil {
-		t.Fatal(err)
-	}
+	p.start(t)
 	if !p.wait(settle) {
 		t.Fatalf("%s runs the release on data that it does not understand:\n%s", p.name, p.tail(10))
 	}
 	says(t, p.tail(3), "start a newer version")
 	p.bin = u.new
-	if err := p.start(); err != nil {
-		t.Fatal(err)
-	}
-	u.waitReady(t, p)
+	launch(t, p)
 	l.progress(t, 100)
 }
 
@@ -255,10 +248,7 @@ func (u *upgrade) run(t *testing.T, returns int) {
 		for _, p := range parts {
 			p.stop(settle)
 			p.bin = program
-			if err := p.start(); err != nil {
-				t.Fatal(err)
-			}
-			u.waitReady(t, p)
+			launch(t, p)
 			t.Logf("%5s: %s runs %s, and 100 messages took %v", time.Since(began).Round(time.Second), p.name, filepath.Base(program), l.progress(t, 100).Round(time.Millisecond))
 		}
 	}
@@ -299,9 +289,7 @@ func (u *upgrade) talk(t *testing.T) *process {
 	t.Helper()
 	p := newProcess(t, "talk", u.old, "", "bench", "soak", "--server", strings.Join(u.endpoints, ","),
 		"--token-key", u.keyFile, "--clients", "8", "--rooms", "2", "--duration", "1h")
-	if err := p.start(); err != nil {
-		t.Fatal(err)
-	}
+	p.start(t)
 	return p
 }
 

@@ -83,27 +83,13 @@ func TestFullWebhookRate(t *testing.T) {
 func (c *cluster) webhookCommand(t *testing.T) func(args ...string) {
 	t.Helper()
 	o, dir := c.command(t, 0), t.TempDir()
-	tool := func(args ...string) string {
-		out, err := o.local(t, args...)
-		if err != nil {
-			t.Fatalf("barrage %s: %v\n%s", strings.Join(args, " "), err, out)
-		}
-		return out
-	}
 	key := filepath.Join(dir, "admin.pem")
-	tool("token", "new-key", "--out", key)
-	pass := file(t, "token", tool("token", "sign", "--key", key, "--user", "ada", "--admin", "admin"))
-	ports := freePorts(t, 2)
-	api, status := fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("127.0.0.1:", ports[1])
-	office := newProcess(t, "federation", o.bin, status, "federation", "--core", strings.Join(c.addresses, ","), "--tls", c.officeDir,
-		"--listen", api, "--ops-listen", status, "--auth-keys", "EdDSA:"+filepath.Join(dir, "admin.pub.pem"),
+	o.tool(t, "token", "new-key", "--out", key)
+	pass := file(t, "token", o.tool(t, "token", "sign", "--key", key, "--user", "ada", "--admin", "admin"))
+	_, api := startOffice(t, "federation", c.addresses, c.officeDir, filepath.Join(dir, "admin.pub.pem"),
 		"--webhooks-secret", file(t, "secret", rand.Text()+rand.Text()), "--webhooks-loopback")
-	if err := office.start(); err != nil {
-		t.Fatal(err)
-	}
-	c.waitReady(t, office)
 	return func(args ...string) {
-		tool(append(append([]string{"webhook"}, args...), "--api", "http://"+api, "--token-file", pass)...)
+		o.tool(t, append(append([]string{"webhook"}, args...), "--api", "http://"+api, "--token-file", pass)...)
 	}
 }
 

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -23,15 +21,15 @@ import (
 // A webhookReceiver is one of the receivers in docs/webhooks.md.
 type webhookReceiver struct {
 	name string // of the file; without the extension, also of the webhook
-	run  func(t *testing.T, path, port string) []string
+	run  func(t *testing.T, path, address string) []string
 }
 
 func receivers() []webhookReceiver {
 	return []webhookReceiver{
 		{"webhook.mjs", func(t *testing.T, path, _ string) []string { return []string{need(t, "node", "nodejs"), path} }},
 		{"webhook.py", func(t *testing.T, path, _ string) []string { return []string{need(t, "python3", "python3"), path} }},
-		{"webhook.php", func(t *testing.T, path, port string) []string {
-			return []string{need(t, "php", "php-cli"), "-S", "127.0.0.1:" + port, path}
+		{"webhook.php", func(t *testing.T, path, address string) []string {
+			return []string{need(t, "php", "php-cli"), "-S", address, path}
 		}},
 		{"webhook.go", func(t *testing.T, path, _ string) []string {
 			program := strings.TrimSuffix(path, ".go")
@@ -52,30 +50,19 @@ func TestWebhookReceivers(t *testing.T) {
 	webhook := func(args ...string) (string, error) {
 		return d.operator.local(t, append([]string{"webhook"}, args...)...)
 	}
-	modules, err := filepath.Abs(filepath.Join(webDir, "node_modules"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	running := map[string]*process{}
-	for i, port := range freePorts(t, len(receivers())) {
-		r := receivers()[i]
-		name, url := strings.ReplaceAll(r.name, ".", "-"), fmt.Sprintf("http://127.0.0.1:%d/", port)
+	for _, r := range receivers() {
+		address := freeAddress(t)
+		name, url := strings.ReplaceAll(r.name, ".", "-"), "http://"+address+"/"
 		out, err := webhook("set", name, url, "--json", "--events", "room.occupied,message.published")
 		var hook view.Webhook
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &hook)); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
-		dir := t.TempDir()
-		path := filepath.Join(dir, r.name)
-		if err := errors.Join(os.Symlink(modules, filepath.Join(dir, "node_modules")), os.WriteFile(path, []byte(guideFile(t, "webhooks.md", r.name)), 0o600)); err != nil {
-			t.Fatal(err)
-		}
-		command := r.run(t, path, fmt.Sprint(port))
+		command := r.run(t, guideProgram(t, "webhooks.md", r.name), address)
 		p := newProcess(t, r.name, command[0], "", command[1:]...)
-		p.env = []string{"WEBHOOK_SECRET=" + hook.Secret, fmt.Sprint("PORT=", port)}
-		if err := p.start(); err != nil {
-			t.Fatal(err)
-		}
+		p.env = []string{"WEBHOOK_SECRET=" + hook.Secret, "PORT=" + portOf(address)}
+		p.start(t)
 		running[r.name] = p
 		within(t, r.name+" takes a test", func() error {
 			out, err := webhook("test", name)
