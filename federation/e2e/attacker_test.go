@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -61,6 +60,10 @@ func connectFrame(t *testing.T, g *target, user string) *wire.ClientFrame {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return tokenFrame(raw)
+}
+
+func tokenFrame(raw string) *wire.ClientFrame {
 	return &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: raw}}}
 }
 
@@ -253,7 +256,7 @@ func refused(t *testing.T, what string, f *wire.ServerFrame, want protocol.Code)
 	t.Helper()
 	e := f.GetError()
 	if got := protocol.Code(e.GetCode()); got != want || e.GetMessage() == "" || e.GetName() != want.Name() {
-		t.Errorf("%s: %v, want %s", what, f, fmt.Sprint(want))
+		t.Errorf("%s: %v, want %s", what, f, want)
 	}
 	return e
 }

@@ -24,10 +24,6 @@ type visitor struct {
 	count            atomic.Uint64  // the last reported number of the room's sessions
 }
 
-func (c *cluster) dialAs(ctx context.Context, user string, endpoints ...string) (*client.Client, error) {
-	return client.Dial(ctx, client.Config{Endpoints: endpoints, Token: func(context.Context) (string, error) { return c.token(user) }})
-}
-
 func (v *visitor) enter(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()

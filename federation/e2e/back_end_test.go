@@ -142,12 +142,7 @@ func (p *backEndProof) agree(t *testing.T, when string) {
 // readToTheEnd ends the load, and gives all readers time to catch up.
 func (p *backEndProof) readToTheEnd(t *testing.T) {
 	t.Helper()
-	logs := map[string]uint64{}
-	for _, e := range p.complete(t) {
-		if e.Kind == history.Log {
-			logs[e.Room] = e.Last
-		}
-	}
+	logs := logEnds(p.complete(t))
 	p.within(t, "all have read everything", func(context.Context) (err error) {
 		for _, w := range p.walls {
 			err = errors.Join(err, w.reached(logs[w.room]), p.hook.reached(t, p.load, w.room, logs[w.room]))
@@ -168,7 +163,7 @@ func (p *backEndProof) within(t *testing.T, what string, f func(context.Context)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*settle)
 	defer cancel()
 	begin := time.Now()
-	p.cluster.eventually(t, ctx, what, func() error {
+	eventually(t, ctx, what, func() error {
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), settle) // the last one still names what is wrong
 		defer cancel()
 		return f(attempt)

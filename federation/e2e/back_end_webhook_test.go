@@ -59,7 +59,7 @@ func (h *hookReader) awaitShards(t *testing.T, c *cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
 	probes := map[uint32]string{}
-	c.eventually(t, ctx, "find a room of every shard", func() error {
+	eventually(t, ctx, "find a room of every shard", func() error {
 		return c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
 			status, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
 			for i := range 1000 {
@@ -77,7 +77,7 @@ func (h *hookReader) awaitShards(t *testing.T, c *cluster) {
 	}
 	defer conn.Close()
 	for _, room := range probes {
-		c.eventually(t, ctx, "get a first event", func() error {
+		eventually(t, ctx, "get a first event", func() error {
 			if _, err := conn.Publish(ctx, room, client.Message{Text: "probe"}); err != nil || strings.Contains(h.receiver.said(t), `"`+room+`"`) {
 				return err
 			}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -32,20 +32,12 @@ func TestExternalChecks(t *testing.T) {
 		p.env = []string{"CHECK_SECRET=" + secret, "PORT=" + portOf(addresses[i])}
 		p.start(t)
 		url := "http://" + addresses[i] + "/"
-		within(t, c.file+" refuses a request without a signature", func() error {
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(`{"text":"hello"}`))
-			if err != nil {
-				return err
+		await.Success(t, c.file+" refuses a request without a signature", func() error {
+			a, err := send(t.Context(), http.MethodPost, url, `{"text":"hello"}`)
+			if err == nil && a.status != http.StatusUnauthorized {
+				err = fmt.Errorf("it answers %d", a.status)
 			}
-			resp, err := http.DefaultClient.Do(req)
-			if err != nil {
-				return err
-			}
-			_ = resp.Body.Close()
-			if resp.StatusCode != http.StatusUnauthorized {
-				return fmt.Errorf("it answers %s", resp.Status)
-			}
-			return nil
+			return err
 		})
 		e := g.edges[i]
 		e.stop(settle)
@@ -55,10 +47,7 @@ func TestExternalChecks(t *testing.T) {
 	waitReady(t, g.edges...)
 	g.setPolicies(t, &rpc.Policy{Pattern: "*", Hook: "closed"})
 	for i, c := range checks {
-		v := connect(t, g.endpoints[2*i], "ann", g.token)
-		if err := v.join(t.Context(), "lobby", client.JoinOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		v := g.enter(t, 2*i, "ann", "lobby")
 		v.say(t, "hello")
 		v.refused(t, "FREE coins for all", protocol.Blocked)
 		for verdict, want := range map[string]float64{"pass": 1, "block": 1} {

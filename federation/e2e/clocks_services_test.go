@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
@@ -58,37 +58,24 @@ func (p *process) wrongFor(t *testing.T, w wrongClock, works func()) {
 func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 	t.Helper()
 	office, api := startOffice(t, "federation", c.addresses, c.officeDir, c.publicFile)
-	claims := token.Claims{Admin: "operator"}
-	claims.Subject, claims.IssuedAt, claims.ExpiresAt = "olga", numericDate(time.Now()), numericDate(time.Now().Add(c.life))
-	pass, err := token.Sign(claims, token.EdDSA, c.key, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	pass := c.sign(t, "olga", token.Claims{Admin: "operator", RegisteredClaims: jwt.RegisteredClaims{IssuedAt: jwt.NewNumericDate(time.Now())}})
 	ask := func(method, path, body string, to any) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		req, err := http.NewRequestWithContext(ctx, method, "http://"+api+path, strings.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
+		var header []string
 		if path != "/v1/endpoints" {
-			req.Header.Set("Authorization", "Bearer "+pass)
+			header = []string{"Authorization", "Bearer " + pass}
 		}
-		res, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer res.Body.Close()
-		text, err := io.ReadAll(res.Body)
-		if err != nil || res.StatusCode != http.StatusOK {
-			t.Fatalf("%s %s: %s, %v: %s", method, path, res.Status, err, text)
+		a, err := send(ctx, method, "http://"+api+path, body, header...)
+		if err != nil || a.status != http.StatusOK {
+			t.Fatalf("%s %s: %d, %v: %s", method, path, a.status, err, a.body)
 		}
 		if to == nil {
 			return
 		}
-		if err := json.Unmarshal(text, to); err != nil {
-			t.Fatalf("%s %s: %v: %s", method, path, err, text)
+		if err := json.Unmarshal([]byte(a.body), to); err != nil {
+			t.Fatalf("%s %s: %v: %s", method, path, err, a.body)
 		}
 	}
 	endpoints := func() []string {
@@ -192,15 +179,10 @@ func startPredictorClocks(t *testing.T) (p *process, keda string) {
 		"--state", filepath.Join(t.TempDir(), "state"), "--state-every=1s", "--step=1s", "--tick=1s", "--horizon=10s", "--history=1m",
 		"--plan-lead=3s", "--demand-edges", edge.URL)
 	p.start(t)
-	for deadline := time.Now().Add(settle); ; time.Sleep(100 * time.Millisecond) { // real processes, real time
-		var text bytes.Buffer
-		if p.get(t.Context(), "/metrics", &text) == nil && metric(t, p, "barrage_predictor_samples_total") >= 8 {
-			return p, keda
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("no forecast")
-		}
-	}
+	await.True(t, "the predictor has samples", func() bool {
+		return p.get(t.Context(), "/metrics", io.Discard) == nil && metric(t, p, "barrage_predictor_samples_total") >= 8
+	})
+	return p, keda
 }
 
 // withClocks gives a predictor wrong clocks. The value that it reports to autoscalers must be

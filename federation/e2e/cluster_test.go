@@ -3,6 +3,7 @@ package e2e
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -12,9 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -124,7 +127,11 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 	for _, part := range [][]*process{c.cores[:1], c.cores[1:], c.edges} {
 		launch(t, part...)
 	}
-	c.generousPolicy(t)
+	// Keep every message, because the checker reads the whole log at the end.
+	c.setPolicies(t, &rpc.Policy{
+		Pattern: "*", RetainMessages: 1_000_000, RetainBytes: 1 << 30, RetainAgeMs: 24 * 3600 * 1000,
+		PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
+	})
 	return c
 }
 
@@ -194,9 +201,25 @@ func startOffice(t *testing.T, name string, cores []string, tlsDir, publicKey st
 func (c *cluster) token(user string) (string, error) {
 	claims := token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "member"}}}
 	claims.Subject = user
-	claims.IssuedAt = numericDate(time.Now())
-	claims.ExpiresAt = numericDate(time.Now().Add(cmp.Or(c.life, time.Hour)))
+	claims.IssuedAt = jwt.NewNumericDate(time.Now())
+	claims.ExpiresAt = jwt.NewNumericDate(time.Now().Add(cmp.Or(c.life, time.Hour)))
 	return token.Sign(claims, token.EdDSA, c.key, "")
+}
+
+// sign makes a token with the cluster's key.
+func (c *cluster) sign(t *testing.T, user string, claims token.Claims) string {
+	t.Helper()
+	claims.Subject, claims.ExpiresAt = user, jwt.NewNumericDate(time.Now().Add(cmp.Or(c.life, time.Hour)))
+	signed, err := token.Sign(claims, token.EdDSA, c.key, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return signed
+}
+
+// dialAs connects a client as a user who is a member of all rooms.
+func (c *cluster) dialAs(ctx context.Context, user string, endpoints ...string) (*client.Client, error) {
+	return client.Dial(ctx, client.Config{Endpoints: endpoints, Token: func(context.Context) (string, error) { return c.token(user) }})
 }
 
 // command runs operator commands through one of the core nodes.
@@ -205,14 +228,17 @@ func (c *cluster) command(t *testing.T, core int) operator {
 	return operator{bin: barrage(t, ""), server: c.addresses[core], dir: c.operatorDir}
 }
 
+func dialCore(address string, config *tls.Config) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+}
+
 // ask calls f with a client of the operator service of a core node that
 // answers.
 func (c *cluster) ask(ctx context.Context, f func(context.Context, rpc.OperatorClient) error) error {
 	var errs []error
 	for _, address := range c.addresses {
 		err := func() error {
-			conn, err := grpc.NewClient("passthrough:///"+address,
-				grpc.WithTransportCredentials(credentials.NewTLS(c.operator.ClientConfig(pki.Core, "h2"))))
+			conn, err := dialCore(address, c.operator.ClientConfig(pki.Core, "h2"))
 			if err != nil {
 				return err
 			}
@@ -229,52 +255,45 @@ func (c *cluster) ask(ctx context.Context, f func(context.Context, rpc.OperatorC
 	return errors.Join(errs...)
 }
 
-// generousPolicy keeps every message of a test, because the checker reads the whole log at the
-// end.
-func (c *cluster) generousPolicy(t *testing.T) {
+// askUntil repeats ask until it succeeds.
+func (c *cluster) askUntil(t *testing.T, what string, f func(context.Context, rpc.OperatorClient) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
-	c.eventually(t, ctx, "set the room policy", func() error {
-		return c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-			now, err := op.GetPolicies(ctx, &rpc.StatusRequest{})
-			if err != nil {
-				return err
-			}
-			res, err := op.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: []*rpc.Policy{{
-				Pattern: "*", RetainMessages: 1_000_000, RetainBytes: 1 << 30, RetainAgeMs: 24 * 3600 * 1000,
-				PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
-			}}})
-			if err == nil && res.GetCode() != 0 {
-				err = fmt.Errorf("code %d: %s", res.GetCode(), res.GetMessage())
-			}
+	eventually(t, ctx, what, func() error { return c.ask(ctx, f) })
+}
+
+// setPolicies replaces the room policies. Edges and shards get them a moment later.
+func (c *cluster) setPolicies(t *testing.T, policies ...*rpc.Policy) {
+	t.Helper()
+	c.askUntil(t, "set the policies", func(ctx context.Context, op rpc.OperatorClient) error {
+		now, err := op.GetPolicies(ctx, &rpc.StatusRequest{})
+		if err != nil {
 			return err
-		})
+		}
+		res, err := op.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: policies})
+		return cmp.Or(err, res.Err())
 	})
 }
 
 // leaderOf is the index of the core that leads a room's shard.
 func (c *cluster) leaderOf(t *testing.T, room string) (leader int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
-	defer cancel()
-	c.eventually(t, ctx, "find the leader of "+room, func() error {
-		return c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-			s, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
-			if err != nil {
-				return err
+	c.askUntil(t, "find the leader of "+room, func(ctx context.Context, op rpc.OperatorClient) error {
+		s, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		shard, ok := rpc.ShardOf(s.GetState(), room)
+		for _, n := range s.GetNodes() {
+			leader = slices.IndexFunc(c.cores, func(p *process) bool { return p.name == n.GetNode().GetId() })
+			if ok && leader >= 0 && slices.ContainsFunc(n.GetShards(), func(sh *rpc.ShardStatus) bool {
+				return sh.GetShard() == shard && sh.GetState() == "leader"
+			}) {
+				return nil
 			}
-			shard, ok := rpc.ShardOf(s.GetState(), room)
-			for _, n := range s.GetNodes() {
-				leader = slices.IndexFunc(c.cores, func(p *process) bool { return p.name == n.GetNode().GetId() })
-				if ok && leader >= 0 && slices.ContainsFunc(n.GetShards(), func(sh *rpc.ShardStatus) bool {
-					return sh.GetShard() == shard && sh.GetState() == "leader"
-				}) {
-					return nil
-				}
-			}
-			return fmt.Errorf("nobody leads shard %d", shard)
-		})
+		}
+		return fmt.Errorf("nobody leads shard %d", shard)
 	})
 	return leader
 }
@@ -282,28 +301,20 @@ func (c *cluster) leaderOf(t *testing.T, room string) (leader int) {
 // leader is the index of the core that leads most room shards.
 func (c *cluster) leader(t *testing.T) int {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
-	defer cancel()
 	best := -1
-	c.eventually(t, ctx, "find a leader", func() error {
-		led := make([]int, len(c.cores))
-		err := c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-			s, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
-			if err != nil {
-				return err
-			}
-			for _, n := range s.GetNodes() {
-				i := slices.IndexFunc(c.cores, func(p *process) bool { return p.name == n.GetNode().GetId() })
-				for _, shard := range n.GetShards() {
-					if i >= 0 && shard.GetShard() > 0 && shard.GetState() == "leader" {
-						led[i]++
-					}
-				}
-			}
-			return nil
-		})
+	c.askUntil(t, "find a leader", func(ctx context.Context, op rpc.OperatorClient) error {
+		s, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
 		if err != nil {
 			return err
+		}
+		led := make([]int, len(c.cores))
+		for _, n := range s.GetNodes() {
+			i := slices.IndexFunc(c.cores, func(p *process) bool { return p.name == n.GetNode().GetId() })
+			for _, shard := range n.GetShards() {
+				if i >= 0 && shard.GetShard() > 0 && shard.GetState() == "leader" {
+					led[i]++
+				}
+			}
 		}
 		best = slices.Index(led, slices.Max(led))
 		if led[best] == 0 {
@@ -314,7 +325,8 @@ func (c *cluster) leader(t *testing.T) int {
 	return best
 }
 
-func (c *cluster) eventually(t *testing.T, ctx context.Context, what string, f func() error) {
+// eventually repeats f until it succeeds. The test fails if ctx ends first.
+func eventually(t *testing.T, ctx context.Context, what string, f func() error) {
 	t.Helper()
 	for {
 		err := f()

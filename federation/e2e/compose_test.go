@@ -3,8 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -56,13 +55,7 @@ func readComposition(t *testing.T) *composition {
 	return c
 }
 
-func (c *composition) names() (list []string) {
-	for name := range c.Services {
-		list = append(list, name)
-	}
-	slices.Sort(list)
-	return list
-}
+func (c *composition) names() []string { return slices.Sorted(maps.Keys(c.Services)) }
 
 // address is where a service listens; localhost is the machine of the browser, on which
 // the balancer's port is published.
@@ -137,7 +130,7 @@ func TestCompose(t *testing.T) {
 	c.balance(t)
 
 	var base, access string
-	within(t, "the page prints its address", func() error {
+	await.Success(t, "the page prints its address", func() error {
 		found := composeAddress.FindStringSubmatch(c.processes["page"].said(t))
 		if found == nil {
 			return fmt.Errorf("no address in %q", c.processes["page"].said(t))
@@ -150,7 +143,7 @@ func TestCompose(t *testing.T) {
 			return fetch(ctx, base+"/dev/token?user="+user, "Authorization", "Bearer "+access)
 		}
 	}
-	within(t, "the balancer passes on the page and the SDK", func() error {
+	await.Success(t, "the balancer passes on the page and the SDK", func() error {
 		for path, want := range map[string]string{"/": "main.js", "/sdk/barrage.js": "createClient"} {
 			body, err := fetch(t.Context(), base+path)
 			if err != nil {
@@ -165,7 +158,7 @@ func TestCompose(t *testing.T) {
 
 	const shards = 2 // with the control shard
 	nodes := operator{bin: barrage(t, ""), server: c.address("core-2") + ":7000", dir: filepath.Join(c.dir, "keys", "operator")}
-	within(t, "every shard is on three nodes", func() error {
+	await.Success(t, "every shard is on three nodes", func() error {
 		out, err := nodes.try(t, "core", "status")
 		if n := len(composeVoters.FindAllString(out, -1)); err == nil && n != shards {
 			err = fmt.Errorf("only %d shards are:\n%s", n, out)
@@ -174,7 +167,7 @@ func TestCompose(t *testing.T) {
 	})
 	endpoint := strings.Replace(base, "http", "ws", 1) + "/v1/ws"
 	edges := map[string]bool{}
-	within(t, "the balancer sends clients to both edges", func() error {
+	await.Success(t, "the balancer sends clients to both edges", func() error {
 		conn, err := client.Dial(t.Context(), client.Config{Endpoints: []string{endpoint}, Token: token("early")})
 		if err != nil {
 			return err
@@ -218,26 +211,4 @@ func TestCompose(t *testing.T) {
 			t.Fatal("messages are missing")
 		}
 	}
-}
-
-var within = await.Success
-
-func fetch(ctx context.Context, address string, header ...string) (string, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		return "", err
-	}
-	for i := 0; i < len(header); i += 2 {
-		request.Header.Set(header[i], header[i+1])
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return "", err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", response.Status, body)
-	}
-	return string(body), err
 }

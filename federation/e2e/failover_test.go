@@ -16,14 +16,12 @@ import (
 // each message.
 type talker struct {
 	name string
-	in   *client.Client
-	stop chan struct{}
+	stop func() // may be called several times
 	all  sync.WaitGroup
 
 	mu       sync.Mutex // guards the fields below
 	outcomes map[string]int
 	accepted []client.Ack
-	answers  int
 }
 
 // talkPatience is short, so that publishes that wait for a leader time out and are sent again
@@ -41,13 +39,14 @@ func (c *cluster) talk(t *testing.T, endpoint, name, room string) *talker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	talk := &talker{name: name + " at " + endpoint, in: in, stop: make(chan struct{}), outcomes: map[string]int{}}
+	stopped := make(chan struct{})
+	talk := &talker{name: name + " at " + endpoint, stop: sync.OnceFunc(func() { close(stopped) }), outcomes: map[string]int{}}
 	talk.all.Go(func() {
 		tick := time.NewTicker(20 * time.Millisecond)
 		defer tick.Stop()
 		for n := 0; ; n++ {
 			select {
-			case <-talk.stop:
+			case <-stopped:
 				return
 			case <-tick.C:
 			}
@@ -63,20 +62,13 @@ func (c *cluster) talk(t *testing.T, endpoint, name, room string) *talker {
 }
 
 func (k *talker) end() {
-	k.mu.Lock()
-	select {
-	case <-k.stop:
-	default:
-		close(k.stop)
-	}
-	k.mu.Unlock()
+	k.stop()
 	k.all.Wait()
 }
 
 func (k *talker) settle(ack client.Ack, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.answers++
 	var refused *protocol.Error
 	switch {
 	case err == nil:

@@ -74,9 +74,7 @@ func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
 	restart("kill -9 an edge", c.edges[source.IntN(edgeCount)])
 	restart("kill -9 all cores at once", c.cores...)
 
-	if report := l.finish(t); !report.OK() {
-		t.Errorf("promises were broken:\n%s", report)
-	}
+	l.finish(t)
 }
 
 // All cores lose power at once, again and again, on file systems that keep
@@ -124,7 +122,5 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 		launch(t, c.cores...)
 		t.Logf("cut %d of %d: %d acknowledged so far", cut+1, cuts, l.acked.Load())
 	}
-	if report := l.finish(t); !report.OK() {
-		t.Errorf("promises were broken:\n%s", report)
-	}
+	l.finish(t)
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
@@ -8,7 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // An edge that starts while no core node is reachable uses the rules that it had when it
@@ -36,7 +37,7 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 		e.start(t)
 	}
 	waitReady(t, g.edges...)
-	g.inForce(t, edge, 1)
+	inForce(t, edge, 1)
 	// The edges detached cleanly before the restart, so there is no wait of 15 s for their leases
 	// to expire.
 	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(20 * time.Millisecond) { // real processes, real time
@@ -49,22 +50,19 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 		}
 	}
 	says(t, o.run(t, "filter", "push", wordList(t, "block", "zounds", "gadzooks"), "--key", key), "in force")
-	g.inForce(t, edge, 2)
+	inForce(t, edge, 2)
 
 	edge.stop(settle)
 	g.cores[0].kill()
 	edge.start(t)
-	g.inForce(t, edge, 2)
+	inForce(t, edge, 2)
 	says(t, edge.said(t), "filter rules are in force, restored from a copy")
 	if err := edge.askReady(t.Context()); err == nil {
 		t.Error("an edge without core says that it is ready")
 	}
 
 	g.cores[0].start(t)
-	v := connect(t, g.endpoints[0], "ann", g.token)
-	if err := v.join(t.Context(), "lobby", client.JoinOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	v := g.enter(t, 0, "ann", "lobby")
 	v.refused(t, "gadzooks", protocol.Blocked)
 	v.say(t, "hello")
 	if n := metric(t, edge, `barrage_filter_messages_total{verdict="block"}`); n != 1 {
@@ -73,15 +71,10 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 }
 
 // inForce waits until an edge has a version of the default set in force.
-func (g *target) inForce(t *testing.T, edge *process, version float64) {
+func inForce(t *testing.T, edge *process, version float64) {
 	t.Helper()
-	for deadline := time.Now().Add(settle); ; time.Sleep(20 * time.Millisecond) { // real processes, real time
-		if edge.get(t.Context(), "/metrics", io.Discard) == nil && metric(t, edge, `barrage_filter_version{set="default"}`) == version &&
-			metric(t, edge, "barrage_filter_words") > 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s has not version %v in force:\n%s", edge.name, version, edge.tail(20))
-		}
-	}
+	await.True(t, fmt.Sprintf("%s has version %v in force", edge.name, version), func() bool {
+		return edge.get(t.Context(), "/metrics", io.Discard) == nil && metric(t, edge, `barrage_filter_version{set="default"}`) == version &&
+			metric(t, edge, "barrage_filter_words") > 0
+	})
 }

@@ -16,9 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
@@ -120,27 +117,22 @@ type siege struct {
 	dev       *dev
 	probers   []*prober
 	listeners []*viewer
-	stop      chan struct{}
+	stop      func() // ends the probers; may be called several times
 }
 
 func (d *dev) besiege(t *testing.T, room string, words ...string) *siege {
 	t.Helper()
-	s := &siege{dev: d, stop: make(chan struct{})}
+	stopped := make(chan struct{})
+	s := &siege{dev: d, stop: sync.OnceFunc(func() { close(stopped) })}
 	for i := range d.pages {
 		region := d.regionOf(t, i)
 		s.probers = append(s.probers, &prober{region: region, viewer: d.enter(t, i, "prober-"+region, room)})
 		s.listeners = append(s.listeners, d.enter(t, i, "listener-"+region, room))
 	}
 	for _, p := range s.probers {
-		p.start(words, s.stop)
+		p.start(words, stopped)
 	}
-	t.Cleanup(sync.OnceFunc(func() {
-		select {
-		case <-s.stop:
-		default:
-			close(s.stop)
-		}
-	}))
+	t.Cleanup(s.stop)
 	return s
 }
 
@@ -201,7 +193,7 @@ var election = regexp.MustCompile(`(?m)^.*(msg=leading|msg="?(heartbeat timeout|
 // ones, and that no edge switched back to older rules.
 func (s *siege) lift(t *testing.T, outcomes map[string][]string) {
 	t.Helper()
-	close(s.stop)
+	s.stop()
 	refused, last, total := map[string]bool{}, uint64(0), 0
 	for _, p := range s.probers {
 		p.open.Wait()
@@ -316,7 +308,7 @@ func (d *dev) pushRaw(t *testing.T, version uint64, data []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := grpc.NewClient("passthrough:///"+d.operator.server, grpc.WithTransportCredentials(credentials.NewTLS(creds.ClientConfig(pki.Core, "h2"))))
+	conn, err := dialCore(d.operator.server, creds.ClientConfig(pki.Core, "h2"))
 	if err != nil {
 		t.Fatal(err)
 	}

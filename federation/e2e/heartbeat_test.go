@@ -8,9 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/idle"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -77,7 +74,7 @@ type shares struct {
 
 func (c *cluster) shares(t *testing.T, core int, as *pki.Credentials) *shares {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+c.addresses[core], grpc.WithTransportCredentials(credentials.NewTLS(as.ClientConfig(pki.Core, "h2"))))
+	conn, err := dialCore(c.addresses[core], as.ClientConfig(pki.Core, "h2"))
 	if err != nil {
 		t.Fatal(err)
 	}

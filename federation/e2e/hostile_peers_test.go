@@ -13,10 +13,10 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -51,7 +51,7 @@ func TestHostilePeers(t *testing.T) {
 		send   string
 		reason string // of the refusal; empty: refused after the handshake
 	}{
-		{"B72 random bytes", nil, random(t), "handshake"},
+		{"B72 random bytes", nil, random(), "handshake"},
 		{"B72 HTTP", nil, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n", "handshake"},
 		{"B28 TLS 1.1", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11 }), "", "handshake"},
 		{"B28 TLS 1.2", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12 }), "", "handshake"},
@@ -64,9 +64,9 @@ func TestHostilePeers(t *testing.T) {
 		{"B28 no protocol", own(pki.Edge, "e1"), "x", "protocol"},
 		{"B72 raft of an unknown shard", own(pki.Core, "c9", alpnRaft), "\xff\xff\x03", ""},
 		{"B72 raft for another node", own(pki.Core, "c9", alpnRaft), "\x01\x02c2", ""},
-		{"B72 raft that is none", own(pki.Core, "c9", alpnRaft), "\x01\x02c1" + random(t), ""},
+		{"B72 raft that is none", own(pki.Core, "c9", alpnRaft), "\x01\x02c1" + random(), ""},
 		{"B72 HTTP inside raft", own(pki.Core, "c9", alpnRaft), "\x01\x02c1GET / HTTP/1.1\r\n\r\n", ""},
-		{"B72 noise inside HTTP/2", own(pki.Edge, "e1", "h2"), random(t), ""},
+		{"B72 noise inside HTTP/2", own(pki.Edge, "e1", "h2"), random(), ""},
 	}
 	refused := func(reason string) float64 {
 		return metric(t, core, fmt.Sprintf(`barrage_core_connections_refused_total{reason=%q}`, reason))
@@ -84,11 +84,7 @@ func TestHostilePeers(t *testing.T) {
 				t.Fatalf("the connection stays open: %v, %q", err, back)
 			}
 			// The connection is closed before it is counted.
-			for end := time.Now().Add(outlast); s.reason != "" && refused(s.reason) <= before; time.Sleep(20 * time.Millisecond) {
-				if time.Now().After(end) {
-					t.Fatalf("not counted as %s", s.reason)
-				}
-			}
+			await.True(t, "it is counted as "+s.reason, func() bool { return s.reason == "" || refused(s.reason) > before })
 		})
 	}
 	t.Run("B26 silence", func(t *testing.T) {
@@ -117,18 +113,15 @@ func TestHostilePeers(t *testing.T) {
 	}
 }
 
-func random(t *testing.T) string {
-	t.Helper()
+func random() string {
 	b := make([]byte, 4096)
-	if _, err := rand.Read(b); err != nil {
-		t.Fatal(err)
-	}
+	_, _ = rand.Read(b) // never fails
 	return string(b)
 }
 
 // badCalls makes bad calls with a valid certificate.
 func badCalls(t *testing.T, g *target, config *tls.Config) {
-	conn, err := grpc.NewClient("passthrough:///"+g.addresses[0], grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	conn, err := dialCore(g.addresses[0], config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -288,7 +288,7 @@ func neverRead(t *testing.T, g *target, a attack) {
 	const messages, size = 600, 20 << 10
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
-	fan, err := client.Dial(ctx, client.Config{Endpoints: g.endpoints[1:2], Token: func(context.Context) (string, error) { return g.token("fan") }})
+	fan, err := g.dialAs(ctx, "fan", g.endpoints[1])
 	if err != nil {
 		t.Fatal(err)
 	}

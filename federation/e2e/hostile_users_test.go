@@ -29,7 +29,7 @@ var abuses = []attack{
 	{"B43 tokens that are none", 6, "barrage_auth_refused_total", badTokens},
 	{"B43 a token of 1 MiB", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.tcp)
-		go s.put(command(1, &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: strings.Repeat("x", 1<<20)}}}))
+		go s.put(command(1, tokenFrame(strings.Repeat("x", 1<<20))))
 		s.closes(protocol.CloseTooLarge)
 	}},
 	{"B48 rooms of others", 5, refusedAs("forbidden"), roomsOfOthers},
@@ -152,7 +152,7 @@ func badTokens(t *testing.T, g *target, _ attack) {
 	}
 	claims := func(change func(*token.Claims)) token.Claims {
 		c := token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleMember}}}
-		c.Subject, c.ExpiresAt = "mallory", numericDate(time.Now().Add(time.Hour))
+		c.Subject, c.ExpiresAt = "mallory", jwt.NewNumericDate(time.Now().Add(time.Hour))
 		change(&c)
 		return c
 	}
@@ -176,13 +176,13 @@ func badTokens(t *testing.T, g *target, _ attack) {
 		"another key":         {sign(jwt.SigningMethodEdDSA, stranger, claims(same)), protocol.CloseUnauthenticated},
 		"extra dots":          {good + "..", protocol.CloseUnauthenticated},
 		"nbf in an hour": {sign(jwt.SigningMethodEdDSA, g.key, claims(func(c *token.Claims) {
-			c.NotBefore = numericDate(time.Now().Add(time.Hour))
+			c.NotBefore = jwt.NewNumericDate(time.Now().Add(time.Hour))
 		})), protocol.CloseUnauthenticated},
 		"expired": {sign(jwt.SigningMethodEdDSA, g.key, claims(func(c *token.Claims) {
-			c.ExpiresAt = numericDate(time.Now().Add(-time.Hour))
+			c.ExpiresAt = jwt.NewNumericDate(time.Now().Add(-time.Hour))
 		})), protocol.CloseTokenExpired},
 	} {
-		_, f := dialCaller(t, g.endpoints[0], &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: c.raw}}})
+		_, f := dialCaller(t, g.endpoints[0], tokenFrame(c.raw))
 		if got := protocol.Code(f.GetClose().GetCode()); got != c.want {
 			t.Errorf("%s: %v, want %v", name, f, c.want)
 		}
@@ -190,14 +190,8 @@ func badTokens(t *testing.T, g *target, _ attack) {
 }
 
 func roomsOfOthers(t *testing.T, g *target, _ attack) {
-	raw, err := token.Sign(token.Claims{
-		RegisteredClaims: jwt.RegisteredClaims{Subject: "tenant-a.ann", ExpiresAt: numericDate(time.Now().Add(time.Hour))},
-		Rooms:            []token.Grant{{Pattern: "tenant-a.*", Verbs: []string{token.Join}}},
-	}, token.EdDSA, g.key, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, _ := dialCaller(t, g.endpoints[0], &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: raw}}})
+	raw := g.sign(t, "tenant-a.ann", token.Claims{Rooms: []token.Grant{{Pattern: "tenant-a.*", Verbs: []string{token.Join}}}})
+	c, _ := dialCaller(t, g.endpoints[0], tokenFrame(raw))
 	if f := c.call(joinFrame("tenant-a.lobby")); f.GetJoined() == nil {
 		t.Errorf("her own room: %v", f)
 	}
@@ -466,7 +460,7 @@ func linesAndEscapes(t *testing.T, g *target, _ attack) {
 	c.call(joinFrame(forged))
 	c.call(publishFrame(forged, forged, forged))
 	c.call(publishFrame("scribbles", "k", "a secret message "+forged))
-	dialCaller(t, g.endpoints[0], &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: "wrong-token-" + forged}}})
+	dialCaller(t, g.endpoints[0], tokenFrame("wrong-token-"+forged))
 	for _, p := range g.all() {
 		log, err := os.ReadFile(p.logs)
 		if err != nil {
@@ -500,17 +494,8 @@ func metricsAreBounded(t *testing.T, g *target) {
 
 func publicPort(t *testing.T, g *target) {
 	for _, path := range []string{"/metrics", "/debug/pprof/", "/debug/pprof/heap", "/debug/vars", "/healthz", "/readyz", "/"} {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+g.http+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		res, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		res.Body.Close()
-		if res.StatusCode != http.StatusNotFound {
-			t.Errorf("%s is answered by %s", path, res.Status)
+		if a, err := send(t.Context(), http.MethodGet, "http://"+g.http+path, ""); err != nil || a.status != http.StatusNotFound {
+			t.Errorf("%s is answered with %d: %v", path, a.status, err)
 		}
 	}
 }

@@ -8,19 +8,18 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
 )
-
-func numericDate(t time.Time) *jwt.NumericDate { return jwt.NewNumericDate(t) }
 
 // A load is a set of publishers and readers on SDK clients, and the history of what each of
 // them sent, got acknowledged and received.
@@ -30,7 +29,6 @@ type load struct {
 	rooms   []string
 	begin   time.Time
 
-	clients []*client.Client
 	members []*member
 
 	acked, sent atomic.Int64
@@ -89,40 +87,24 @@ func (l *load) join(t *testing.T, o loadOptions) {
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
 	all := make([]*member, o.rooms*o.perRoom)
-	var wg sync.WaitGroup
-	errs := make(chan error, len(all))
-	gate := make(chan struct{}, 32)
+	var entering errgroup.Group
+	entering.SetLimit(32)
 	for i := range all {
-		wg.Go(func() {
-			gate <- struct{}{}
-			defer func() { <-gate }()
-			m, err := l.enter(ctx, fmt.Sprintf("%suser-%d", o.prefix, i), l.rooms[i%len(l.rooms)], i)
-			if err != nil {
-				errs <- err
-				return
-			}
-			all[i] = m
+		entering.Go(func() (err error) {
+			all[i], err = l.enter(ctx, fmt.Sprintf("%suser-%d", o.prefix, i), l.rooms[i%len(l.rooms)], i)
+			return err
 		})
 	}
-	wg.Wait()
-	for _, m := range all {
-		if m != nil {
-			l.members, l.clients = append(l.members, m), append(l.clients, m.conn)
-		}
-	}
-	select {
-	case err := <-errs:
+	err := entering.Wait()
+	l.members = slices.DeleteFunc(all, func(m *member) bool { return m == nil }) // close ends the others
+	if err != nil {
 		t.Fatal(err)
-	default:
 	}
 }
 
 func (l *load) enter(ctx context.Context, name, room string, i int) (*member, error) {
-	n := len(l.cluster.endpoints)
-	endpoints := make([]string, n)
-	for j := range n {
-		endpoints[j] = l.cluster.endpoints[(i+j)%n]
-	}
+	first := i % len(l.cluster.endpoints)
+	endpoints := slices.Concat(l.cluster.endpoints[first:], l.cluster.endpoints[:first])
 	conn, err := client.Dial(ctx, client.Config{
 		Endpoints: endpoints, PublishTimeout: protocol.MaxPublishTimeout,
 		Token: func(context.Context) (string, error) { return l.cluster.token(name) },
@@ -229,19 +211,36 @@ func (l *load) quiesce(t *testing.T) {
 	}
 }
 
-// finish checks what everybody saw, and saves the history if something is wrong.
-func (l *load) finish(t *testing.T) *history.Report {
+// finish ends the load, and checks what everybody saw.
+func (l *load) finish(t *testing.T) {
 	t.Helper()
-	events := l.complete(t)
+	l.judge(t, l.complete(t))
+}
+
+// judge checks a history. It saves the history if a promise is broken.
+func (l *load) judge(t *testing.T, events []history.Event) *history.Report {
+	t.Helper()
 	report := history.Check(events)
 	t.Logf("%d messages sent, %d acknowledged, %d events; %s", l.sent.Load(), l.acked.Load(), len(events), report)
 	if len(l.behind) > 0 {
-		t.Errorf("who never came to the end of the log: %v", l.behind)
+		t.Errorf("these readers did not reach the end of the log: %v", l.behind)
 	}
 	if !report.OK() {
+		t.Errorf("promises were broken:\n%s", report)
 		l.keep(t, events)
 	}
 	return report
+}
+
+// logEnds returns the last seq of each room's log in a history.
+func logEnds(events []history.Event) map[string]uint64 {
+	ends := map[string]uint64{}
+	for _, e := range events {
+		if e.Kind == history.Log {
+			ends[e.Room] = e.Last
+		}
+	}
+	return ends
 }
 
 // complete lets everybody catch up, reads the final logs, and returns the
@@ -267,7 +266,7 @@ func (l *load) lastWords(t *testing.T, ctx context.Context) map[string]uint64 {
 	for i, room := range l.rooms {
 		m := l.members[i]
 		msg := l.next(m)
-		l.cluster.eventually(t, ctx, "publish the last words in "+room, func() error {
+		eventually(t, ctx, "publish the last words in "+room, func() error {
 			ack, err := m.in.Publish(ctx, msg)
 			if err == nil {
 				l.settle(m, msg.Key, ack, nil)
@@ -300,7 +299,7 @@ func (l *load) readLog(t *testing.T, ctx context.Context, conn *client.Client, r
 	from := uint64(1)
 	for {
 		var page client.Page
-		l.cluster.eventually(t, ctx, fmt.Sprintf("read %s from %d", room, from), func() (err error) {
+		eventually(t, ctx, fmt.Sprintf("read %s from %d", room, from), func() (err error) {
 			page, err = conn.History(ctx, room, client.HistoryOptions{From: from, Limit: protocol.MaxHistory})
 			if err == nil && page.Head < head {
 				err = fmt.Errorf("the replica is at %d, the head is %d", page.Head, head)
@@ -337,8 +336,8 @@ func (l *load) keep(t *testing.T, events []history.Event) {
 
 func (l *load) close() {
 	var wg sync.WaitGroup
-	for _, c := range l.clients {
-		wg.Go(func() { _ = c.Close() })
+	for _, m := range l.members {
+		wg.Go(func() { _ = m.conn.Close() })
 	}
 	wg.Wait()
 }

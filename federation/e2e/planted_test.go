@@ -117,12 +117,7 @@ func (s faultScript) play(t *testing.T, c *cluster) (report *history.Report, beh
 
 // hearOut gives the witnesses time to reach the ends of the logs in events.
 func (l *load) hearOut(events []history.Event, witnesses []*witness) {
-	last := map[string]uint64{}
-	for _, e := range events {
-		if e.Kind == history.Log {
-			last[e.Room] = e.Last
-		}
-	}
+	last := logEnds(events)
 	deadline := time.Now().Add(catchUpTime)
 	for _, w := range witnesses {
 		for w.seq.Load() < last[w.room] && time.Now().Before(deadline) {
@@ -154,8 +149,8 @@ func cutConnections(t *testing.T, l *load, witnesses []*witness) {
 		for _, w := range witnesses {
 			w.cut()
 		}
-		for _, c := range l.clients {
-			c.Reconnect()
+		for _, m := range l.members {
+			m.conn.Reconnect()
 		}
 		l.progress(t, 50)
 	}
@@ -235,35 +230,31 @@ func loseIsolatedLeader(t *testing.T, l *load, _ []*witness) {
 // lead hands all room shards to one core node.
 func (c *cluster) lead(t *testing.T, node *process) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
-	defer cancel()
-	c.eventually(t, ctx, "hand all shards to "+node.name, func() error {
-		return c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-			status, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+	c.askUntil(t, "hand all shards to "+node.name, func(ctx context.Context, op rpc.OperatorClient) error {
+		status, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		elsewhere := map[uint32]string{}
+		for _, n := range status.GetNodes() {
+			for _, shard := range n.GetShards() {
+				if shard.GetShard() > 0 && shard.GetState() == "leader" && n.GetNode().GetId() != node.name {
+					elsewhere[shard.GetShard()] = n.GetNode().GetId()
+				}
+			}
+		}
+		if len(elsewhere) == 0 {
+			return nil
+		}
+		for _, shard := range slices.Sorted(maps.Keys(elsewhere)) {
+			res, err := op.TransferLeader(ctx, &rpc.TransferLeaderRequest{Shard: shard, Node: node.name})
 			if err != nil {
 				return err
 			}
-			elsewhere := map[uint32]string{}
-			for _, n := range status.GetNodes() {
-				for _, shard := range n.GetShards() {
-					if shard.GetShard() > 0 && shard.GetState() == "leader" && n.GetNode().GetId() != node.name {
-						elsewhere[shard.GetShard()] = n.GetNode().GetId()
-					}
-				}
+			if res.GetCode() != 0 {
+				return fmt.Errorf("shard %d: code %d: %s", shard, res.GetCode(), res.GetMessage())
 			}
-			if len(elsewhere) == 0 {
-				return nil
-			}
-			for _, shard := range slices.Sorted(maps.Keys(elsewhere)) {
-				res, err := op.TransferLeader(ctx, &rpc.TransferLeaderRequest{Shard: shard, Node: node.name})
-				if err != nil {
-					return err
-				}
-				if res.GetCode() != 0 {
-					return fmt.Errorf("shard %d: code %d: %s", shard, res.GetCode(), res.GetMessage())
-				}
-			}
-			return fmt.Errorf("shards led elsewhere: %v", elsewhere)
-		})
+		}
+		return fmt.Errorf("shards led elsewhere: %v", elsewhere)
 	})
 }

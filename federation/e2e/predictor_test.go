@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
@@ -59,17 +62,9 @@ func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
 		"--step=1s", "--tick=1s", "--horizon=10s", "--history=1m", "--plan-lead=3s", "--demand-edges", page.URL)
 	for _, said := range []string{`msg="no stored state yet"`, `msg="stored state"`} {
 		p.start(t)
-		sampled := false
-		for deadline := time.Now().Add(30 * time.Second); !sampled && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-			var metrics strings.Builder
-			if p.get(t.Context(), "/metrics", &metrics) == nil {
-				_, rest, found := strings.Cut(metrics.String(), "\nbarrage_predictor_samples_total{region=\"local\"} ")
-				sampled = found && rest[0] != '0'
-			}
-		}
-		if !sampled {
-			t.Fatalf("no sample in 30 s:\n%s", p.tail(20))
-		}
+		await.True(t, "the predictor has a sample", func() bool {
+			return p.get(t.Context(), "/metrics", io.Discard) == nil && metric(t, p, `barrage_predictor_samples_total{region="local"}`) > 0
+		})
 		p.stop(10 * time.Second)
 		if p.err != nil {
 			t.Errorf("ended with %v", p.err)

@@ -214,16 +214,11 @@ func (p *process) examine(ctx context.Context) string {
 func (p *process) get(ctx context.Context, page string, to io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.ops+page, nil)
+	a, err := send(ctx, http.MethodGet, "http://"+p.ops+page, "")
 	if err != nil {
 		return err
 	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	_, err = io.Copy(to, res.Body)
+	_, err = io.WriteString(to, a.body)
 	return err
 }
 
@@ -246,21 +241,42 @@ func (p *process) ready(ctx context.Context) error {
 }
 
 func (p *process) askReady(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.ops+"/readyz", nil)
+	_, err := fetch(ctx, "http://"+p.ops+"/readyz")
+	return err
+}
+
+// An answer is a response that has been read to its end.
+type answer struct {
+	status int
+	header http.Header
+	body   string
+}
+
+// send makes an HTTP request. header has names and values in turn.
+func send(ctx context.Context, method, url, body string, header ...string) (answer, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
-		return err
+		return answer{}, err
+	}
+	for i := 0; i < len(header); i += 2 {
+		req.Header.Set(header[i], header[i+1])
 	}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return err
+		return answer{}, err
 	}
 	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		var b bytes.Buffer
-		_, _ = b.ReadFrom(res.Body)
-		return fmt.Errorf("readyz says %s: %s", res.Status, strings.TrimSpace(b.String()))
+	text, err := io.ReadAll(res.Body)
+	return answer{res.StatusCode, res.Header, string(text)}, err
+}
+
+// fetch gets a page. Any status but 200 is an error.
+func fetch(ctx context.Context, url string, header ...string) (string, error) {
+	a, err := send(ctx, http.MethodGet, url, "", header...)
+	if err == nil && a.status != http.StatusOK {
+		err = fmt.Errorf("status %d: %s", a.status, strings.TrimSpace(a.body))
 	}
-	return nil
+	return a.body, err
 }
 
 // freeAddress reserves a loopback address for a server that will be restarted on it. Its

@@ -26,10 +26,7 @@ type fan struct {
 }
 
 func (f *fan) enter(t *testing.T, ctx context.Context, c *cluster, i int) error {
-	conn, err := client.Dial(ctx, client.Config{
-		Endpoints: []string{c.endpoints[i%len(c.endpoints)]},
-		Token:     func(context.Context) (string, error) { return c.token(fmt.Sprint("fan", i)) },
-	})
+	conn, err := c.dialAs(ctx, fmt.Sprint("fan", i), c.endpoints[i%len(c.endpoints)])
 	if err != nil {
 		return err
 	}
@@ -91,10 +88,10 @@ func reactionsOfACrowd(t *testing.T, members, each int) {
 		return nil
 	}
 	for i := range c.endpoints {
-		c.eventually(t, ctx, "the edges know the cluster's level", func() error { return fans[i].room.React(ctx, "heart", 1) })
+		eventually(t, ctx, "the edges know the cluster's level", func() error { return fans[i].room.React(ctx, "heart", 1) })
 		sent++
 	}
-	c.eventually(t, ctx, "the first totals", allHaveTheTotal)
+	eventually(t, ctx, "the first totals", allHaveTheTotal)
 
 	for _, kill := range []bool{false, true} {
 		leader := c.leaderOf(t, stadium)
@@ -110,7 +107,7 @@ func reactionsOfACrowd(t *testing.T, members, each int) {
 			})
 		}
 		if kill {
-			c.eventually(t, ctx, "sums are under way", func() error {
+			eventually(t, ctx, "sums are under way", func() error {
 				if fans[0].total.Load() == earlier {
 					return errors.New("no total has changed")
 				}
@@ -123,7 +120,7 @@ func reactionsOfACrowd(t *testing.T, members, each int) {
 		}
 		sent += uint64(members * each)
 		sending := time.Since(began)
-		c.eventually(t, ctx, "exact totals", allHaveTheTotal)
+		eventually(t, ctx, "exact totals", allHaveTheTotal)
 		commands, pushes, took := uint64(logged()-before), uint64(0), time.Since(began)
 		for i := range fans {
 			pushes = max(pushes, fans[i].pushes.Load())

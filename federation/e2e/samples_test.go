@@ -70,7 +70,7 @@ func (s *show) perform(t *testing.T, ctx context.Context, rate int) showCost {
 			t.Fatal(err)
 		}
 	}
-	s.eventually(t, ctx, "every message is accounted for", func() error {
+	eventually(t, ctx, "every message is accounted for", func() error {
 		for i := range s.accounted {
 			if got := s.accounted[i].Load(); got != s.published {
 				return fmt.Errorf("member %d knows of %d of %d", i, got, s.published)
@@ -95,7 +95,7 @@ func TestFullSamplesCostWhatAQuietRoomCosts(t *testing.T) {
 		t.Skip("five processes and 500 clients")
 	}
 	s := &show{cluster: startCluster(t, clusterOptions{})}
-	(&target{cluster: s.cluster}).setPolicies(t, &rpc.Policy{
+	s.setPolicies(t, &rpc.Policy{
 		Pattern: "*", DeliverRate: audienceRate, RetainMessages: 100_000, RetainBytes: 1 << 30,
 		PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
 	})
@@ -107,7 +107,7 @@ func TestFullSamplesCostWhatAQuietRoomCosts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.eventually(t, ctx, "the edge knows the cluster's level", func() error { return room.React(ctx, "heart", 1) })
+		eventually(t, ctx, "the edge knows the cluster's level", func() error { return room.React(ctx, "heart", 1) })
 		if err := room.Leave(ctx); err != nil {
 			t.Fatal(err)
 		}

@@ -207,17 +207,8 @@ func (c *webCrowd) finish(t *testing.T, l *load) *history.Report {
 	if err != nil {
 		t.Fatal(err)
 	}
-	events := slices.Concat(l.record.Events(), theirs)
-	report := history.Check(events)
-	t.Logf("%+v; %s", c.now(), report)
-	if len(l.behind) > 0 {
-		t.Errorf("who never came to the end of the log: %v", l.behind)
-	}
-	if !report.OK() {
-		t.Error("a promise was broken")
-		l.keep(t, events)
-	}
-	return report
+	t.Logf("the JavaScript clients: %+v", c.now())
+	return l.judge(t, slices.Concat(l.record.Events(), theirs))
 }
 
 // TestSDKKeepsPromises kills an edge and a leader and drains a region under clients on

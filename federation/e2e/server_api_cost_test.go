@@ -115,13 +115,7 @@ func TestFullOneMessageToAThousandRooms(t *testing.T) {
 // serviceToken lets a back end publish in every room.
 func (c *cluster) serviceToken(t *testing.T) string {
 	t.Helper()
-	claims := token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}}
-	claims.Subject, claims.ExpiresAt = "shop", numericDate(time.Now().Add(time.Hour))
-	granted, err := token.Sign(claims, token.EdDSA, c.key, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return granted
+	return c.sign(t, "shop", token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}})
 }
 
 // edgeCPU returns the processor time of the second edge, which has the API.
@@ -136,10 +130,6 @@ func (g *target) edgeCPU(t *testing.T) time.Duration {
 
 func (g *target) overWebSocket(t *testing.T, i int, text string) func() error {
 	t.Helper()
-	raw, err := g.token(fmt.Sprint("user-", i))
-	if err != nil {
-		t.Fatal(err)
-	}
 	conn, err := transport.Dial(t.Context(), g.endpoints[2], transport.DialOptions{Encoding: protocol.JSON})
 	if err != nil {
 		t.Fatal(err)
@@ -162,12 +152,12 @@ func (g *target) overWebSocket(t *testing.T, i int, text string) func() error {
 			}
 		}
 	}
-	if f, err := call(&wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: raw}}}); f.GetConnected() == nil {
+	if f, err := call(connectFrame(t, g, fmt.Sprint("user-", i))); f.GetConnected() == nil {
 		t.Fatal(f, err)
 	}
 	run := time.Now().UnixNano()
 	return func() error {
-		f, err := call(&wire.ClientFrame{Command: &wire.ClientFrame_Publish{Publish: &wire.Publish{Room: "load", Key: fmt.Sprint(run, ".", id), Text: text}}})
+		f, err := call(publishFrame("load", fmt.Sprint(run, ".", id), text))
 		if err == nil && f.GetPublished() == nil {
 			err = fmt.Errorf("refused: %v", f)
 		}

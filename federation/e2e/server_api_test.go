@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
@@ -58,20 +56,10 @@ func TestServerAPIGuide(t *testing.T) {
 // textsOf reads a room's history over the API.
 func textsOf(t *testing.T, url, token string) (texts []string) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header.Set("Authorization", "Bearer "+token)
-	res, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	body, err := io.ReadAll(res.Body)
+	body, err := fetch(t.Context(), url, "Authorization", "Bearer "+token)
 	var page struct{ Messages []struct{ Text string } }
-	if err != nil || res.StatusCode != http.StatusOK || json.Unmarshal(body, &page) != nil {
-		t.Fatalf("%s: %s %v\n%s", url, res.Status, err, body)
+	if err != nil || json.Unmarshal([]byte(body), &page) != nil {
+		t.Fatalf("%s: %v\n%s", url, err, body)
 	}
 	for _, m := range page.Messages {
 		texts = append(texts, m.Text)

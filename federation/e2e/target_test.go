@@ -24,7 +24,6 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
-	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A target is the cluster that hostile clients connect to: one core and two edges, as an
@@ -115,26 +114,6 @@ func (g *target) certificate(t *testing.T) (cert, key string) {
 		}
 	}
 	return cert, key
-}
-
-// setPolicies replaces the room policies and waits until the edges follow them.
-func (g *target) setPolicies(t *testing.T, policies ...*rpc.Policy) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
-	defer cancel()
-	g.eventually(t, ctx, "set the policies", func() error {
-		return g.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-			now, err := op.GetPolicies(ctx, &rpc.StatusRequest{})
-			if err != nil {
-				return err
-			}
-			res, err := op.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: policies})
-			if err == nil && res.GetCode() != 0 {
-				err = errors.New(res.GetMessage())
-			}
-			return err
-		})
-	})
 }
 
 // metric sums the samples of a process whose line begins with prefix: a name, or a name with
@@ -241,10 +220,7 @@ func (g *target) startBystander(t *testing.T) *bystander {
 	defer cancel()
 	b := &bystander{stop: make(chan struct{}), done: make(chan struct{})}
 	join := func(name string, endpoint int, events client.Events) *client.Room {
-		c, err := client.Dial(ctx, client.Config{
-			Endpoints: g.endpoints[endpoint : endpoint+1],
-			Token:     func(context.Context) (string, error) { return g.token(name) },
-		})
+		c, err := g.dialAs(ctx, name, g.endpoints[endpoint])
 		if err != nil {
 			t.Fatal(err)
 		}

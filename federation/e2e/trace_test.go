@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/trace"
 	"github.com/barrage-im/barrage/protocol/trace/tracetest"
@@ -33,11 +32,7 @@ func collector(t *testing.T) *tracetest.Receiver {
 func (o operator) atLevel(t *testing.T, level int) {
 	t.Helper()
 	want := fmt.Sprintf("level %d", level)
-	for end := time.Now().Add(settle); !strings.HasPrefix(o.run(t, "core", "level"), want); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the cluster does not come to %s", want)
-		}
-	}
+	await.True(t, "the cluster reaches "+want, func() bool { return strings.HasPrefix(o.run(t, "core", "level"), want) })
 }
 
 // named returns the parts of one kind.
@@ -129,17 +124,7 @@ func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(settle); ; time.Sleep(20 * time.Millisecond) {
-		reader.mu.Lock()
-		n := len(reader.got)
-		reader.mu.Unlock()
-		if n > 0 {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("the message does not arrive")
-		}
-	}
+	reader.hears(t, ack.Seq)
 	d.operator.fail(t, []string{"there is no trace"}, "room", "trace", "lobby", fmt.Sprint(ack.Seq))
 	d.stop(settle) // queued spans are sent then
 	if parts := r.Parts(); len(parts) > 0 {
@@ -161,12 +146,7 @@ func (c *cluster) speak(t *testing.T, endpoint string) *speaker {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
-	claims := token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "member", Verbs: []string{token.Trace}}}}
-	claims.Subject, claims.ExpiresAt = "ann", numericDate(time.Now().Add(time.Hour))
-	signed, err := token.Sign(claims, token.EdDSA, c.key, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	signed := c.sign(t, "ann", token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "member", Verbs: []string{token.Trace}}}})
 	conn, err := client.Dial(ctx, client.Config{
 		Endpoints: []string{endpoint}, Token: func(context.Context) (string, error) { return signed, nil },
 		PublishTimeout: time.Minute, // enough for an election on a busy machine
@@ -323,19 +303,9 @@ var connectedTo = regexp.MustCompile(`msg="connected to core" node=(\S+)`)
 // openMetrics returns the metrics for a scraper that accepts exemplars.
 func (p *process) openMetrics(t *testing.T) string {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.ops+"/metrics", nil)
+	page, err := fetch(t.Context(), "http://"+p.ops+"/metrics", "Accept", "application/openmetrics-text; version=1.0.0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Header.Set("Accept", "application/openmetrics-text; version=1.0.0")
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	page, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(page)
+	return page
 }

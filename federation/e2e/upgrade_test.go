@@ -184,7 +184,7 @@ func (u *upgrade) sameAudit(t *testing.T, o operator, what string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
-	u.eventually(t, ctx, what, func() error {
+	eventually(t, ctx, what, func() error {
 		records := audit(t, o)
 		for _, want := range u.archive.audit {
 			if !slices.Contains(records, want) {
@@ -208,20 +208,16 @@ func (u *upgrade) release(t *testing.T, l *load) {
 	t.Helper()
 	says(t, u.as(u.new, 2).run(t, "core", "level"), "level 1, held by", "we try it")
 	u.as(u.new, 2).run(t, "core", "level", "release")
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
-	defer cancel()
-	u.eventually(t, ctx, "all shards are at the new level", func() error {
-		return u.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-			st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
-			for _, n := range st.GetNodes() {
-				for _, s := range n.GetShards() {
-					if s.GetLevel() != rpc.Level {
-						return fmt.Errorf("shard %d of %s is at level %d", s.GetShard(), n.GetNode().GetId(), s.GetLevel())
-					}
+	u.askUntil(t, "all shards are at the new level", func(ctx context.Context, op rpc.OperatorClient) error {
+		st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+		for _, n := range st.GetNodes() {
+			for _, s := range n.GetShards() {
+				if s.GetLevel() != rpc.Level {
+					return fmt.Errorf("shard %d of %s is at level %d", s.GetShard(), n.GetNode().GetId(), s.GetLevel())
 				}
 			}
-			return err
-		})
+		}
+		return err
 	})
 	p := u.cores[2]
 	p.stop(settle)
@@ -278,9 +274,7 @@ func (u *upgrade) run(t *testing.T, returns int) {
 	if err := talk.failure(); err != nil {
 		t.Errorf("the release's clients: %v\n%s", err, talk.tail(40))
 	}
-	if report := l.finish(t); !report.OK() {
-		t.Errorf("promises were broken:\n%s", report)
-	}
+	l.finish(t)
 }
 
 // talk runs clients of the release, which publish and account for every message until they are

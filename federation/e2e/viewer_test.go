@@ -243,8 +243,7 @@ func (v *viewer) refused(t *testing.T, text string, code protocol.Code) {
 
 // codeOf is the code in an error, or OK.
 func codeOf(err error) protocol.Code {
-	var refused *protocol.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*protocol.Error](err); ok {
 		return refused.Code
 	}
 	return protocol.OK

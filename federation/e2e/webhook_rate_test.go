@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -111,7 +112,7 @@ func (c *cluster) shardPublishers(t *testing.T) func(what string, messages int) 
 		if shard, _ := rpc.ShardOf(state, room); shard != 1 {
 			continue
 		}
-		conn, err := client.Dial(t.Context(), client.Config{Endpoints: c.endpoints[1:2], Token: func(context.Context) (string, error) { return c.token(room) }})
+		conn, err := c.dialAs(t.Context(), room, c.endpoints[1])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -204,7 +205,7 @@ func (r *slowReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 // await returns when the given number of messages has arrived.
 func (r *slowReceiver) await(t *testing.T, messages int) (at time.Time) {
 	t.Helper()
-	within(t, "all events arrive", func() error {
+	await.Success(t, "all events arrive", func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if at = r.last; r.count != uint64(messages) {

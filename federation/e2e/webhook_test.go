@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"crypto/ed25519"
 	"encoding/json"
 	"errors"
@@ -13,7 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/signature"
 )
@@ -64,42 +63,20 @@ func TestWebhookReceivers(t *testing.T) {
 		p.env = []string{"WEBHOOK_SECRET=" + hook.Secret, "PORT=" + portOf(address)}
 		p.start(t)
 		running[r.name] = p
-		within(t, r.name+" takes a test", func() error {
+		await.Success(t, r.name+" takes a test", func() error {
 			out, err := webhook("test", name)
 			if err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
 			return nil
 		})
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(`{"data":{"events":[{"id":"1","type":"forged"}]}}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = resp.Body.Close()
-		if resp.StatusCode != http.StatusBadRequest {
-			t.Errorf("%s answers %d to a request without a signature", r.name, resp.StatusCode)
+		if a, err := send(t.Context(), http.MethodPost, url, `{"data":{"events":[{"id":"1","type":"forged"}]}}`); err != nil || a.status != http.StatusBadRequest {
+			t.Errorf("%s answers %d to a request without a signature: %v", r.name, a.status, err)
 		}
 	}
-	ann, err := client.Dial(t.Context(), client.Config{
-		Endpoints: []string{"ws://" + d.pages[0] + "/v1/ws"}, Token: func(context.Context) (string, error) { return "anonymous:ann", nil },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ann.Close()
-	lobby, err := ann.Join(t.Context(), "lobby", client.JoinOptions{}, client.Events{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := lobby.Publish(t.Context(), client.Message{Text: "hello"}); err != nil {
-		t.Fatal(err)
-	}
+	d.enter(t, 0, "ann", "lobby").say(t, "hello")
 	for name, p := range running {
-		within(t, name+" hears of the room", func() error {
+		await.Success(t, name+" hears of the room", func() error {
 			for _, want := range []string{"webhook.test", "room.occupied lobby", "message.published lobby"} {
 				if !strings.Contains(p.said(t), want) {
 					return fmt.Errorf("it did not print %s", want)

@@ -56,7 +56,7 @@ func (l *load) watch(t *testing.T) []*witness {
 	wait, stop := context.WithTimeout(t.Context(), settle)
 	defer stop()
 	for _, w := range all {
-		l.cluster.eventually(t, wait, w.name+" joins", func() error {
+		eventually(t, wait, w.name+" joins", func() error {
 			if !w.heard.Load() {
 				return fmt.Errorf("%s has not answered its join", w.endpoint)
 			}
