@@ -41,7 +41,8 @@ func Default() Config {
 	}
 }
 
-// Validate returns an error if the configuration cannot work on any network.
+// Validate returns an error if the configuration cannot work. It opens no files and no
+// connections.
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }

@@ -353,7 +353,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		t.Errorf("without core a drain is answered with %d %v", code, answer)
 	}
 	if code, why := get(t, "http://"+o.status.Addr().String()+"/readyz"); code != http.StatusOK {
-		t.Errorf("who still tells clients where to go is not ready: %d %s", code, why)
+		t.Errorf("the process still returns endpoints, but is not ready: %d %s", code, why)
 	}
 }
 

@@ -70,13 +70,13 @@ func (r *Refusal) Error() string { return r.Message }
 type Verifier struct {
 	// Set by New, never changed.
 	cfg    Config
-	fixed  atomic.Pointer[[]keys.Key] // from files
 	parser *jwt.Parser
 	remote *keys.Remote
 	log    *slog.Logger
 	again  chan struct{} // cap 1: asks Run to fetch the keys now
 
-	fetched atomic.Pointer[fetched] // nil until jwks_url has answered
+	fixed   atomic.Pointer[[]keys.Key] // from files; Reload replaces them
+	fetched atomic.Pointer[fetched]    // nil until jwks_url has answered
 }
 
 // New reads the key files. Run fetches the key set at jwks_url.
@@ -168,7 +168,7 @@ func (v *Verifier) keys(t *jwt.Token) (any, error) {
 }
 
 // refusal turns an error of the parser into a Refusal that contains nothing of the
-// token. parsed is what the parser has read of raw.
+// token. parsed is the part of raw that the parser could read.
 func refusal(err error, parsed *jwt.Token, raw string) *Refusal {
 	if r, ok := errors.AsType[*Refusal](err); ok {
 		return r

@@ -20,7 +20,8 @@ type erased struct {
 	Cursor   string   `json:"cursor,omitempty" doc:"there are more rooms: send the request again with this cursor"`
 }
 
-// erase purges what a user has written in some of the rooms. A cluster may have more rooms than one request can search.
+// erase purges what a user has written in one page of rooms. A cluster may have more rooms
+// than one request can search, so the caller continues with the cursor.
 func (a *API) erase(ctx context.Context, in *eraseIn) (*erased, error) {
 	if err := protocol.CheckModerate(protocol.Purge, in.User, 0, 0, in.Reason); err != nil {
 		return nil, err

@@ -33,7 +33,7 @@ func (a *API) listEdges(_ context.Context, in *placeIn) (*edgeList, error) {
 func (a *API) each(name string, do func(*region.Region)) error {
 	s := a.cluster.Latest()
 	if s.View == nil {
-		return away(s)
+		return noStatus(s)
 	}
 	if name != "" {
 		r, err := find(s, name)
@@ -55,7 +55,7 @@ type shardList struct {
 func (a *API) listShards(context.Context, *nothing) (*shardList, error) {
 	s := a.cluster.Latest()
 	if s.View == nil {
-		return nil, away(s)
+		return nil, noStatus(s)
 	}
 	return &shardList{s.View.Shards}, nil
 }

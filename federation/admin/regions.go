@@ -34,7 +34,7 @@ type endpointList struct {
 func (a *API) endpoints(_ context.Context, in *endpointsIn) (*endpointList, error) {
 	s := a.cluster.Latest()
 	if s.View == nil {
-		return nil, away(s)
+		return nil, noStatus(s)
 	}
 	urls := s.View.Endpoints(cmp.Or(in.Region, a.region), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	if len(urls) == 0 { // clients and caches must not store an empty list
@@ -43,7 +43,8 @@ func (a *API) endpoints(_ context.Context, in *endpointsIn) (*endpointList, erro
 	return &endpointList{urls}, nil
 }
 
-func away(s cluster.Status) *Problem {
+// noStatus is the answer if the status of the cluster could not be read.
+func noStatus(s cluster.Status) *Problem {
 	return &Problem{Status: 503, Code: "unavailable", Message: s.Err.Error(), Hint: "check that the core nodes are running, and check /readyz of barrage federation"}
 }
 
@@ -57,7 +58,7 @@ type regionList struct {
 func (a *API) listRegions(context.Context, *nothing) (*regionList, error) {
 	s := a.cluster.Latest()
 	if s.View == nil {
-		return nil, away(s)
+		return nil, noStatus(s)
 	}
 	out := &regionList{Cluster: s.State.GetCluster(), At: s.At, Regions: s.View.Regions}
 	if s.Err != nil {
@@ -76,7 +77,7 @@ func (a *API) showRegion(_ context.Context, in *regionIn) (*region.Region, error
 
 func find(s cluster.Status, name string) (*region.Region, error) {
 	if s.View == nil {
-		return nil, away(s)
+		return nil, noStatus(s)
 	}
 	if r := s.View.Region(name); r != nil {
 		return r, nil
@@ -133,7 +134,7 @@ func (a *API) lose(ctx context.Context, in *loseIn) (*region.Region, error) {
 func (a *API) put(ctx context.Context, name, state, reason string, check func(*region.Region) error) (*region.Region, error) {
 	s := a.cluster.Refresh(ctx)
 	if s.Err != nil {
-		return nil, away(s)
+		return nil, noStatus(s)
 	}
 	r, err := find(s, name)
 	if err != nil {
@@ -147,6 +148,8 @@ func (a *API) put(ctx context.Context, name, state, reason string, check func(*r
 	return a.change(ctx, r.State, &rpc.Region{Name: name, State: state, Reason: reason, Endpoints: rpc.RegionOf(s.State, name).GetEndpoints()})
 }
 
+// change stores a region if its state is still expect. The core node that answers may be
+// behind the leader, so change then waits until that node has the change too.
 func (a *API) change(ctx context.Context, expect string, to *rpc.Region) (*region.Region, error) {
 	res, err := a.core.SetRegion(ctx, &rpc.PutRegion{Region: to, Expect: expect})
 	if err := failure(res, err); err != nil {
@@ -157,12 +160,12 @@ func (a *API) change(ctx context.Context, expect string, to *rpc.Region) (*regio
 		if s.Err != nil {
 			return nil, &Problem{Status: 503, Code: "not_shown", Message: "the change was made, but its result cannot be read: " + s.Err.Error()}
 		}
-		is := rpc.RegionOf(s.State, to.GetName())
-		if is == nil { // core stores nothing about a region that has always been active
-			is = &rpc.Region{State: rpc.RegionActive}
+		now := rpc.RegionOf(s.State, to.GetName())
+		if now == nil { // core stores nothing about a region that has always been active
+			now = &rpc.Region{State: rpc.RegionActive}
 		}
-		heard := is.GetState() == to.GetState() && is.GetReason() == to.GetReason() && slices.Equal(is.GetEndpoints(), to.GetEndpoints())
-		if heard || time.Since(began) > rpc.Hearsay {
+		arrived := now.GetState() == to.GetState() && now.GetReason() == to.GetReason() && slices.Equal(now.GetEndpoints(), to.GetEndpoints())
+		if arrived || time.Since(began) > rpc.Hearsay {
 			return find(s, to.GetName())
 		}
 		select {
@@ -185,7 +188,7 @@ func (a *API) setEndpoints(ctx context.Context, in *setEndpointsIn) (*region.Reg
 	}
 	s := a.cluster.Refresh(ctx)
 	if s.Err != nil {
-		return nil, away(s)
+		return nil, noStatus(s)
 	}
 	r, err := find(s, in.Region)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 
 const (
 	defaultPage = 100
-	maxPage     = 500 // rooms, members and records that one answer has
-	pageBytes   = 1 << 20
+	maxPage     = 500     // most rooms, members or records in one answer
+	pageBytes   = 1 << 20 // most bytes of history in one answer
 )
 
 // page returns how many items to request.
@@ -54,15 +54,15 @@ func (a *API) showRoom(ctx context.Context, in *roomIn) (*view.Room, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := ofRoom(in.Room, res.GetCode()); err != nil {
+	if err := roomRefusal(in.Room, res.GetCode()); err != nil {
 		return nil, err
 	}
 	v := view.OfRoom(res)
 	return &v, nil
 }
 
-// ofRoom turns core's refusals to read a room into errors.
-func ofRoom(room string, code uint32) error {
+// roomRefusal turns core's refusals to read a room into errors.
+func roomRefusal(room string, code uint32) error {
 	switch protocol.Code(code) { //nolint:exhaustive // the other codes need no explanation
 	case protocol.NotFound:
 		return notFound("there is no room %.200q now: a room is created when the first user joins", room)
@@ -100,7 +100,7 @@ func (a *API) members(ctx context.Context, in *membersIn) (*memberPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := ofRoom(in.Room, res.GetCode()); err != nil {
+	if err := roomRefusal(in.Room, res.GetCode()); err != nil {
 		return nil, err
 	}
 	out := &memberPage{Members: []member{}, Total: res.GetTotal(), Cursor: res.GetCursor(), Counted: res.GetCountsOnly()}
@@ -129,7 +129,7 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := ofRoom(in.Room, res.GetCode()); err != nil {
+	if err := roomRefusal(in.Room, res.GetCode()); err != nil {
 		return nil, err
 	}
 	if protocol.CRC(res.GetRecords()) != res.GetCrc() {

@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// issuerLeeway is how far the clock that signs users' tokens may be behind. It is the
-// default of the edges' auth.leeway.
+// issuerLeeway is how far the clock of the token issuer may be behind. It is the default
+// of the edges' auth.leeway.
 const issuerLeeway = 30 * time.Second
 
 type disconnectIn struct {

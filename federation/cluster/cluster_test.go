@@ -183,7 +183,7 @@ func TestAChangeIsNotMadeTwice(t *testing.T) {
 	}
 }
 
-// emptied is a cluster in which eu has been drained.
+// emptied is a cluster in which eu is draining, and has no clients and leaders left.
 func emptied() *rpc.ControlState {
 	return &rpc.ControlState{
 		Nodes:   []*rpc.Node{{Id: "c-eu", Region: "eu"}, {Id: "c-us", Region: "us"}},
@@ -228,7 +228,7 @@ func TestWhatWasKnownStaysWhenCoreIsAway(t *testing.T) {
 	w.Refresh(t.Context())
 	w.Refresh(gone)
 	if s := w.Latest(); s.Err != nil || ready != nil {
-		t.Errorf("because a caller left, core counts as away: %v", s.Err)
+		t.Errorf("core counts as unreachable because a caller cancelled: %v", s.Err)
 	}
 }
 

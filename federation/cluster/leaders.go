@@ -15,8 +15,8 @@ import (
 // maxStreams is how many streams share a connection. Core allows 4096.
 const maxStreams = 1024
 
-// Leaders finds the leaders of shards and connects to them, for calls that no other
-// node answers.
+// Leaders finds the leaders of shards and connects to them, for calls that only a
+// leader answers.
 type Leaders struct {
 	// Set by NewLeaders, never changed.
 	secure *pki.Credentials

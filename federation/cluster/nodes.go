@@ -29,7 +29,7 @@ const (
 	// connectTimeout limits an attempt to connect. Across the world it takes half a
 	// second.
 	connectTimeout = 2 * time.Second
-	maxPause       = 5 * time.Second // between two attempts
+	maxPause       = 5 * time.Second // between two attempts to connect
 	// maxAnswer is more than core's longest answer, in bytes.
 	maxAnswer = 8 << 20
 )
@@ -69,9 +69,9 @@ func connect(address string, secure *pki.Credentials) (*grpc.ClientConn, error) 
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxPause},
 			MinConnectTimeout: connectTimeout,
 		}),
-		// gRPC never sends keepalive pings here. The setting makes the kernel close a connection
-		// whose peer acknowledges nothing (TCP_USER_TIMEOUT), which is sooner than silence is
-		// noticed.
+		// With this Time, gRPC never sends keepalive pings. The setting is here for its Timeout:
+		// the kernel closes a connection whose peer acknowledges nothing for that long
+		// (TCP_USER_TIMEOUT). That is sooner than package alive would notice the silence.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: alive.Never - 1, Timeout: silence.Wait}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
 }

@@ -127,7 +127,9 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		}
 	}
 	w.latest.Store(&next)
-	if next.View != nil { // this process can still return endpoints to clients, which is most useful while core cannot be reached
+	// With an old status the process stays ready. It can still return endpoints, and clients
+	// need them most while core cannot be reached.
+	if next.View != nil {
 		w.ready(nil)
 	} else {
 		w.ready(next.Err)
@@ -144,9 +146,9 @@ func (w *Watcher) markDrained(ctx context.Context, s Status) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-		said := rpc.RegionOf(s.State, r.Name)
+		stored := rpc.RegionOf(s.State, r.Name)
 		res, err := w.core.SetRegion(ctx, &rpc.PutRegion{Expect: rpc.RegionDraining, Region: &rpc.Region{
-			Name: r.Name, State: rpc.RegionDrained, Endpoints: said.GetEndpoints(), Reason: said.GetReason(),
+			Name: r.Name, State: rpc.RegionDrained, Endpoints: stored.GetEndpoints(), Reason: stored.GetReason(),
 		}})
 		cancel()
 		switch code := protocol.Code(res.GetCode()); {

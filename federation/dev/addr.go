@@ -22,8 +22,8 @@ func isLoopback(host string) bool {
 	return ip != nil && ip.IsLoopback()
 }
 
-// next adds n to the port of an address. Port 0 stays 0.
-func next(addr string, n int) (string, error) {
+// addToPort adds n to the port of an address. Port 0 stays 0.
+func addToPort(addr string, n int) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", fmt.Errorf("address %q: want host:port: %w", addr, err)
@@ -50,8 +50,8 @@ func listen(ctx context.Context, addr, flag string) (net.Listener, error) {
 	return listener, nil
 }
 
-// free checks that an address can be listened on. Its error names the flag to change.
-func free(ctx context.Context, addr, flag string) error {
+// checkFree checks that an address can be listened on. Its error names the flag to change.
+func checkFree(ctx context.Context, addr, flag string) error {
 	listener, err := listen(ctx, addr, flag)
 	if err != nil {
 		return err

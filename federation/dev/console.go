@@ -18,8 +18,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// consolePort is how much higher the console's port is than that of the first page.
-const consolePort = 2
+// consoleOffset is how much higher the console's port is than that of the first page.
+const consoleOffset = 2
 
 // startConsole runs a federation process inside this process until life ends, and
 // stores the link to its console.
@@ -33,7 +33,7 @@ func (f *federation) startConsole(ctx, life context.Context) error {
 		return err
 	}
 	public := filepath.Join(dir, "admin.pub")
-	pass, err := admission(public)
+	pass, err := adminToken(public)
 	if err != nil {
 		return err
 	}
@@ -43,17 +43,17 @@ func (f *federation) startConsole(ctx, life context.Context) error {
 	cfg.Webhooks = webhook.Config{Secret: filepath.Join(dir, "webhooks.secret"), Private: true, Loopback: true}
 	// The keys of webhooks are derived from this secret. It stays the same after a restart,
 	// because receivers know the keys.
-	if _, err := kept(cfg.Webhooks.Secret, func() ([]byte, error) { return []byte(rand.Text() + rand.Text() + "\n"), nil }); err != nil {
+	if _, err := readOrCreate(cfg.Webhooks.Secret, func() ([]byte, error) { return []byte(rand.Text() + rand.Text() + "\n"), nil }); err != nil {
 		return err
 	}
-	if cfg.Listen, err = next(f.cfg.HTTP, consolePort); err != nil {
+	if cfg.Listen, err = addToPort(f.cfg.HTTP, consoleOffset); err != nil {
 		return ops.Usagef("--http: %w", err)
 	}
 	if !isLoopback(cfg.Listen) { // its tokens must not cross a network without TLS
-		_, port, _ := net.SplitHostPort(cfg.Listen) // cannot fail: next has built the address
+		_, port, _ := net.SplitHostPort(cfg.Listen) // cannot fail: addToPort has built the address
 		cfg.Listen = net.JoinHostPort("127.0.0.1", port)
 	}
-	if err := free(ctx, cfg.Listen, "--http"); err != nil {
+	if err := checkFree(ctx, cfg.Listen, "--http"); err != nil {
 		return fmt.Errorf("the console's address, next to the page's: %w", err)
 	}
 	for _, s := range f.sites {
@@ -76,9 +76,9 @@ func (f *federation) startConsole(ctx, life context.Context) error {
 	return os.WriteFile(filepath.Join(f.operatorDir(), fileConsole), []byte(f.console+"\n"), 0o600)
 }
 
-// admission creates a token for the user who started this process, and writes the
+// adminToken creates a token for the user who started this process, and writes the
 // public key that verifies it. The private key is discarded.
-func admission(public string) (string, error) {
+func adminToken(public string) (string, error) {
 	private, verifies, err := token.NewKey(token.EdDSA)
 	if err != nil {
 		return "", err

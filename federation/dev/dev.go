@@ -20,8 +20,8 @@ const (
 	// certificateLife is longer than a trial lasts. Every start creates new
 	// certificates.
 	certificateLife = 30 * 24 * time.Hour
-	// clusterLife is for separate processes. Every start of the whole cluster creates
-	// new certificates.
+	// clusterLife is the life of the certificates that "barrage dev keys" makes for separate
+	// processes. They are only renewed when the whole cluster is started again.
 	clusterLife = 365 * 24 * time.Hour
 	// readyTimeout limits a start, including elections.
 	readyTimeout = 60 * time.Second

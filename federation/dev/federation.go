@@ -35,7 +35,7 @@ type federation struct {
 	ports  atomic.Pointer[[]regionPort] // nil until all regions are running
 	failed chan error                   // has room for one error of each site, and one of the console
 	stop   context.CancelFunc
-	watch  sync.WaitGroup // the watchers of the core nodes
+	watch  sync.WaitGroup // the console, and the goroutines that wait for a core node to fail
 
 	console     string // link to the console
 	serverToken string // for the API for applications' servers
@@ -126,19 +126,19 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 func (f *federation) place(ctx context.Context, i int, region string) error {
 	s := &site{region: region}
 	var err error
-	if s.http, err = next(f.cfg.HTTP, i*portStep); err != nil {
+	if s.http, err = addToPort(f.cfg.HTTP, i*portStep); err != nil {
 		return ops.Usagef("--http: %w", err)
 	}
-	if s.tcp, err = next(f.cfg.TCP, i*portStep); err != nil {
+	if s.tcp, err = addToPort(f.cfg.TCP, i*portStep); err != nil {
 		return ops.Usagef("--tcp: %w", err)
 	}
 	if f.cfg.QUIC != "" {
-		if s.quic, err = next(f.cfg.QUIC, i*portStep); err != nil {
+		if s.quic, err = addToPort(f.cfg.QUIC, i*portStep); err != nil {
 			return ops.Usagef("--quic: %w", err)
 		}
 	}
 	for flag, addr := range map[string]string{"--http": s.http, "--tcp": s.tcp} {
-		if err := free(ctx, addr, flag); err != nil {
+		if err := checkFree(ctx, addr, flag); err != nil {
 			return err
 		}
 	}

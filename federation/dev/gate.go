@@ -49,7 +49,7 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	private, err := kept(filepath.Join(dir, fileTokenKey), func() ([]byte, error) {
+	private, err := readOrCreate(filepath.Join(dir, fileTokenKey), func() ([]byte, error) {
 		private, public, err := token.NewKey(token.EdDSA)
 		if err != nil {
 			return nil, err
@@ -66,7 +66,7 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 		return g, nil
 	}
 	if access == "" {
-		made, err := kept(filepath.Join(dir, fileAccess), func() ([]byte, error) {
+		made, err := readOrCreate(filepath.Join(dir, fileAccess), func() ([]byte, error) {
 			return []byte(strings.ToLower(rand.Text()) + "\n"), nil
 		})
 		if err != nil {
@@ -81,8 +81,8 @@ func openGate(dir, access string, closed bool) (*gate, error) {
 	return g, os.WriteFile(g.ownToken(), []byte(own+"\n"), 0o600)
 }
 
-// kept reads a file, or creates it.
-func kept(path string, content func() ([]byte, error)) ([]byte, error) {
+// readOrCreate reads a file. If there is none, it creates one with the result of content.
+func readOrCreate(path string, content func() ([]byte, error)) ([]byte, error) {
 	text, err := os.ReadFile(path)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return text, err
@@ -114,7 +114,7 @@ func (g *gate) signServer() (string, error) {
 	return g.signGrant(serverUser, "", token.Grant{Pattern: "*", Role: protocol.RoleOwner, Verbs: token.ServerVerbs()}, serverLife)
 }
 
-// guard only passes on requests with the access token, if one is required.
+// guard refuses requests without the access token, if one is required.
 func (g *gate) guard(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		brought, bearer := strings.CutPrefix(r.Header.Get(accessHeader), "Bearer ")

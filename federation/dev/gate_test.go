@@ -143,7 +143,7 @@ func TestWhoMustBringAToken(t *testing.T) {
 	for address, want := range map[string]string{
 		"0.0.0.0:80": "localhost:80", "[::]:80": "localhost:80", ":80": "localhost:80", "127.0.0.1:80": "127.0.0.1:80", "192.168.1.2:80": "192.168.1.2:80",
 	} {
-		if got := near(address); got != want {
+		if got := localAddress(address); got != want {
 			t.Errorf("%s is reached as %s, want %s", address, got, want)
 		}
 	}
@@ -220,7 +220,7 @@ func TestMessagesAreHeldForWords(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(10 * time.Second):
-		t.Fatal("the feed has no item")
+		t.Fatal("the moderation feed has no item")
 	}
 	if status, body := request(t, http.MethodPost, words); status != http.StatusNoContent {
 		t.Fatalf("%d %s", status, body)

@@ -36,7 +36,7 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 			label = ""
 		}
 	}
-	tcp, web := near(first.tcp), near(first.http)
+	tcp, web := localAddress(first.tcp), localAddress(first.http)
 	if cfg.closed() {
 		line("talk", "%s chat --server tcp://%s --token-file %s lobby", program, tcp, f.gate.ownToken())
 		line("load it", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, filepath.Join(f.gate.dir, fileTokenKey))
@@ -75,8 +75,8 @@ func (g *gate) fragment() string {
 	return "#token=" + g.access
 }
 
-// near returns an address as programs on this machine use it.
-func near(address string) string {
+// localAddress returns the address at which programs on this machine reach a listener.
+func localAddress(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
 		return net.JoinHostPort("localhost", port)
@@ -87,7 +87,7 @@ func near(address string) string {
 // visible returns the addresses under which browsers reach a listener: on this
 // machine and, if it accepts them, on other machines of the same network.
 func visible(address string) []string {
-	list := []string{near(address)}
+	list := []string{localAddress(address)}
 	_, port, err := net.SplitHostPort(address)
 	if err != nil || list[0] == address || inContainer() {
 		return list

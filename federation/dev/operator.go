@@ -49,7 +49,7 @@ func (f *federation) publicKey() string { return filepath.Join(f.operatorDir(), 
 
 // signingKey loads the key that signs filter rules, or creates it.
 func signingKey(path string) (ed25519.PrivateKey, error) {
-	text, err := kept(path, func() ([]byte, error) {
+	text, err := readOrCreate(path, func() ([]byte, error) {
 		_, key, err := ed25519.GenerateKey(nil)
 		if err != nil {
 			return nil, err

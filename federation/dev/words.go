@@ -23,8 +23,8 @@ const (
 	heldBytes = 64             // longest word, in bytes
 )
 
-// Words are the words for which the page has messages held. They are a word list that
-// needs no file and no command.
+// words manages the word list that visitors edit on the page. Messages with these words are
+// held for moderation. Visitors need no file and no command for that.
 type words struct {
 	list     string // file with the word list
 	server   string // a core node

@@ -112,7 +112,7 @@ func (p *backEndProof) views(ctx context.Context) (views []history.Event, _ erro
 	for _, room := range p.rooms {
 		views = append(views, history.Event{Kind: history.Settled, Client: hookName, Room: room})
 	}
-	for _, w := range p.walls {
+	for _, w := range p.sseReaders {
 		views = append(views, history.Event{Kind: history.Counted, Client: w.name, Room: w.room, Count: w.count.Load()})
 	}
 	for _, v := range p.visitors.all {

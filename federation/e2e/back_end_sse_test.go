@@ -75,8 +75,8 @@ func (r *sseReader) follow(ctx context.Context, edge int) error {
 		announced = fields["retry"] != ""
 		clear(fields)
 	}
-	if lines.Err() == nil && !announced && ctx.Err() == nil { // as the listener's limit of 15 s for a request would do
-		return errors.New("a living edge ended the stream without a reason")
+	if lines.Err() == nil && !announced && ctx.Err() == nil { // would happen if the listener's request timeout of 15 s applied to streams
+		return errors.New("a running edge ended the stream without a reason")
 	}
 	return nil
 }

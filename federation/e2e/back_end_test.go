@@ -26,10 +26,10 @@ func TestFullBackEndsMissNothingUnderKills(t *testing.T) {
 // A backEndProof is a cluster under load with all of its observers.
 type backEndProof struct {
 	*load
-	source   *rand.Rand
-	hook     *hookReader
-	walls    []*sseReader
-	visitors *visitors
+	source     *rand.Rand
+	hook       *hookReader
+	sseReaders []*sseReader
+	visitors   *visitors
 }
 
 func proveBackEnds(t *testing.T, rounds int, o loadOptions) {
@@ -46,7 +46,7 @@ func proveBackEnds(t *testing.T, rounds int, o loadOptions) {
 	}
 	for _, room := range p.rooms {
 		for edge := range c.edges {
-			p.walls = append(p.walls, startSSEReader(t, p.load, room, edge))
+			p.sseReaders = append(p.sseReaders, startSSEReader(t, p.load, room, edge))
 		}
 	}
 	p.visitors = newVisitors(t, p.load)
@@ -66,6 +66,7 @@ func proveBackEnds(t *testing.T, rounds int, o loadOptions) {
 // round kills a process of each kind, and then waits until all agree on the members.
 func (p *backEndProof) round(t *testing.T, n int) {
 	c, edge := p.cluster, p.source.IntN(edgeCount)
+	// Ghosts are members that never leave: their edge is killed below.
 	ghosts := p.visitors.pin(t, edge, fmt.Sprint("ghost-", n))
 	p.agree(t, "before the faults")
 	rest := p.visitors.roam(t.Context(), p.source.Uint64())
@@ -144,12 +145,12 @@ func (p *backEndProof) readToTheEnd(t *testing.T) {
 	t.Helper()
 	logs := logEnds(p.complete(t))
 	p.within(t, "all have read everything", func(context.Context) (err error) {
-		for _, w := range p.walls {
+		for _, w := range p.sseReaders {
 			err = errors.Join(err, w.reached(logs[w.room]), p.hook.reached(t, p.load, w.room, logs[w.room]))
 		}
 		return err
 	})
-	for _, w := range p.walls {
+	for _, w := range p.sseReaders {
 		p.record.Add(history.Event{Kind: history.End, Client: w.name, Room: w.room})
 	}
 	for _, room := range p.rooms {
@@ -164,7 +165,7 @@ func (p *backEndProof) within(t *testing.T, what string, f func(context.Context)
 	defer cancel()
 	begin := time.Now()
 	eventually(t, ctx, what, func() error {
-		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), settle) // the last one still names what is wrong
+		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), settle) // ctx must not cut the last attempt short: its error says what is wrong
 		defer cancel()
 		return f(attempt)
 	})

@@ -100,8 +100,8 @@ func (h *hookReader) read(t *testing.T, l *load) {
 			return
 		}
 		h.offset += int64(len(line))
-		// The other lines are a greeting, a request that a kill has cut off, or an event that a
-		// kill has cut off, which comes again.
+		// Other lines are the greeting, or a request or an event that a kill has cut short. Such an
+		// event is sent again.
 		if bytes.HasSuffix(line, []byte("}\n")) {
 			h.record(t, l, line)
 		}

@@ -31,8 +31,8 @@ import (
 func (p *process) wrongFor(t *testing.T, w wrongClock, works func()) {
 	t.Helper()
 	began := time.Now()
-	p.haveClock(t, w.ahead)
-	if w.good {
+	p.mustSetClock(t, w.ahead)
+	if w.permanent {
 		works()
 		p.stop(10 * time.Second)
 		p.start(t)
@@ -40,15 +40,15 @@ func (p *process) wrongFor(t *testing.T, w wrongClock, works func()) {
 			t.Fatal(err)
 		}
 		waitReady(t, p)
-		p.haveClock(t, w.ahead)
+		p.mustSetClock(t, w.ahead)
 	}
 	for from := time.Now(); time.Since(from) < 2*time.Second; time.Sleep(100 * time.Millisecond) { // real processes, real time
 		if w.drift != 0 {
-			p.haveClock(t, time.Duration(w.drift*float64(time.Since(from))))
+			p.mustSetClock(t, time.Duration(w.drift*float64(time.Since(from))))
 		}
 		works()
 	}
-	p.haveClock(t, 0)
+	p.mustSetClock(t, 0)
 	works()
 	t.Logf("%s: %v", w, time.Since(began).Round(time.Millisecond))
 }
@@ -89,7 +89,7 @@ func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 	works := func() {
 		t.Helper()
 		if now := endpoints(); !slices.Equal(now, before) {
-			t.Errorf("clients are told of %v, and before of %v", now, before)
+			t.Errorf("clients get the endpoints %v; before, they got %v", now, before)
 		}
 		var all struct {
 			Problem string
@@ -111,7 +111,7 @@ func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 		w.who = office.name
 		office.wrongFor(t, w, works)
 		if failed := metric(t, office, `barrage_federation_looks_total{outcome="failed"}`); failed != 0 {
-			t.Errorf("%s: %v looks at the cluster failed", w, failed)
+			t.Errorf("%s: %v readings of the cluster's status failed", w, failed)
 		}
 	}
 	office.stop(10 * time.Second)
@@ -125,7 +125,7 @@ func TestPredictorClocks(t *testing.T) {
 		t.Skip("runs a process for some seconds")
 	}
 	p, _ := startPredictorClocks(t)
-	p.withClocks(t, []wrongClock{{ahead: -time.Hour}, {ahead: 25 * time.Hour, good: true}})
+	p.withClocks(t, []wrongClock{{ahead: -time.Hour}, {ahead: 25 * time.Hour, permanent: true}})
 }
 
 func TestFullPredictorClocks(t *testing.T) {
@@ -158,11 +158,11 @@ func (p *process) linkOutlivesClocks(t *testing.T, keda string) {
 	time.Sleep(5 * time.Second) // real processes, real time
 	ask()
 	time.Sleep(time.Until(began.Add(quiet + 2*time.Second)))
-	p.haveClock(t, -time.Hour)
+	p.mustSetClock(t, -time.Hour)
 	if conn.WaitForStateChange(ctx, connectivity.Ready) {
 		t.Errorf("KEDA's connection ended after %v: it is %s", time.Since(began), conn.GetState())
 	}
-	p.haveClock(t, 0)
+	p.mustSetClock(t, 0)
 }
 
 const predictedLoad = 4200 // of the one edge
@@ -202,14 +202,14 @@ func (p *process) withClocks(t *testing.T, wrong []wrongClock) {
 				return
 			}
 			if told := metric(t, p, "barrage_predictor_published_load"); told < predictedLoad || told > 2*predictedLoad || age < -1 || age > 20 {
-				t.Fatalf("%s: it tells %v at a load of %v, by a sample that is %v s old", w, told, predictedLoad, age)
+				t.Fatalf("%s: it reports %v at a load of %v, from a sample that is %v s old", w, told, predictedLoad, age)
 			}
 		})
 		if math.IsInf(age, 1) {
 			t.Errorf("%s: it has no sample", w)
 		}
-		if kept := metric(t, p, "barrage_predictor_history_samples"); w.good && kept < min(had, 40) {
-			t.Errorf("%s: of %v samples it has learnt %v again", w, had, kept)
+		if kept := metric(t, p, "barrage_predictor_history_samples"); w.permanent && kept < min(had, 40) {
+			t.Errorf("%s: it had %v samples, and has only %v after the restart", w, had, kept)
 		}
 	}
 }

@@ -24,18 +24,18 @@ const month = 30 * 24 * time.Hour
 
 // A wrongClock describes an incorrect time of day in some processes.
 type wrongClock struct {
-	who   string // leader, follower, majority (of the core nodes), edge, federation or predictor
-	ahead time.Duration
-	drift float64 // seconds that it gains in a second
-	good  bool    // it stays wrong, even across restarts; otherwise only for a second
+	who       string // leader, follower, majority (of the core nodes), edge, federation or predictor
+	ahead     time.Duration
+	drift     float64 // seconds that it gains in a second
+	permanent bool    // it stays wrong, even across restarts; otherwise only for a second
 }
 
 func (w wrongClock) String() string {
 	switch {
 	case w.drift != 0:
 		return fmt.Sprintf("%s drifts by %+.0f %%", w.who, 100*w.drift)
-	case w.good:
-		return fmt.Sprintf("%s is %v ahead for good", w.who, w.ahead)
+	case w.permanent:
+		return fmt.Sprintf("%s is %v ahead permanently", w.who, w.ahead)
 	}
 	return fmt.Sprintf("%s is %v ahead for a moment", w.who, w.ahead)
 }
@@ -52,13 +52,13 @@ func TestClocks(t *testing.T) {
 	c.linksOutliveClocks(t, l)
 	for i, w := range []wrongClock{
 		{who: "leader", ahead: time.Hour},
-		{who: "majority", ahead: 25 * time.Hour, good: true},
-		{who: "edge", ahead: -10 * time.Second, good: true},
+		{who: "majority", ahead: 25 * time.Hour, permanent: true},
+		{who: "edge", ahead: -10 * time.Second, permanent: true},
 		{who: "follower", drift: 0.1},
 	} {
 		c.withClock(t, l, w, i)
 	}
-	c.officeWithClocks(t, []wrongClock{{ahead: 25 * time.Hour}, {ahead: -time.Hour, good: true}})
+	c.officeWithClocks(t, []wrongClock{{ahead: 25 * time.Hour}, {ahead: -time.Hour, permanent: true}})
 	l.keptPromises(t)
 }
 
@@ -83,7 +83,7 @@ func TestFullClocks(t *testing.T) {
 func allWrong() (all []wrongClock) {
 	for _, off := range []time.Duration{10 * time.Second, time.Hour, 25 * time.Hour} {
 		for _, ahead := range []time.Duration{off, -off} {
-			all = append(all, wrongClock{ahead: ahead}, wrongClock{ahead: ahead, good: true})
+			all = append(all, wrongClock{ahead: ahead}, wrongClock{ahead: ahead, permanent: true})
 		}
 	}
 	return append(all, wrongClock{drift: 0.1}, wrongClock{drift: -0.1})
@@ -131,7 +131,7 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 	set := func(ahead time.Duration) {
 		t.Helper()
 		for _, p := range whose {
-			p.haveClock(t, ahead)
+			p.mustSetClock(t, ahead)
 		}
 	}
 	before := c.ban(t, room, fmt.Sprintf("troll-%d-before", n))
@@ -144,7 +144,7 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 			set(time.Duration(w.drift * float64(time.Since(from))))
 			time.Sleep(50 * time.Millisecond) // real processes, real time
 		}
-	case w.good:
+	case w.permanent:
 		for _, p := range whose {
 			l.progress(t, 20)
 			p.kill()
@@ -153,7 +153,7 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 				t.Fatal(err)
 			}
 			waitReady(t, p)
-			p.haveClock(t, w.ahead)
+			p.mustSetClock(t, w.ahead)
 		}
 	default:
 		time.Sleep(time.Second) // how long it is wrong
@@ -166,8 +166,8 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 	t.Logf("%s: %v", w, time.Since(began).Round(time.Millisecond))
 }
 
-// haveClock sets a process's clock, and makes sure that the process uses it.
-func (p *process) haveClock(t *testing.T, ahead time.Duration) {
+// mustSetClock sets a process's clock, and makes sure that the process uses it.
+func (p *process) mustSetClock(t *testing.T, ahead time.Duration) {
 	t.Helper()
 	if err := p.setClock(ahead); err != nil {
 		t.Fatal(err)
@@ -259,7 +259,7 @@ func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
 	hangs.signal(syscall.SIGSTOP)
 	defer hangs.signal(syscall.SIGCONT)
 	for _, p := range c.cores {
-		p.haveClock(t, -time.Hour)
+		p.mustSetClock(t, -time.Hour)
 	}
 	for attached() == edgeCount {
 		if time.Since(began) > patience+2*time.Second {
@@ -274,7 +274,7 @@ func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
 	}
 	l.progress(t, 20)
 	for _, p := range c.cores {
-		p.haveClock(t, 0)
+		p.mustSetClock(t, 0)
 	}
 }
 

@@ -186,7 +186,8 @@ func newCluster(t *testing.T, from time.Time) *cluster {
 	return c
 }
 
-// startOffice starts a federation process, and returns it with the address of its API.
+// startOffice starts a federation process, which these tests call an office. api is the address
+// of its admin API.
 func startOffice(t *testing.T, name string, cores []string, tlsDir, publicKey string, flags ...string) (p *process, api string) {
 	t.Helper()
 	api, ops := freeAddress(t), freeAddress(t)

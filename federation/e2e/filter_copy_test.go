@@ -26,7 +26,7 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 	o.fail(t, []string{"refuse", "filter.keys"}, "filter", "push", list, "--key", key)
 	edge := g.edges[0]
 	if n := metric(t, edge, `barrage_filter_refused_total{reason="no_key"}`); n != 1 {
-		t.Errorf("%v refusals for want of a key", n)
+		t.Errorf("%v refusals because of a missing key", n)
 	}
 	for i, e := range g.edges {
 		e.stop(settle)

@@ -163,7 +163,7 @@ func (s *siege) follows(t *testing.T, what string, command func(), wants ...expe
 			var at time.Time
 			for ok := false; !ok; {
 				if at, ok = p.when(want.word, began, want.code); !ok && time.Since(began) > settle {
-					t.Fatalf("%s: %q in %s meets %v, not %s", what, want.word, p.region, p.outcomes(want.word), want.code)
+					t.Fatalf("%s: %q in %s has the outcomes %v, not %s", what, want.word, p.region, p.outcomes(want.word), want.code)
 				}
 				time.Sleep(5 * time.Millisecond) // real processes, real time
 			}
@@ -183,7 +183,7 @@ func (s *siege) follows(t *testing.T, what string, command func(), wants ...expe
 		t.Logf("%s: later than %v, as control was without a leader:\n%s", what, soon, strings.Join(election.FindAllString(log, -1), "\n"))
 		return
 	}
-	t.Errorf("%s: not everybody follows within %v; the log says meanwhile:\n%s", what, soon, log)
+	t.Errorf("%s: not all edges apply the rules within %v; the log of that time:\n%s", what, soon, log)
 }
 
 // election matches the log line about a change of control's leader.
@@ -199,7 +199,7 @@ func (s *siege) lift(t *testing.T, outcomes map[string][]string) {
 		p.open.Wait()
 		for word, want := range outcomes {
 			if got := p.outcomes(word); !slices.Equal(got, want) {
-				t.Errorf("%s: %q met %q, want %q", p.region, word, got, want)
+				t.Errorf("%s: %q had the outcomes %q, want %q", p.region, word, got, want)
 			}
 		}
 		for _, m := range p.probes {

@@ -17,10 +17,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// An attack has an outcome, which run checks, and increments a counter.
+// An attack is one kind of bad behaviour. run shows it and checks the outcome; test also checks
+// that the edge counts it.
 type attack struct {
 	name      string
-	offenders int    // connections, each of which counts
+	offenders int    // number of connections, and so the least increase of the counter
 	counter   string // on the attacked edge
 	run       func(*testing.T, *target, attack)
 }
@@ -264,7 +265,7 @@ func sayNothing(t *testing.T, g *target, a attack) {
 	}
 	began := time.Now() // a new user while they all wait
 	g.caller(t, 1, "newcomer")
-	if took := time.Since(began); took > calm {
+	if took := time.Since(began); took > maxDelay {
 		t.Errorf("a new user needed %v to connect", took)
 	}
 	for _, s := range sockets {

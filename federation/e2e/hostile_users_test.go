@@ -237,7 +237,7 @@ func oneUserTwice(t *testing.T, g *target, _ attack) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%v, want %d sessions of the twin", page, want)
 			}
-			<-time.After(250 * time.Millisecond) // pages have a budget
+			<-time.After(250 * time.Millisecond) // reading pages is rate limited
 		}
 	}
 	sessions(2)

@@ -96,7 +96,7 @@ func (l *load) join(t *testing.T, o loadOptions) {
 		})
 	}
 	err := entering.Wait()
-	l.members = slices.DeleteFunc(all, func(m *member) bool { return m == nil }) // close ends the others
+	l.members = slices.DeleteFunc(all, func(m *member) bool { return m == nil }) // close must end them even after an error
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +250,7 @@ func (l *load) complete(t *testing.T) []history.Event {
 	l.quiesce(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*settle)
 	defer cancel()
-	heads := l.lastWords(t, ctx)
+	heads := l.publishLast(t, ctx)
 	l.catchUp(t, heads)
 	for i, room := range l.rooms {
 		l.readLog(t, ctx, l.members[i%len(l.members)].conn, room, heads[room])
@@ -258,15 +258,15 @@ func (l *load) complete(t *testing.T) []history.Event {
 	return l.record.Events()
 }
 
-// lastWords publishes one more message in every room and returns the seqs. They are the heads
+// publishLast publishes one more message in every room and returns the seqs. They are the heads
 // of the logs. Asking a replica would be unreliable, because it may lag.
-func (l *load) lastWords(t *testing.T, ctx context.Context) map[string]uint64 {
+func (l *load) publishLast(t *testing.T, ctx context.Context) map[string]uint64 {
 	t.Helper()
 	heads := map[string]uint64{}
 	for i, room := range l.rooms {
 		m := l.members[i]
 		msg := l.next(m)
-		eventually(t, ctx, "publish the last words in "+room, func() error {
+		eventually(t, ctx, "publish the last message in "+room, func() error {
 			ack, err := m.in.Publish(ctx, msg)
 			if err == nil {
 				l.settle(m, msg.Key, ack, nil)

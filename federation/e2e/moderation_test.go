@@ -62,9 +62,9 @@ func testVerdicts(t *testing.T, d *dev) {
 	const eu, us, ap = 0, 1, 2
 	eve, again := d.enter(t, eu, "eve", "quiet"), d.enter(t, us, "eve", "quiet")
 	bob, far := d.enter(t, eu, "bob", "quiet"), d.enter(t, ap, "ann", "quiet")
-	mia, feed := d.enter(t, us, "mia", "quiet"), d.enter(t, us, "mia", protocol.FeedRoom("quiet"))
+	mia, modFeed := d.enter(t, us, "mia", "quiet"), d.enter(t, us, "mia", protocol.FeedRoom("quiet"))
 	if err := connect(t, d.endpoint(eu), "bob", anonymous).join(t.Context(), protocol.FeedRoom("quiet"), client.JoinOptions{}); codeOf(err) != protocol.Forbidden {
-		t.Errorf("bob enters the moderators' feed: %v", err)
+		t.Errorf("bob enters the moderation feed: %v", err)
 	}
 
 	eve.say(t, "hello")
@@ -78,10 +78,10 @@ func testVerdicts(t *testing.T, d *dev) {
 	eve.refused(t, "a blockword", protocol.Blocked)
 	eve.say(t, "a flagword")
 
-	feed.until(t, "the moderators hear of five", func() bool { return len(feed.got) >= 4 })
-	held := feed.find(t, "held")
+	modFeed.until(t, "the moderators hear of four messages", func() bool { return len(modFeed.got) >= 4 })
+	held := modFeed.find(t, "held")
 	for _, kind := range []string{"held", "shadowed", "blocked", "flagged"} {
-		if m := feed.find(t, kind); m.Sender != "eve" || !strings.Contains(string(m.Data), `"set":"verdicts"`) {
+		if m := modFeed.find(t, kind); m.Sender != "eve" || !strings.Contains(string(m.Data), `"set":"verdicts"`) {
 			t.Errorf("%s: %+v with %s", kind, m, m.Data)
 		}
 	}
@@ -174,7 +174,7 @@ func testRetraction(t *testing.T, d *dev) {
 			v.same(t, last, after...)
 			v.reads(t, last, after...)
 			if v.bytes.holds(secret) || !v.bytes.holds("fine") {
-				t.Errorf("%s at %s received what was taken back", name, v.endpoint)
+				t.Errorf("%s at %s received the retracted text", name, v.endpoint)
 			}
 			v.leave()
 		}
@@ -194,7 +194,7 @@ func (v *viewer) operatorName(t *testing.T, last uint64) string {
 	v.hears(t, last)
 	i := slices.IndexFunc(v.got, func(m client.Message) bool { return m.Retracts == 1 })
 	if i < 0 || v.got[i].Sender == "" {
-		t.Fatalf("nobody took back message 1:\n%s", strings.Join(v.transcript(), "\n"))
+		t.Fatalf("nobody retracted message 1:\n%s", strings.Join(v.transcript(), "\n"))
 	}
 	return v.got[i].Sender
 }

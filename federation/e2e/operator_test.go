@@ -44,7 +44,7 @@ func (o operator) run(t *testing.T, args ...string) string {
 	return o.tool(t, append(args, "--server", o.server, "--tls", o.dir)...)
 }
 
-// tool is run for a command that asks no core node.
+// tool runs a command that must succeed, and adds no flags for a core node.
 func (o operator) tool(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := o.local(t, args...)

@@ -109,14 +109,14 @@ func (s faultScript) play(t *testing.T, c *cluster) (report *history.Report, beh
 	s.run(t, l, witnesses)
 	l.progress(t, 100)
 	events := l.complete(t)
-	l.hearOut(events, witnesses)
+	l.awaitWitnesses(events, witnesses)
 	report = history.Check(l.record.Events())
 	t.Logf("%d sent, %d acknowledged, %d delivered, %d gaps; broken: %v", report.Sends, report.Acks, report.Deliveries, report.Gaps, report.Counts)
 	return report, l.behind
 }
 
-// hearOut gives the witnesses time to reach the ends of the logs in events.
-func (l *load) hearOut(events []history.Event, witnesses []*witness) {
+// awaitWitnesses gives the witnesses time to reach the ends of the logs in events.
+func (l *load) awaitWitnesses(events []history.Event, witnesses []*witness) {
 	last := logEnds(events)
 	deadline := time.Now().Add(catchUpTime)
 	for _, w := range witnesses {

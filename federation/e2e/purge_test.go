@@ -47,7 +47,7 @@ func testPurge(t *testing.T, d *dev) {
 			v.same(t, last, after...)
 			v.reads(t, last, after...)
 			if v.bytes.holds(secret) || !v.bytes.holds("the end") {
-				t.Errorf("%s at %s received what was taken back", name, v.endpoint)
+				t.Errorf("%s at %s received the purged text", name, v.endpoint)
 			}
 			v.leave()
 		}

@@ -35,7 +35,7 @@ func TestLongSDKInTheLifeOfAPage(t *testing.T) {
 // TestLongSDKInABusyRoom checks that a page keeps up, and counts how much it draws.
 func TestLongSDKInABusyRoom(t *testing.T) { busyPage(t, "4") }
 
-// TestFullSDKInABusyRoom also holds the page's main thread to its bar, which needs a quiet machine.
+// TestFullSDKInABusyRoom also checks the time limit for the page's main thread, which needs a quiet machine.
 func TestFullSDKInABusyRoom(t *testing.T) { busyPage(t, "--timed") }
 
 func busyPage(t *testing.T, argument string) {

@@ -190,7 +190,7 @@ func (c *webCrowd) finish(t *testing.T, l *load) *history.Report {
 	c.answer(t)
 	l.quiesce(t)
 	ctx := t.Context()
-	heads := l.lastWords(t, ctx)
+	heads := l.publishLast(t, ctx)
 	l.catchUp(t, heads)
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	c.tell(t, map[string]any{"heads": heads, "file": path})

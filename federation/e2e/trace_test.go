@@ -28,7 +28,7 @@ func collector(t *testing.T) *tracetest.Receiver {
 	return r
 }
 
-// atLevel waits until the cluster's level allows traces in logs.
+// atLevel waits until the cluster has reached a level.
 func (o operator) atLevel(t *testing.T, level int) {
 	t.Helper()
 	want := fmt.Sprintf("level %d", level)
@@ -180,7 +180,7 @@ func (c *cluster) speak(t *testing.T, endpoint string) *speaker {
 	return k
 }
 
-// until waits for a number of messages to be answered, or to wait for their answer.
+// until waits until ok accepts the numbers of acknowledged and of unanswered messages.
 func (k *speaker) until(t *testing.T, what string, ok func(acked, waiting int) bool) {
 	t.Helper()
 	for end := time.Now().Add(settle); ; time.Sleep(5 * time.Millisecond) {

@@ -151,7 +151,7 @@ func (u *upgrade) check(t *testing.T, when string) {
 		o := u.as(program, i)
 		for command, told := range u.tell(t, o) {
 			if want := u.archive.told[command]; told != want {
-				t.Errorf("%s: %s tells the %s command %q\n%s\nwant\n%s", when, u.cores[i].name, name, command, told, want)
+				t.Errorf("%s: %s answers the %s command %q with\n%s\nwant\n%s", when, u.cores[i].name, name, command, told, want)
 			}
 		}
 		u.sameAudit(t, o, fmt.Sprintf("%s: the audit log of %s, by the %s command", when, u.cores[i].name, name))
@@ -188,7 +188,7 @@ func (u *upgrade) sameAudit(t *testing.T, o operator, what string) {
 		records := audit(t, o)
 		for _, want := range u.archive.audit {
 			if !slices.Contains(records, want) {
-				return fmt.Errorf("%+v is missing, or is told otherwise", want)
+				return fmt.Errorf("%+v is missing or differs", want)
 			}
 		}
 		return nil

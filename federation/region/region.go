@@ -76,21 +76,21 @@ func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
 		}
 		return r
 	}
-	for _, said := range state.GetRegions() {
-		r := at(said.GetName())
-		r.State, r.Reason, r.Endpoints = said.GetState(), said.GetReason(), append(r.Endpoints, said.GetEndpoints()...)
+	for _, stored := range state.GetRegions() {
+		r := at(stored.GetName())
+		r.State, r.Reason, r.Endpoints = stored.GetState(), stored.GetReason(), append(r.Endpoints, stored.GetEndpoints()...)
 		r.balanced = len(r.Endpoints) > 0
-		if said.GetSinceMs() > 0 {
-			r.Since = new(time.UnixMilli(said.GetSinceMs()).UTC())
+		if stored.GetSinceMs() > 0 {
+			r.Since = new(time.UnixMilli(stored.GetSinceMs()).UTC())
 		}
 	}
-	home := map[string]string{} // of nodes
+	regionOf := map[string]string{} // by node id
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {
-			home[n.GetId()] = n.GetRegion()
+			regionOf[n.GetId()] = n.GetRegion()
 		}
 	}
-	shards := shardsOf(answers, home)
+	shards := shardsOf(answers, regionOf)
 	for _, n := range state.GetNodes() {
 		if n.GetRemoved() {
 			continue
@@ -155,11 +155,11 @@ func (v *View) isEmpty(r *Region) bool {
 }
 
 // shardsOf returns the shards with the region from which each is led.
-func shardsOf(answers []*rpc.NodeStatus, home map[string]string) []Shard {
+func shardsOf(answers []*rpc.NodeStatus, regionOf map[string]string) []Shard {
 	shards := []Shard{}
 	for _, s := range rpc.NewestShards(answers) {
 		shards = append(shards, Shard{
-			Shard: s.GetShard(), Leader: s.GetLeader(), Region: home[s.GetLeader()], Rooms: s.GetRooms(),
+			Shard: s.GetShard(), Leader: s.GetLeader(), Region: regionOf[s.GetLeader()], Rooms: s.GetRooms(),
 			Voters: append([]string{}, s.GetVoters()...), Learners: append([]string{}, s.GetNonvoters()...),
 		})
 	}

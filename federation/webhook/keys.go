@@ -61,8 +61,8 @@ func (k *keys) pair(name string, number uint32) signature.Pair {
 	return signature.Pair{Webhook: name, Secret: derive("hmac"), Private: ed25519.NewKeyFromSeed(derive("ed25519"))}
 }
 
-// pairs returns the keys that sign now: the current one and, so that receivers can
-// change theirs at any time, the one before.
+// pairs returns the keys that sign now: the current one and the one before. So a receiver
+// can switch to the new key at any time.
 func (k *keys) pairs(name string, number uint32) []signature.Pair {
 	list := []signature.Pair{k.pair(name, number)}
 	if number > firstKey {

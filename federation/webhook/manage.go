@@ -203,7 +203,7 @@ func (s *Service) checkURL(text string) error {
 }
 
 // switchOff records in the cluster's state that a receiver wants no more events. If that
-// does not succeed, the receiver is asked again, and repeats its answer.
+// fails, the next delivery gets the same answer, and switchOff is called again.
 func (s *Service) switchOff(ctx context.Context, t *target, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

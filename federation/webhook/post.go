@@ -34,8 +34,8 @@ type poster struct{ client *http.Client }
 func newPoster(g *guard) *poster {
 	return &poster{&http.Client{
 		Timeout: postTimeout,
-		// The default transport would use a proxy from the environment, which the guard
-		// cannot see through.
+		// The default transport would use a proxy from the environment, and the guard
+		// would then check the proxy's address instead of the receiver's.
 		Transport: &http.Transport{
 			DialContext: g.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: postTimeout / 2,
 			MaxIdleConnsPerHost: maxPosts, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxAnswer,

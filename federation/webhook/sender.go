@@ -43,7 +43,7 @@ func spread(d time.Duration, chance float64) time.Duration {
 // Federation processes do not coordinate who does that: each has a sender for every queue, and
 // core admits one of them.
 type sender struct {
-	// Set by newSender, never changed.
+	// Set by target.follow, never changed.
 	target *target
 	shard  uint32
 	queue  uint32
@@ -52,14 +52,15 @@ type sender struct {
 	failures  int       // in a row
 	notBefore time.Time // of the next attempt
 	delivered recent
-	replays   uint64 // of the webhook, when those events were read
+	replays   uint64 // the webhook's number of replays when the delivered events were read
 
 	waiting atomic.Int64 // events that were read and not delivered
 	oldest  atomic.Int64 // time of the first of them, in Unix milliseconds
 }
 
-// recent has the ids of delivered events that core may send again. Core continues after a cursor,
-// and several batches may have the same one: all events of a room in one log entry count as one step.
+// recent has the ids of delivered events that core may send again. Core continues after a
+// cursor, and all events of a room in one log entry share a cursor. So several batches may have
+// the same cursor, and core repeats all of them if the stream ends between them.
 type recent struct {
 	cursor       uint64
 	same, before map[string]bool // of the batches with this cursor, and with the previous one
@@ -134,7 +135,7 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 		return false, errProtocol
 	}
 	if replays := first.GetAdmitted().GetReplays(); replays != s.replays {
-		s.replays, s.delivered = replays, recent{} // the receiver wants them again
+		s.replays, s.delivered = replays, recent{} // after a replay, they must be sent again
 	}
 	// The stream is read all the time, even while a receiver fails. Otherwise the end of the
 	// stream would go unnoticed, and events that another process has delivered by now would be

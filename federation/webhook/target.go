@@ -18,7 +18,7 @@ type target struct {
 	service *Service
 	name    string
 	url     string
-	life    context.Context //nolint:containedctx // of its senders, which start one shard after the other
+	life    context.Context //nolint:containedctx // of its senders; follow may start more of them at any time
 	stop    context.CancelFunc
 	slots   chan struct{} // has one element for each request that is on its way
 

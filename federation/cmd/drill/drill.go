@@ -1,6 +1,6 @@
 // Package drill is the command "barrage drill". It cuts a part of a running cluster
 // off the network for a while. Meanwhile, clients in every region exchange messages
-// and check that all promises are kept, and how long the longest wait was.
+// and check that all promises are kept. The command reports the longest wait.
 package drill
 
 import (
@@ -43,12 +43,12 @@ credentials in --tls (or BARRAGE_OPERATOR_TLS). See barrage drill region --help.
 var ErrMissed = errors.New("the drill failed")
 
 const (
-	calm    = 3 * time.Second  // before the outage, to have something to compare with
-	after   = 10 * time.Second // for the part to return
-	backing = time.Minute      // how long until every node must answer again
-	lookFor = time.Second      // time between two checks of that
-	rate    = 5                // messages per second of each client
-	maxRate = 200              // messages per second of all clients
+	beforeOutage  = 3 * time.Second  // clients run this long first, to have something to compare with
+	afterOutage   = 10 * time.Second // clients continue this long, while the part returns
+	returnTimeout = time.Minute      // after that, every node must answer again within this time
+	checkEvery    = time.Second      // time between two checks whether they do
+	rate          = 5                // messages per second of each client
+	maxRate       = 200              // messages per second of all clients
 )
 
 type options struct {
@@ -87,7 +87,7 @@ type report struct {
 	Recovery  float64      `json:"recovery_ms"` // the longest wait for an acknowledgement
 	Objective int64        `json:"objective_ms"`
 	Held      bool         `json:"held"`
-	Regions   []string     `json:"regions"` // of account.regions
+	Regions   []string     `json:"regions"` // names of the entries of account.regions, in the same order
 	Account   *soak.Report `json:"account"`
 }
 
@@ -131,12 +131,12 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 }
 
 func (d *drill) run(ctx context.Context) error {
-	if err := d.look(ctx); err != nil {
+	if err := d.prepare(ctx); err != nil {
 		return err
 	}
 	cfg := soak.Config{
 		Regions: d.urls, Clients: d.Clients, Rate: min(float64(rate*d.Clients*len(d.urls)), maxRate),
-		Room: "drill-" + rand.Text()[:6] + "-", Duration: calm + d.For + after,
+		Room: "drill-" + rand.Text()[:6] + "-", Duration: beforeOutage + d.For + afterOutage,
 	}
 	var err error
 	if cfg.Tokens, err = bench.Tokens(soak.TokenFlags{Key: d.Key, KeyID: d.KeyID, Rooms: cfg.Room + "*"}); err != nil {
@@ -165,15 +165,15 @@ func (d *drill) run(ctx context.Context) error {
 	if err := context.Cause(talking); err != nil { // core has refused
 		return err
 	}
-	if err := d.whole(ctx); err != nil {
+	if err := d.awaitNodes(ctx); err != nil {
 		return err
 	}
 	return d.judge(account)
 }
 
-// look finds the part to cut off, and the endpoints for the clients. It refuses to
+// prepare finds the part to cut off, and the endpoints for the clients. It refuses to
 // work on a cluster that already has a problem.
-func (d *drill) look(ctx context.Context) error {
+func (d *drill) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	st, err := d.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
@@ -211,7 +211,9 @@ func (d *drill) look(ctx context.Context) error {
 	}
 	for region, urls := range found {
 		urls = slices.DeleteFunc(slices.Clone(urls), transport.OverUDP) // not every network allows UDP
-		slices.SortStableFunc(urls, func(a, b string) int {             // clients connect to the first one, so they must notice the outage there
+		// Clients connect to the first URL. Put those of the edge that will be cut off first, so
+		// that the clients notice the outage.
+		slices.SortStableFunc(urls, func(a, b string) int {
 			return cmp.Compare(min(slices.Index(gone, b), 0), min(slices.Index(gone, a), 0))
 		})
 		if len(urls) > 0 {
@@ -233,7 +235,7 @@ func (d *drill) look(ctx context.Context) error {
 // name.
 func (d *drill) known(state *rpc.ControlState) error {
 	var names []string
-	there := func(part, region, name string) {
+	add := func(part, region, name string) {
 		switch d.part {
 		case rpc.PartRegion:
 			names = append(names, region)
@@ -243,11 +245,11 @@ func (d *drill) known(state *rpc.ControlState) error {
 	}
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {
-			there(rpc.PartCore, n.GetRegion(), n.GetId())
+			add(rpc.PartCore, n.GetRegion(), n.GetId())
 		}
 	}
 	for _, e := range state.GetEdges() {
-		there(rpc.PartEdge, e.GetRegion(), e.GetName())
+		add(rpc.PartEdge, e.GetRegion(), e.GetName())
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
@@ -260,7 +262,7 @@ func (d *drill) known(state *rpc.ControlState) error {
 // cut starts the outage after the clients have exchanged messages for a while.
 func (d *drill) cut(ctx context.Context) error {
 	d.say("%d clients exchange messages in %s", d.Clients*len(d.urls), strings.Join(d.regions, ", "))
-	if !pause(ctx, calm) {
+	if !pause(ctx, beforeOutage) {
 		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, d.Timeout)
@@ -276,9 +278,9 @@ func (d *drill) cut(ctx context.Context) error {
 	return nil
 }
 
-// whole waits until every node answers again.
-func (d *drill) whole(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, backing)
+// awaitNodes waits until every node answers again.
+func (d *drill) awaitNodes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, returnTimeout)
 	defer cancel()
 	for {
 		asking, stop := context.WithTimeout(ctx, d.Timeout)
@@ -288,13 +290,13 @@ func (d *drill) whole(ctx context.Context) error {
 			d.say("every core node answers again")
 			return nil
 		}
-		if pause(ctx, lookFor) {
+		if pause(ctx, checkEvery) {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("%w: core node %s does not answer, %v later: %w", ErrMissed, d.Server, backing, err)
+			return fmt.Errorf("%w: core node %s does not answer, %v later: %w", ErrMissed, d.Server, returnTimeout, err)
 		}
-		return fmt.Errorf("%w: %s cannot be reached, %v later; see barrage core status", ErrMissed, strings.Join(st.GetUnreachable(), ", "), backing)
+		return fmt.Errorf("%w: %s cannot be reached, %v later; see barrage core status", ErrMissed, strings.Join(st.GetUnreachable(), ", "), returnTimeout)
 	}
 }
 

@@ -53,7 +53,7 @@ func TestClientsBeginWhereTheyWillMissSomething(t *testing.T) {
 			st.Unreachable = []string{c.missing}
 		}
 		d := &drill{part: c.part, name: c.name, rpc: cluster{status: st}, options: options{Options: operator.Options{Timeout: time.Second}, Edges: c.edges}}
-		err := d.look(t.Context())
+		err := d.prepare(t.Context())
 		var got []string
 		for i, region := range d.regions {
 			got = append(got, fmt.Sprint(region, " ", d.urls[i]))

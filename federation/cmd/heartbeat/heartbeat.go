@@ -82,12 +82,12 @@ func classes(ctx context.Context, args []string, stdout, stderr io.Writer) error
 	})
 }
 
-// A class as this command shows it; its JSON is for scripts.
+// class is a class of networks as this command shows it; its JSON is for scripts.
 type class struct {
 	Class    string  `json:"class"`
 	Survives float64 `json:"survives_seconds"` // longest silence that connections survive; 0: not enough is known
-	Outlived float64 `json:"outlived"`         // silences that connections have survived; those of yesterday count half
-	Broken   float64 `json:"broken"`           // silences that connections have not survived
+	Outlived float64 `json:"outlived"`         // number of silences that connections have survived; one that is a day old counts half
+	Broken   float64 `json:"broken"`           // number of silences that connections have not survived
 }
 
 // view returns the classes that contain a text. The classes with the most

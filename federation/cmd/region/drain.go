@@ -75,7 +75,7 @@ func (c *client) waitEmpty(ctx context.Context, v regionView, began time.Time) (
 			switch {
 			case v.State == rpc.RegionDraining:
 				left = remains(v)
-			case v.State == rpc.RegionDrained: // barrage federation marks regions as drained too, and was faster
+			case v.State == rpc.RegionDrained: // a federation process has already marked it as drained
 				return v, nil
 			case v.State != rpc.RegionActive || time.Since(began) > rpc.Hearsay:
 				return v, fmt.Errorf("another user has set %s to %s in the meantime", v.Region, v.State)

@@ -29,7 +29,7 @@ type fleet struct {
 	state  *rpc.ControlState
 	lead   string // node that leads the shards
 	voters []string
-	looks  int
+	looks  int  // number of checks since the drain began
 	stuck  bool // clients in eu stay
 	behind int  // number of checks at which this node has not received the newest change yet
 	noted  bool // another process marks eu as drained as soon as it is empty

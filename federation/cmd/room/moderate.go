@@ -53,7 +53,8 @@ func (c *client) purge(ctx context.Context, args []string) error {
 	return c.purged(m, res)
 }
 
-// purged reports a purge. A ban in a room that does not exist has none.
+// purged prints the result of a purge. A user can be banned in a room that does not exist;
+// then nothing is purged, and the seq is 0.
 func (c *client) purged(m *rpc.Moderate, res *rpc.Result) error {
 	if res.GetSeq() == 0 {
 		_, err := fmt.Fprintf(c.stdout, "%s does not exist at the moment, so it has no messages\n", operator.Printable(m.Room))

@@ -133,8 +133,8 @@ func sign(args []string, stdout io.Writer, now time.Time) error {
 	return err
 }
 
-// roomList has the values of --room. They contain commas, so the '=' shows where the
-// value of the next flag begins.
+// roomList has the values of --room, which the flag parser has split at their commas. A part
+// with '=' begins a new grant, and the other parts continue the grant before them.
 type roomList []string
 
 func (l roomList) grants() ([]token.Grant, error) {
@@ -212,7 +212,7 @@ func validity(claims map[string]any, now time.Time) string {
 		return " It has no expiry."
 	}
 	seconds, err := n.Float64()
-	if err != nil || seconds < 0 || seconds > 253402300799 {
+	if err != nil || seconds < 0 || seconds > 253402300799 { // the end of the year 9999
 		return " Its expiry is not a date."
 	}
 	at := time.Unix(int64(seconds), 0)

@@ -32,8 +32,9 @@ const (
 
 func defaults() Options { return Options{Timeout: 30 * time.Second} }
 
-// find completes the options with those of the environment. They are not defaults of the flags,
-// because the help would print a link's token.
+// find returns the link to the API and the token file, from the flags or else from the
+// environment. The environment does not set the flags' defaults, because the help prints
+// defaults and a link may contain a token.
 func (o Options) find() (link, tokenFile string) {
 	link, tokenFile = cmp.Or(o.API, os.Getenv("BARRAGE_ADMIN_API")), cmp.Or(o.TokenFile, os.Getenv("BARRAGE_ADMIN_TOKEN_FILE"))
 	if link == "" {

@@ -22,7 +22,7 @@ import (
 const (
 	// maxBody is more than the largest request, in bytes.
 	maxBody = 4 << 20
-	// remembered is how many ids of events are compared with new ones.
+	// remembered is how many ids of events are kept, to recognise an event that comes again.
 	remembered    = 10_000
 	headerTimeout = 5 * time.Second
 	closeTimeout  = time.Second
@@ -116,7 +116,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	for _, e := range payload.Data.Events {
 		if err := r.print(e); err != nil {
-			http.Error(w, "the event cannot be printed", http.StatusInternalServerError) // it comes again
+			http.Error(w, "the event cannot be printed", http.StatusInternalServerError) // the sender will repeat it
 			return
 		}
 	}

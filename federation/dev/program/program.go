@@ -142,8 +142,8 @@ func (p *Program) Run(ctx context.Context, args []string, stdout, stderr io.Writ
 	return exitCode(args[0], err, stdout, stderr)
 }
 
-// lastWords is how long a process waits until its last error has been written.
-const lastWords = 5 * time.Second
+// reportTimeout is how long a process waits until its last error has been written.
+const reportTimeout = 5 * time.Second
 
 func exitCode(name string, err error, stdout, stderr io.Writer) int {
 	var help *ops.HelpRequested
@@ -166,7 +166,7 @@ func exitCode(name string, err error, stdout, stderr io.Writer) int {
 	}()
 	select {
 	case <-said:
-	case <-time.After(lastWords):
+	case <-time.After(reportTimeout):
 	}
 	if errors.As(err, &coded) {
 		return coded.ExitCode()
