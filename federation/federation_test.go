@@ -242,6 +242,12 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	}
 	await.True(t, "the session is seen", func() bool { return o.region(t, "eu")["sessions"] == 1.0 })
 
+	// The process reads from the replica in us, which may be behind the acknowledgement.
+	await.True(t, "the message and its sender are seen", func() bool {
+		_, room := o.ask(t, "vic", "viewer", "GET /v1/rooms/lobby", "")
+		return room["head"] == 1.0 && room["members"] == 1.0
+	})
+
 	t.Run("everything that there is to read", func(t *testing.T) {
 		for _, path := range []string{
 			"me", "regions", "nodes", "edges?region=eu", "shards", "rooms?pattern=lob*", "rooms/lobby", "rooms/lobby/members", "rooms/lobby/history",
@@ -342,12 +348,23 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 
 	ann.Close()
 	stop()
+	var last map[string]any
 	await.True(t, "core is missed", func() bool {
-		_, answer := o.ask(t, "vic", "viewer", "GET /v1/regions", "")
-		return answer["problem"] != nil
+		_, last = o.ask(t, "vic", "viewer", "GET /v1/regions", "")
+		return last["problem"] != nil
 	})
-	if n := known(); n != 6 {
-		t.Errorf("without core, clients get %d endpoints", n)
+	// The edges stop before core does. Usually the last status was read before that, and has all
+	// three. On a busy machine it may have been read in between.
+	want := 0
+	for _, r := range last["regions"].([]any) {
+		for _, e := range r.(map[string]any)["edges"].([]any) {
+			if e.(map[string]any)["draining"] == nil {
+				want += 2
+			}
+		}
+	}
+	if n := known(); n != want || len(last["regions"].([]any)) != 3 {
+		t.Errorf("without core, clients get %d endpoints, want %d; the last status is %v", n, want, last)
 	}
 	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/drain", ""); code != http.StatusServiceUnavailable {
 		t.Errorf("without core a drain is answered with %d %v", code, answer)

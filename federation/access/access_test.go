@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/federation/access"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -260,8 +261,23 @@ func TestKeysAreReadAgain(t *testing.T) {
 	}
 }
 
+// failures is the output of a log of warnings. It has an element after the first one.
+type failures chan struct{}
+
+func (f failures) Write(line []byte) (int, error) {
+	select {
+	case f <- struct{}{}:
+	default:
+	}
+	return len(line), nil
+}
+
 func TestKeysAreFetched(t *testing.T) {
-	s := newSigner(t, token.RS256)
+	algorithm := token.RS256
+	if testing.Short() {
+		algorithm = token.ES256 // making an RSA key takes about a second
+	}
+	s := newSigner(t, algorithm)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/keys" {
 			http.Redirect(w, r, "/keys", http.StatusFound)
@@ -271,7 +287,11 @@ func TestKeysAreFetched(t *testing.T) {
 	}))
 	defer server.Close()
 	for path, want := range map[string]bool{"/keys": true, "/elsewhere": false} {
-		v := verifier(t, access.Config{JWKSURL: server.URL + path})
+		failed := make(failures, 1)
+		v, err := access.New(access.Config{JWKSURL: server.URL + path}, slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelWarn})))
+		if err != nil {
+			t.Fatal(err)
+		}
 		var r *access.Refusal
 		if _, err := v.Verify(s.sign(t, "k1", nil)); !errors.As(err, &r) || !r.Temporary {
 			t.Errorf("before the first fetch: %v", err)
@@ -280,10 +300,12 @@ func TestKeysAreFetched(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { done <- v.Run(ctx) }()
 		ok := false
-		for deadline := time.Now().Add(time.Second); !ok && time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		await.True(t, "the first fetch ends", func() bool {
+			ended := len(failed) > 0
 			_, err := v.Verify(s.sign(t, "k1", nil))
 			ok = err == nil
-		}
+			return ok || ended
+		})
 		if ok != want {
 			t.Errorf("keys from %s are used: %t", path, ok)
 		}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -333,20 +334,23 @@ func TestClientsAreToldWhereToGo(t *testing.T) {
 func TestOneAddressIsBounded(t *testing.T) {
 	x := newTester(t)
 	x.api.proxied = true
-	ask := func(from string) int {
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/endpoints", nil)
-		r.Header.Set("X-Forwarded-For", "6.6.6.6, "+from)
-		w := httptest.NewRecorder()
-		x.api.ServeHTTP(w, r)
-		return w.Code
-	}
-	refused := 0
-	for range addressBurst + 200 {
-		if ask("10.0.0.1") == http.StatusTooManyRequests {
-			refused++
+	synctest.Test(t, func(t *testing.T) { // no time passes, so the address gets no new allowance
+		ask := func(from string) int {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/endpoints", nil)
+			r.Header.Set("X-Forwarded-For", "6.6.6.6, "+from)
+			w := httptest.NewRecorder()
+			x.api.ServeHTTP(w, r)
+			return w.Code
 		}
-	}
-	if refused == 0 || ask("10.0.0.2") != http.StatusOK {
-		t.Errorf("%d requests of one address were refused; another one gets %d", refused, ask("10.0.0.2"))
-	}
+		refused := 0
+		for range addressBurst + 200 {
+			if ask("10.0.0.1") == http.StatusTooManyRequests {
+				refused++
+			}
+		}
+		// One other address may share the slot of the first by chance, so two are tried.
+		if other := min(ask("10.0.0.2"), ask("10.0.0.3")); refused == 0 || other != http.StatusOK {
+			t.Errorf("%d requests of one address were refused; another one gets %d", refused, other)
+		}
+	})
 }

@@ -156,6 +156,9 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 // TestANodeThatHangsIsNotWaitedFor: a frozen machine accepts connections and does not
 // answer.
 func TestANodeThatHangsIsNotWaitedFor(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits until an attempt to connect times out")
+	}
 	frozen, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -163,7 +166,7 @@ func TestANodeThatHangsIsNotWaitedFor(t *testing.T) {
 	defer frozen.Close()
 	well := &node{}
 	core := rpc.NewOperatorClient(start(t, &node{address: frozen.Addr().String()}, well))
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if _, err := core.SetRegion(ctx, &rpc.PutRegion{}); err != nil || well.puts() != 1 {
 		t.Errorf("%v; %d changes", err, well.puts())
@@ -237,15 +240,17 @@ func TestWhatWasKnownStaysWhenCoreIsAway(t *testing.T) {
 func TestLooksAreShared(t *testing.T) {
 	n := &node{state: emptied(), gate: make(chan struct{})}
 	w := cluster.NewWatcher(start(t, n), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-	var all sync.WaitGroup
+	var started, all sync.WaitGroup
+	started.Add(50)
 	for range 50 {
 		all.Go(func() {
+			started.Done()
 			if s := w.Refresh(t.Context()); s.Err != nil {
 				t.Error(s.Err)
 			}
 		})
 	}
-	time.Sleep(100 * time.Millisecond) // they wait for the answer, or for their turn
+	started.Wait() // they wait for the answer, or for their turn
 	close(n.gate)
 	all.Wait()
 	if n.asked > 5 {

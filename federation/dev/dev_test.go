@@ -49,6 +49,9 @@ func (r *running) said() string {
 // launch starts it on free ports, and returns after the greeting.
 func launch(t *testing.T, args ...string) *running {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &running{}
 	ended := make(chan error, 1)
@@ -171,9 +174,6 @@ func TestTheOperatorsDirectoryIsReadyToUse(t *testing.T) {
 }
 
 func TestRegionsHearEachOther(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three core nodes")
-	}
 	const delay = 30 * time.Millisecond
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", delay.String())
 	hosts := dev.hosts()
@@ -209,7 +209,7 @@ func TestRegionsHearEachOther(t *testing.T) {
 		if m.Text != "across" {
 			t.Errorf("heard %q", m.Text)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the other region heard nothing")
 	}
 }

@@ -19,9 +19,6 @@ import (
 
 // TestAUserIsDisconnectedInAllRegions revokes a user's tokens through the API of one region.
 func TestAUserIsDisconnectedInAllRegions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three core nodes")
-	}
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "5ms", "--data", dir)
 	server := dev.printed(t, printedToken)[0]

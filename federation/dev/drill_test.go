@@ -15,9 +15,6 @@ import (
 // A drill cuts off the region of all leaders. Its clients and the leaders move to
 // other regions, and no message is lost.
 func TestADrillTakesARegionAway(t *testing.T) {
-	if testing.Short() {
-		t.Skip("an outage takes its time")
-	}
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
 	operator := dev.shell(t)
 	run := func(args ...string) (string, error) {

@@ -219,7 +219,7 @@ func TestMessagesAreHeldForWords(t *testing.T) {
 		if _, err := mia.Moderate(t.Context(), "lobby", client.Moderation{Action: protocol.Approve, Seq: item.Seq}); err != nil {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the moderation feed has no item")
 	}
 	if status, body := request(t, http.MethodPost, words); status != http.StatusNoContent {

@@ -138,9 +138,6 @@ func (o operatorShell) leadsRooms(name string) bool {
 // The home region of all leaders is drained while its clients publish. Clients and
 // leaders move to other regions, and no client notices an error.
 func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three core nodes, and clients that take their time")
-	}
 	const talkers = 12
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
 	hosts := dev.hosts()
@@ -164,6 +161,8 @@ func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
 	took, before := time.Since(began), all[0].count()
 	regions := map[string]int{}
 	for _, k := range all {
+		// The old edge may count a client as gone before the client has noted its new session.
+		await.True(t, k.name+" has left eu", func() bool { return k.Session().Region != "eu" })
 		regions[k.Session().Region]++
 	}
 	if regions["eu"] > 0 || regions["us"]+regions["ap"] != len(all) {

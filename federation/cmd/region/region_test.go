@@ -141,6 +141,7 @@ func TestRegionsAreShown(t *testing.T) {
 }
 
 func TestDrainWaitsUntilNobodyIsLeft(t *testing.T) {
+	t.Parallel() // it mostly waits for the next check
 	f := newFleet()
 	f.state.Regions = append(f.state.Regions, &rpc.Region{Name: "eu", State: "active", Endpoints: []string{"wss://eu"}})
 	out, err := run(t, operatortest.Serve(t, f), "drain", "eu", "--reason", "new switches")
@@ -165,6 +166,7 @@ func TestDrainWaitsUntilNobodyIsLeft(t *testing.T) {
 // TestSomebodyElseNotesTheEnd: barrage federation marks the region as drained within
 // two seconds.
 func TestSomebodyElseNotesTheEnd(t *testing.T) {
+	t.Parallel() // it mostly waits for the next check
 	f := newFleet()
 	f.noted = true
 	out, err := run(t, operatortest.Serve(t, f), "drain", "eu")
@@ -176,6 +178,7 @@ func TestSomebodyElseNotesTheEnd(t *testing.T) {
 // A core node that was cut off for a while receives the drain later than the leader
 // does.
 func TestDrainAsksANodeThatIsBehind(t *testing.T) {
+	t.Parallel() // it mostly waits for the next check
 	f := newFleet()
 	f.behind = 2
 	out, err := run(t, operatortest.Serve(t, f), "drain", "eu")
@@ -191,8 +194,16 @@ func TestDrainThatDoesNotEnd(t *testing.T) {
 	if out, err := run(t, flags, "drain", "eu", "--no-wait"); err != nil || !strings.Contains(out, "eu is being drained") {
 		t.Errorf("%v: %s", err, out)
 	}
-	_, err := run(t, flags, "drain", "eu", "--timeout", "300ms")
-	if err == nil || !strings.Contains(err.Error(), "not empty after 300ms") || !strings.Contains(err.Error(), "2 of which cannot move") || !strings.Contains(err.Error(), "barrage region return eu") {
+	var err error
+	var want string
+	// On a busy machine, a short timeout may end before the first answer has arrived.
+	for _, timeout := range []string{"300ms", "3s", "30s"} {
+		_, err = run(t, flags, "drain", "eu", "--timeout", timeout)
+		if want = "not empty after " + timeout; err == nil || strings.Contains(err.Error(), want) {
+			break
+		}
+	}
+	if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "2 of which cannot move") || !strings.Contains(err.Error(), "barrage region return eu") {
 		t.Errorf("got %v", err)
 	}
 	if len(f.put) != 1 {

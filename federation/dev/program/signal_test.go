@@ -28,6 +28,9 @@ func TestMain(m *testing.M) {
 // command.
 func begin(t *testing.T, change func(*exec.Cmd), args ...string) (*exec.Cmd, *bufio.Scanner) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a server as a process")
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
