@@ -16,6 +16,8 @@ import (
 func TestExternalChecks(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
+	// The edges are restarted below, so they have this policy before their first client comes.
+	g.setPolicies(t, &rpc.Policy{Pattern: "*", Hook: "closed"})
 	secret := "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
 	secretPath := file(t, "check.secret", secret+"\n")
 	addresses := []string{freeAddress(t), freeAddress(t)}
@@ -45,7 +47,6 @@ func TestExternalChecks(t *testing.T) {
 		e.start(t)
 	}
 	waitReady(t, g.edges...)
-	g.setPolicies(t, &rpc.Policy{Pattern: "*", Hook: "closed"})
 	for i, c := range checks {
 		v := g.enter(t, 2*i, "ann", "lobby")
 		v.say(t, "hello")

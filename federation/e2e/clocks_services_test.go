@@ -61,7 +61,7 @@ func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 	pass := c.sign(t, "olga", token.Claims{Admin: "operator", RegisteredClaims: jwt.RegisteredClaims{IssuedAt: jwt.NewNumericDate(time.Now())}})
 	ask := func(method, path, body string, to any) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), settle)
 		defer cancel()
 		var header []string
 		if path != "/v1/endpoints" {

@@ -262,7 +262,7 @@ func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
 		p.mustSetClock(t, -time.Hour)
 	}
 	for attached() == edgeCount {
-		if time.Since(began) > patience+2*time.Second {
+		if time.Since(began) > patience+settle { // by the wrong clock it would take an hour
 			t.Fatalf("an edge hangs, and is still attached after %v", time.Since(began))
 		}
 		time.Sleep(100 * time.Millisecond) // real processes, real time

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // A talker keeps publishing to a room, whether it has joined or not, and records the outcome of
@@ -176,8 +177,10 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 		k.more(t, "accepted", 3)
 		k.end()
 	}
-	for i := range c.endpoints {
-		c.enter(t, i, "villain", room).say(t, "I have changed")
+	for _, endpoint := range c.endpoints {
+		v := connect(t, endpoint, "villain", c.token)
+		await.Success(t, "the edge knows that the ban is lifted", func() error { return v.join(t.Context(), room, client.JoinOptions{}) })
+		v.say(t, "I have changed")
 	}
 	c.slows(t, other, friend, room)
 }
@@ -241,7 +244,12 @@ func (c *cluster) slows(t *testing.T, o operator, friend *viewer, room string) {
 		inRoom.say(t, "fast")
 	}
 	inRoom.hears(t, began+5)
-	if took := inRoom.got[len(inRoom.got)-1].Time.Sub(inRoom.got[len(inRoom.got)-6].Time); took > 4*pause {
-		t.Errorf("six messages took %v without slow mode", took)
+	// A busy machine may delay some of the six messages. A slow mode would delay each of them.
+	six, shortest := inRoom.got[len(inRoom.got)-6:], settle
+	for i := 1; i < len(six); i++ {
+		shortest = min(shortest, six[i].Time.Sub(six[i-1].Time))
+	}
+	if shortest > pause*4/5 {
+		t.Errorf("six messages were at least %v apart without slow mode", shortest)
 	}
 }

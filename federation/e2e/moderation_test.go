@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // Filter verdicts and moderators' actions have the same effect in all three regions. The
@@ -144,7 +145,11 @@ func testRetraction(t *testing.T, d *dev) {
 	eve.say(t, secret)
 	eve.say(t, "as well as "+secret)
 	eve.say(t, "fine")
-	away.hears(t, 3)
+	for _, v := range append(here, away) { // a viewer whose edge is behind would get tombstones instead
+		v.hears(t, 3)
+	}
+	// The position advances only after the callback with the message has returned.
+	await.True(t, "the position is at message 3", func() bool { return away.room.Position().Seq == 3 })
 	position := away.room.Position()
 	away.leave()
 

@@ -54,7 +54,7 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 		c := plantedCluster(t, "")
 		for _, script := range []faultScript{steady, cuts, isolated, restart} {
 			t.Run(script.name, func(t *testing.T) {
-				report, behind := script.play(t, c)
+				report, behind := script.play(t, c, settle)
 				if !report.OK() || len(behind) > 0 {
 					t.Errorf("promises are broken without a planted bug; behind are %v\n%s", behind, report)
 				}
@@ -64,7 +64,7 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 	})
 	for _, bug := range plantedBugs {
 		t.Run(bug.name, func(t *testing.T) {
-			report, _ := bug.script.play(t, plantedCluster(t, bug.name))
+			report, _ := bug.script.play(t, plantedCluster(t, bug.name), catchUpTime)
 			for _, promise := range bug.breaks {
 				if report.Counts[promise] == 0 {
 					t.Errorf("the checker does not see that %s is broken: %s", promise, report)
@@ -97,11 +97,11 @@ func plantedCluster(t *testing.T, plant string) *cluster {
 }
 
 // play runs the script under load. It returns the checker's result, and the readers that did
-// not reach the end of the log.
-func (s faultScript) play(t *testing.T, c *cluster) (report *history.Report, behind []string) {
+// not reach the end of the log within patience.
+func (s faultScript) play(t *testing.T, c *cluster, patience time.Duration) (report *history.Report, behind []string) {
 	t.Helper()
 	o := s.load
-	o.patience = catchUpTime
+	o.patience = patience
 	o.seed, o.prefix = seed(t), strings.ReplaceAll(s.name, " ", "-")+"-"
 	l := startLoad(t, c, o)
 	witnesses := l.watch(t)
@@ -118,7 +118,7 @@ func (s faultScript) play(t *testing.T, c *cluster) (report *history.Report, beh
 // awaitWitnesses gives the witnesses time to reach the ends of the logs in events.
 func (l *load) awaitWitnesses(events []history.Event, witnesses []*witness) {
 	last := logEnds(events)
-	deadline := time.Now().Add(catchUpTime)
+	deadline := time.Now().Add(l.options.patience)
 	for _, w := range witnesses {
 		for w.seq.Load() < last[w.room] && time.Now().Before(deadline) {
 			time.Sleep(20 * time.Millisecond) // real processes, real time

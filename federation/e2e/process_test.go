@@ -203,6 +203,8 @@ func (p *process) examine(ctx context.Context) string {
 		return err.Error()
 	}
 	defer f.Close()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the process may hang
+	defer cancel()
 	for _, page := range []string{"/metrics", "/debug/pprof/goroutine?debug=2"} {
 		if err := p.get(ctx, page, f); err != nil {
 			fmt.Fprintln(f, page, err)
@@ -212,7 +214,7 @@ func (p *process) examine(ctx context.Context) string {
 }
 
 func (p *process) get(ctx context.Context, page string, to io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
 	a, err := send(ctx, http.MethodGet, "http://"+p.ops+page, "")
 	if err != nil {

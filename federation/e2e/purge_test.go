@@ -23,6 +23,7 @@ func testPurge(t *testing.T, d *dev) {
 	bob.say(t, "who is that?")
 	clicked := eve.say(t, "again "+secret)
 	mia.hears(t, clicked)
+	bob.hears(t, clicked) // if his edge were behind the purge, he would get tombstones instead
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
 	defer cancel()
 	done, err := mia.conn.Moderate(ctx, room, client.Moderation{Action: protocol.Ban, User: "eve", Seq: clicked, Reason: "enough", Purge: true})
@@ -39,6 +40,9 @@ func testPurge(t *testing.T, d *dev) {
 	after := []string{"1 eve: retracted", "2 bob: retracted", "3 eve: retracted", "4 mia: enough (retracts 3)", told, "6 bob: the end"}
 	epoch := bob.room.Position().Epoch
 	for region := range d.pages {
+		first := d.enter(t, region, "first", room, client.JoinOptions{Recent: 100})
+		first.hears(t, last) // now this region has the second purge too
+		first.leave()
 		for name, o := range map[string]client.JoinOptions{
 			"late":  {Recent: 100},
 			"again": {Since: &client.Position{Epoch: epoch, Seq: 0}},

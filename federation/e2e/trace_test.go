@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -104,11 +105,18 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 			t.Errorf("%q went to the collector", secret)
 		}
 	}
-	shown := ""
-	for end := time.Now().Add(settle); strings.Count(shown, "deliver") < 3 && time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		shown = d.operator.run(t, "room", "trace", room, fmt.Sprint(first)) // core nodes are told by themselves
-	}
-	says(t, shown, ofMessage(parts, first)[0].Trace, "publish", "commit", "apply", "deliver", "edge-eu", "edge-us", "edge-ap")
+	// Core nodes get the spans separately from the collector, so they may not have any yet.
+	await.Success(t, "core nodes have the whole trace", func() error {
+		shown, err := d.operator.try(t, "room", "trace", room, fmt.Sprint(first))
+		whole := err == nil && strings.Count(shown, "deliver") >= 3
+		for _, want := range []string{ofMessage(parts, first)[0].Trace, "publish", "commit", "apply", "edge-eu", "edge-us", "edge-ap"} {
+			whole = whole && strings.Contains(shown, want)
+		}
+		if !whole {
+			return errors.Join(err, fmt.Errorf("the command shows:\n%s", shown))
+		}
+		return nil
+	})
 	d.operator.fail(t, []string{"there is no trace of message 999"}, "room", "trace", room, "999")
 }
 

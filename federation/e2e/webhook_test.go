@@ -65,6 +65,9 @@ func TestWebhookReceivers(t *testing.T) {
 		running[r.name] = p
 		await.Success(t, r.name+" takes a test", func() error {
 			out, err := webhook("test", name)
+			if err == nil { // a shard keeps events only after it has the webhook, and a replay waits for that
+				out, err = webhook("replay", name, "1s")
+			}
 			if err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
