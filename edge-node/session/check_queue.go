@@ -201,7 +201,7 @@ func (j *queuedPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
 	switch {
 	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
 		j.srv.met.fed.WithLabelValues(protocol.KindHeld).Inc()
-	case code.Temporary() || code >= 300 || code == protocol.Expired:
+	case code.Temporary() || code >= firstInternalCode || code == protocol.Expired:
 		err = publishError(code, r)
 	default: // no moderator will see it, so it is not "held"
 		j.srv.modFeed.lost(code)

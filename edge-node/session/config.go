@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/admission"
@@ -84,31 +85,24 @@ func Default() Config {
 }
 
 func (c Config) withDefaults() Config {
-	set(&c.Rooms, protocol.MaxRooms)
-	set(&c.Outstanding, protocol.MaxOutstanding)
-	set(&c.FrameRate, 1000)
-	set(&c.FrameBurst, 4000)
-	set(&c.ReadRate, 10)
-	set(&c.ReadBurst, 40)
-	set(&c.Reads, 64)
-	set(&c.Outbox, 256<<10)
-	set(&c.ServiceRate, 5000)
-	set(&c.ServiceBurst, 10_000)
-	set(&c.Heartbeat, 25*time.Second)
-	set(&c.HeartbeatTimeout, 10*time.Second)
-	set(&c.Pace.Floor, heartbeat.DefaultFloor)
-	set(&c.Pace.Cap, heartbeat.DefaultCap)
-	set(&c.AuthTimeout, 5*time.Second)
-	set(&c.PublishTimeout, 10*time.Second)
-	set(&c.ExpiryGrace, 10*time.Second)
+	c.Rooms = cmp.Or(c.Rooms, protocol.MaxRooms)
+	c.Outstanding = cmp.Or(c.Outstanding, protocol.MaxOutstanding)
+	c.FrameRate = cmp.Or(c.FrameRate, 1000)
+	c.FrameBurst = cmp.Or(c.FrameBurst, 4000)
+	c.ReadRate = cmp.Or(c.ReadRate, 10)
+	c.ReadBurst = cmp.Or(c.ReadBurst, 40)
+	c.Reads = cmp.Or(c.Reads, 64)
+	c.Outbox = cmp.Or(c.Outbox, 256<<10)
+	c.ServiceRate = cmp.Or(c.ServiceRate, 5000)
+	c.ServiceBurst = cmp.Or(c.ServiceBurst, 10_000)
+	c.Heartbeat = cmp.Or(c.Heartbeat, 25*time.Second)
+	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, 10*time.Second)
+	c.Pace.Floor = cmp.Or(c.Pace.Floor, heartbeat.DefaultFloor)
+	c.Pace.Cap = cmp.Or(c.Pace.Cap, heartbeat.DefaultCap)
+	c.AuthTimeout = cmp.Or(c.AuthTimeout, 5*time.Second)
+	c.PublishTimeout = cmp.Or(c.PublishTimeout, 10*time.Second)
+	c.ExpiryGrace = cmp.Or(c.ExpiryGrace, 10*time.Second)
 	c.Rooms = min(c.Rooms, protocol.MaxRooms)
 	c.Outstanding = min(c.Outstanding, protocol.MaxOutstanding)
 	return c
-}
-
-func set[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }

@@ -1,12 +1,14 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // disconnectEvery is the shortest time between two searches for the connections of
@@ -26,7 +28,7 @@ type Disconnect struct {
 // Disconnect ends the connections of a user to all edges. The edges are notified within about a
 // second after it returns.
 func (s *Server) Disconnect(ctx context.Context, claims *auth.Claims, d *Disconnect) *protocol.Error {
-	if !claims.May(verbManage, anyRoom) {
+	if !claims.May(token.Manage, anyRoom) {
 		return protocol.Errorf(protocol.Forbidden, "the token does not allow manage in all rooms; a user who is disconnected leaves all of them")
 	}
 	if err := protocol.CheckUser(d.User); err != nil {
@@ -89,10 +91,7 @@ func (s *Server) disconnect(news *rpc.Disconnects) {
 		if late && !s.revoked.refuses(who) {
 			continue
 		}
-		reason := d.GetReason()
-		if reason == "" {
-			reason = "the application has ended this connection; connect with a new token"
-		}
+		reason := cmp.Or(d.GetReason(), "the application has ended this connection; connect with a new token")
 		c.end(protocol.Errorf(protocol.CloseTokenExpired, "%s", reason))
 	}
 }

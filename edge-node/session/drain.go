@@ -23,8 +23,17 @@ func (s *Server) Drain(ctx context.Context, window time.Duration) {
 	s.log.Info("draining", "sessions", s.Count(), "window", window)
 	s.askToMove(ctx, all, window)
 	until(ctx, answerGrace, func() bool { return s.idle() || s.Count() == 0 })
+	s.endAll(ctx, errStopping())
+}
+
+func errStopping() *protocol.Error {
+	return protocol.Errorf(protocol.CloseDraining, "this edge is shutting down; connect to another one")
+}
+
+// endAll closes every connection, and waits until the close frames have been sent.
+func (s *Server) endAll(ctx context.Context, err *protocol.Error) {
 	for _, c := range s.wheel.all() {
-		c.end(protocol.Errorf(protocol.CloseDraining, "this edge is shutting down; connect to another one"))
+		c.end(err)
 	}
 	until(ctx, goneGrace, func() bool { return s.Count() == 0 })
 }

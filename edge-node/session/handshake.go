@@ -77,7 +77,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 			FrameRate: uint32(cfg.FrameRate), FrameBurst: uint32(cfg.FrameBurst),
 		},
 		Heartbeat: s.beginHeartbeat(c, claims.User),
-		ExpiresMs: expiresMS(claims), Endpoints: s.elsewhere(), Resume: resume, TimeMs: time.Now().UnixMilli(),
+		ExpiresMs: expiresMS(claims), Endpoints: s.srv.OtherEndpoints(s.overUDP()), Resume: resume, TimeMs: time.Now().UnixMilli(),
 	}}})
 	s.endIfRevoked(claims)
 }
@@ -98,8 +98,8 @@ func (s *Session) authenticate(token, was string) (*auth.Claims, *protocol.Error
 		}
 		return claims, nil
 	}
-	var e *protocol.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*protocol.Error](err)
+	if !ok {
 		e = protocol.Errorf(protocol.CloseUnauthenticated, "the token could not be verified")
 	}
 	return nil, e

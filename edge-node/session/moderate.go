@@ -13,13 +13,14 @@ import (
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // moderate sends a moderator's command to core. The client gets its reply when core has
 // answered.
 func (s *Session) moderate(id uint64, m *wire.Moderate) {
-	may, err := s.authorise(verbModerate, m.GetRoom())
+	may, err := s.authorise(token.Moderate, m.GetRoom())
 	if err == nil {
 		err = s.srv.checkModerate(m)
 	}
@@ -105,35 +106,6 @@ func moderatedReply(room, action string, durationMS uint64, r *rpc.Result) *wire
 		reply.UntilMs = r.GetTimeMs() + int64(durationMS)
 	}
 	return reply
-}
-
-// moderateError returns the error for a moderator whose command core did not carry out.
-func moderateError(code protocol.Code, r *rpc.Result) *protocol.Error {
-	e := &protocol.Error{Code: code, RetryAfter: int64(r.GetRetryAfterMs())}
-	switch code {
-	case protocol.Forbidden:
-		e.Message = "a user with a higher role made this decision; ask an owner or the operator"
-	case protocol.NotFound:
-		e.Message = "the room does not exist at the moment"
-	case protocol.Trimmed, protocol.Future:
-		e.Message = "the room's history does not have this message"
-	case protocol.BadArgument:
-		e.Message = "this action is not possible; for example, a retraction cannot be retracted"
-	case protocol.Expired:
-		e.Message = "the command was not carried out before its timeout"
-	case protocol.Timeout:
-		e.Message = "core did not answer in time, so the outcome is unknown; it is safe to repeat the command"
-	case protocol.Overloaded:
-		e.Message = "the room has reached its limit of sanctions; lift some first"
-	case protocol.Unavailable:
-		e.Message = "core cannot be reached at the moment; try again"
-	default:
-		if code >= 300 {
-			e.Code = protocol.Unavailable
-		}
-		e.Message = "core refused the command"
-	}
-	return e
 }
 
 // approve publishes a held message under its author's name. It uses the message's

@@ -115,10 +115,16 @@ func (s *Session) sendBeat(silence time.Duration, e heartbeat.Estimate, now time
 
 func (s *Session) pushBeat() {
 	p := s.pace
-	s.asks = true
-	s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: &wire.Heartbeat{
+	s.sendHeartbeat(&wire.Heartbeat{
 		IntervalMs: ms(p.tracker.Interval()), Seq: p.seq, WatchdogMs: ms(p.tracker.Watchdog()), Memory: s.memory(), TrialMs: s.trialMS(),
-	}}})
+	})
+}
+
+// sendHeartbeat sends a heartbeat of any kind: fixed, adaptive or that of a trial. Caller
+// holds mu.
+func (s *Session) sendHeartbeat(h *wire.Heartbeat) {
+	s.asks = true
+	s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: h}})
 	s.flush()
 	s.srv.met.heartbeats.Inc()
 }

@@ -3,6 +3,7 @@ package session
 import (
 	"hash/maphash"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 	"unique"
@@ -314,7 +315,7 @@ func fromMS(ms uint32) time.Duration { return time.Duration(ms) * time.Milliseco
 func (u *users) succeed(user, resume string) {
 	id, _, _ := strings.Cut(resume, resumeUser)
 	u.mu.Lock()
-	list := append([]*Session(nil), u.of[user]...)
+	list := slices.Clone(u.of[user])
 	u.mu.Unlock()
 	for _, other := range list {
 		if id != "" && other.name() == id {

@@ -50,7 +50,7 @@ func TestRoomsThatShowWhoIsThereHaveMoreHeartbeats(t *testing.T) {
 		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Memory: &wire.HeartbeatMemory{ProvenMs: ms(20 * time.Minute)}}, patient)
 		c := z.h.(*Session)
 		c.mu.Lock()
-		c.claims.Rooms = []token.Grant{{Pattern: "*", Verbs: []string{verbJoin}}}
+		c.claims.Rooms = []token.Grant{{Pattern: "*", Verbs: []string{token.Join}}}
 		c.mu.Unlock()
 		z.live(t, 2*time.Minute) // nothing else schedules an early visit
 		z.say(&wire.ClientFrame{Id: 7, Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby"}}})

@@ -105,9 +105,9 @@ func (r *posts) admit(p *post) *protocol.Error {
 	if _, err := protocol.CanonicalRoom(p.Room); err != nil {
 		return asError(err)
 	}
-	verb, speaks := verbPublish, r.claims.May(verbSpeak, p.Room)
+	verb, speaks := token.Publish, r.claims.May(token.Speak, p.Room)
 	if speaks {
-		verb = verbSpeak
+		verb = token.Speak
 	}
 	may, err := r.srv.permits(r.claims, verb, p.Room)
 	if err != nil {
@@ -176,11 +176,7 @@ func (r *posts) afford(p *post) *protocol.Error {
 	if token.ForServers(r.claims.Rooms) {
 		return r.srv.affordService(r.claims)
 	}
-	slow := uint32(0) // slow mode does not apply to moderators
-	if p.message.Rank < uint32(rpc.Rank_MODERATOR) {
-		slow = r.srv.slow.of(p.Room, p.policy)
-	}
-	return r.srv.rates.allow(rateKey(r.claims.User, p.Room), p.policy, slow, r.now)
+	return r.srv.allowPublish(rateKey(r.claims.User, p.Room), p.Room, rpc.Rank(p.message.Rank), p.policy, r.now)
 }
 
 func (s *Server) affordService(claims *auth.Claims) *protocol.Error {

@@ -1,12 +1,14 @@
 package session
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/trace"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -106,7 +108,7 @@ func (s *Server) judge(room string, policy *rpc.Policy, m *upstream.Message) (ve
 
 // permit checks everything except the order and the filter rules.
 func (s *Session) permit(p *protocol.Publish, now time.Time) (permission, *protocol.Error) {
-	may, err := s.allowed(verbPublish, s.to.room)
+	may, err := s.allowed(token.Publish, s.to.room)
 	if err == nil {
 		err = check(p, may.policy)
 	}
@@ -114,11 +116,7 @@ func (s *Session) permit(p *protocol.Publish, now time.Time) (permission, *proto
 		err = s.srv.silenced(s.who().User, s.to.room, may.rank)
 	}
 	if err == nil {
-		slow := uint32(0) // slow mode does not apply to moderators
-		if !may.moderates() {
-			slow = s.srv.slow.of(s.to.room, may.policy)
-		}
-		err = s.srv.rates.allow(s.to.rate, may.policy, slow, now)
+		err = s.srv.allowPublish(s.to.rate, s.to.room, may.rank, may.policy, now)
 	}
 	return may, err
 }
@@ -140,7 +138,12 @@ func (s *Session) unreadable(p *wire.Publish, err *protocol.Error) *protocol.Err
 func (s *Session) skip(room string, order uint64, err *protocol.Error) *protocol.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.passOver(room, order, err.Code)
+	if o := s.order(room); o != nil && order != 0 {
+		o.next, o.skip = order, 0
+		if !err.Code.Temporary() {
+			o.skip = 1
+		}
+	}
 	return err
 }
 
@@ -166,11 +169,7 @@ func check(p *protocol.Publish, policy *rpc.Policy) *protocol.Error {
 
 // messageSize returns the largest message that a room accepts, in bytes.
 func messageSize(policy *rpc.Policy) int {
-	limit := int(policy.GetMessageBytes())
-	if limit == 0 {
-		limit = defaultSize
-	}
-	return min(limit, protocol.MaxMessage)
+	return min(cmp.Or(int(policy.GetMessageBytes()), defaultSize), protocol.MaxMessage)
 }
 
 // expected refuses a publish whose order number is not the next one of its room.
@@ -199,17 +198,6 @@ func (s *Session) orderIs(room string, n uint64) *protocol.Error {
 	return nil
 }
 
-// passOver records that this edge refused publish n, which was the next one. Caller holds
-// mu.
-func (s *Session) passOver(room string, n uint64, code protocol.Code) {
-	if o := s.order(room); o != nil && n != 0 {
-		o.next, o.skip = n, 0
-		if !code.Temporary() {
-			o.skip = 1
-		}
-	}
-}
-
 // order returns the state of a room's order numbers, or nil if it has none. Caller holds
 // mu.
 func (s *Session) order(room string) *order {
@@ -228,7 +216,9 @@ func (s *Session) Answered(p *upstream.Publish, r *rpc.Result) {
 	code := protocol.Code(r.GetCode())
 	s.srv.slowed(p.Room, r.GetSlowModeMs())
 	if code != protocol.OK {
-		s.refusePublish(p, publishError(code, r))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.refusePublishLocked(p, publishError(code, r))
 		return
 	}
 	s.srv.met.published.Inc()
@@ -249,12 +239,6 @@ func masked(p *upstream.Publish) string {
 		return ""
 	}
 	return protocol.VerdictMask
-}
-
-func (s *Session) refusePublish(p *upstream.Publish, err *protocol.Error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.refusePublishLocked(p, err)
 }
 
 // refusePublishLocked refuses a publish whose order number was counted already. Caller
@@ -292,40 +276,6 @@ func (s *Session) flushLocked() {
 }
 
 func (s *Session) maxQueued() int { return maxWaiting }
-
-// publishError returns the error for a client whose publish core refused.
-func publishError(code protocol.Code, r *rpc.Result) *protocol.Error {
-	e := &protocol.Error{Code: code, RetryAfter: int64(r.GetRetryAfterMs())}
-	switch code {
-	case protocol.KeyConflict:
-		e.Seq = r.GetSeq()
-		e.Message = "this key was used for a different message; use a new key for each message"
-	case protocol.Expired:
-		e.Message = "the message was not stored before its timeout"
-	case protocol.Timeout:
-		e.Message = "core did not answer in time, so it is unknown whether the message was stored; send it again with the same key"
-	case protocol.RateLimited:
-		e.Message = "this room has reached its message rate limit; try again later"
-	case protocol.OutOfOrder:
-		e.Message = "an earlier message was refused temporarily; send that one first"
-	case protocol.KeysFull:
-		e.Message = "the room has reached its limit of message keys; try again later"
-	case protocol.Muted:
-		e.Message = "you are muted in this room"
-	case protocol.Banned:
-		e.Message = "you are banned from this room"
-	case protocol.TooLarge:
-		e.Message = "the message is larger than this room allows"
-	case protocol.Unavailable:
-		e.Message = "core cannot be reached at the moment; send the message again"
-	default:
-		if code >= 300 {
-			e.Code = protocol.Unavailable
-		}
-		e.Message = "core refused the message"
-	}
-	return e
-}
 
 func (s *Server) survive(room string) string {
 	if r := s.hub.Room(room); r != nil {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,21 +42,16 @@ func (r *rates) table(key rate) *limit.Table {
 // rateKey is the key of a user's rate limit in a room.
 func rateKey(user, room string) string { return user + "\x00" + room }
 
-// allow counts one message of a user. The room accepts a message from each user every
-// slow milliseconds; 0: no slow mode.
-func (r *rates) allow(key string, policy *rpc.Policy, slow uint32, now time.Time) *protocol.Error {
-	perUser := rate{float64(policy.GetUserRate()), int(policy.GetUserBurst())}
-	if perUser.perSecond == 0 {
-		perUser.perSecond = defaultRate
-	}
-	if perUser.burst == 0 {
-		perUser.burst = max(defaultBurst, int(perUser.perSecond))
-	}
-	if ok, wait := r.table(perUser).Allow(key, now); !ok {
+// allowPublish counts one message of a user against the room's user rate and slow mode. key
+// is from rateKey. Slow mode does not apply to moderators.
+func (s *Server) allowPublish(key, room string, rank rpc.Rank, policy *rpc.Policy, now time.Time) *protocol.Error {
+	perUser := rate{perSecond: cmp.Or(float64(policy.GetUserRate()), defaultRate)}
+	perUser.burst = cmp.Or(int(policy.GetUserBurst()), max(defaultBurst, int(perUser.perSecond)))
+	if ok, wait := s.rates.table(perUser).Allow(key, now); !ok {
 		return &protocol.Error{Code: protocol.RateLimited, Message: "too many messages from you in this room; slow down", RetryAfter: ceilMS(wait)}
 	}
-	if slow > 0 {
-		if ok, wait := r.table(rate{1000 / float64(slow), 1}).Allow(key, now); !ok {
+	if slow := s.slow.of(room, policy); slow > 0 && rank < rpc.Rank_MODERATOR {
+		if ok, wait := s.rates.table(rate{1000 / float64(slow), 1}).Allow(key, now); !ok {
 			return &protocol.Error{Code: protocol.SlowMode, Message: "this room is in slow mode", RetryAfter: ceilMS(wait)}
 		}
 	}
@@ -96,10 +92,7 @@ func (l *slowRooms) of(room string, policy *rpc.Policy) uint32 {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if ms := l.set[room]; ms != 0 {
-		return ms
-	}
-	return policy.GetSlowModeMs()
+	return cmp.Or(l.set[room], policy.GetSlowModeMs())
 }
 
 // slowed stores the slow mode from core's answer. A room with members here gets it from

@@ -8,6 +8,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -31,7 +32,7 @@ func (s *Session) countReaction(room, kind string, n uint32) *protocol.Error {
 	if _, err := s.memberIn(room); err != nil {
 		return err
 	}
-	may, err := s.allowed(verbPublish, room)
+	may, err := s.allowed(token.Publish, room)
 	if err != nil {
 		return err
 	}

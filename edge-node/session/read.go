@@ -1,12 +1,14 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -21,14 +23,13 @@ func (s *Session) budgeted(id uint64, read func(ctx context.Context)) {
 		s.refuse(id, &protocol.Error{Code: protocol.RateLimited, Message: "too many pages requested; slow down", RetryAfter: ceilMS(wait)})
 		return
 	}
-	select {
-	case s.srv.reading <- struct{}{}:
-	default:
-		s.refuse(id, &protocol.Error{Code: protocol.Overloaded, Message: "too many pages are being read; try again", RetryAfter: 500})
+	done, err := s.srv.takeReader()
+	if err != nil {
+		s.refuse(id, err)
 		return
 	}
 	s.srv.done.Go(func() {
-		defer func() { <-s.srv.reading }()
+		defer done()
 		defer s.guard()
 		ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
 		defer cancel()
@@ -37,7 +38,7 @@ func (s *Session) budgeted(id uint64, read func(ctx context.Context)) {
 }
 
 func (s *Session) history(id uint64, h *wire.History) {
-	may, err := s.authorise(verbHistory, h.GetRoom())
+	may, err := s.authorise(token.History, h.GetRoom())
 	var req *rpc.HistoryRequest
 	if err == nil {
 		req, err = historyRequest(h, s.who().User, may.rank)
@@ -59,14 +60,11 @@ func (s *Session) history(id uint64, h *wire.History) {
 // historyRequest checks a request for a page of history.
 func historyRequest(h *wire.History, user string, rank rpc.Rank) (*rpc.HistoryRequest, *protocol.Error) {
 	req := &rpc.HistoryRequest{
-		Room: h.GetRoom(), From: h.GetFrom(), Limit: h.GetLimit(), Reverse: h.GetReverse(), MaxBytes: pageBytes,
+		Room: h.GetRoom(), From: h.GetFrom(), Limit: cmp.Or(h.GetLimit(), protocol.MaxHistory), Reverse: h.GetReverse(), MaxBytes: pageBytes,
 		User: user, Rank: uint32(rank),
 	}
 	if req.Limit > protocol.MaxHistory {
 		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxHistory)
-	}
-	if req.Limit == 0 {
-		req.Limit = protocol.MaxHistory
 	}
 	if h.GetEpoch() != "" {
 		epoch, err := protocol.ParseEpoch(h.GetEpoch())
@@ -88,7 +86,7 @@ func (s *Server) readHistory(ctx context.Context, req *rpc.HistoryRequest, allow
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return nil, nil, pageError(code, page)
 	}
-	may, denied := allowed(verbHistory, req.GetRoom())
+	may, denied := allowed(token.History, req.GetRoom())
 	if denied != nil {
 		return nil, nil, denied
 	}
@@ -99,10 +97,6 @@ func (s *Server) readHistory(ctx context.Context, req *rpc.HistoryRequest, allow
 	return &wire.Messages{
 		Room: req.GetRoom(), Epoch: protocol.FormatEpoch(page.GetEpoch()), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
 	}, records, nil
-}
-
-func damagedPage() *protocol.Error {
-	return protocol.Errorf(protocol.Corrupt, "the page from core is damaged; try again")
 }
 
 // sendPage sends a page of records.
@@ -120,30 +114,8 @@ func (s *Session) sendPage(id uint64, reply *wire.Messages, records []byte) {
 	s.flush()
 }
 
-func pageError(code protocol.Code, page *rpc.HistoryPage) *protocol.Error {
-	e := &protocol.Error{Code: code, First: page.GetFirst(), Head: page.GetHead()}
-	switch code {
-	case protocol.NotFound:
-		e.Message = "the room does not exist at the moment"
-	case protocol.Trimmed:
-		e.Message = "history no longer has these messages; first is the oldest one that it has"
-	case protocol.Future:
-		e.Message = "no message with this number has been published yet"
-	case protocol.Banned:
-		e.Message = "you are banned from this room"
-	case protocol.EpochChanged:
-		e.Message, e.Epoch = "the room has been re-created since then", protocol.FormatEpoch(page.GetEpoch())
-	default:
-		e.Message, e.RetryAfter = "history cannot be read at the moment", 1000
-		if code >= 300 {
-			e.Code = protocol.Unavailable
-		}
-	}
-	return e
-}
-
 func (s *Session) members(id uint64, m *wire.Members) {
-	may, err := s.authorise(verbMembers, m.GetRoom())
+	may, err := s.authorise(token.Members, m.GetRoom())
 	var req *rpc.MembersRequest
 	if err == nil {
 		req, err = membersRequest(m, s.who().User, may.rank)
@@ -164,12 +136,9 @@ func (s *Session) members(id uint64, m *wire.Members) {
 
 // membersRequest checks a request for a page of members.
 func membersRequest(m *wire.Members, user string, rank rpc.Rank) (*rpc.MembersRequest, *protocol.Error) {
-	req := &rpc.MembersRequest{Room: m.GetRoom(), Cursor: m.GetCursor(), Limit: m.GetLimit(), User: user, Rank: uint32(rank)}
+	req := &rpc.MembersRequest{Room: m.GetRoom(), Cursor: m.GetCursor(), Limit: cmp.Or(m.GetLimit(), protocol.MaxMembers), User: user, Rank: uint32(rank)}
 	if req.Limit > protocol.MaxMembers {
 		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxMembers)
-	}
-	if req.Limit == 0 {
-		req.Limit = protocol.MaxMembers
 	}
 	return req, nil
 }
@@ -183,7 +152,7 @@ func (s *Server) readMembers(ctx context.Context, req *rpc.MembersRequest, allow
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return nil, pageError(code, &rpc.HistoryPage{Epoch: page.GetEpoch()})
 	}
-	if _, denied := allowed(verbMembers, req.GetRoom()); denied != nil {
+	if _, denied := allowed(token.Members, req.GetRoom()); denied != nil {
 		return nil, denied
 	}
 	reply := &wire.MembersPage{Room: req.GetRoom(), Cursor: page.GetCursor(), Total: page.GetTotal(), CountsOnly: page.GetCountsOnly()}

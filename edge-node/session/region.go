@@ -93,11 +93,6 @@ func (s *Server) OtherEndpoints(udp bool) []string {
 	return urls
 }
 
-// elsewhere returns the other endpoints for this client.
-func (s *Session) elsewhere() []string {
-	return s.srv.OtherEndpoints(s.overUDP())
-}
-
 // RedirectsClients reports whether clients must go to other regions: operators have taken
 // this region out of service, and another region can accept clients.
 func (s *Server) RedirectsClients() bool { return s.routing().left }
@@ -138,13 +133,9 @@ func (s *Server) drainRegion() {
 	s.askToMove(ctx, s.wheel.all(), s.cfg.Drain)
 	until(ctx, moveGrace, func() bool { return s.Count() == 0 })
 	until(ctx, answerGrace, func() bool { return s.idle() || s.Count() == 0 })
-	if ctx.Err() != nil {
-		return
+	if ctx.Err() == nil {
+		s.endAll(ctx, errLeft())
 	}
-	for _, c := range s.wheel.all() {
-		c.end(errLeft())
-	}
-	until(ctx, goneGrace, func() bool { return s.Count() == 0 })
 }
 
 func errLeft() *protocol.Error {

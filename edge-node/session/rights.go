@@ -6,6 +6,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -62,9 +63,9 @@ func (s *Session) refreshRoles(which func(*joinedRoom) bool) {
 
 // updateRights checks one room. seat is a copy.
 func (s *Session) updateRights(seat *joinedRoom) {
-	may, err := s.allowed(verbJoin, seat.room)
+	may, err := s.allowed(token.Join, seat.room)
 	if seat.feedOf != "" {
-		may, err = s.allowedInFeed(verbJoin, seat.room, seat.feedOf)
+		may, err = s.allowedInFeed(token.Join, seat.room, seat.feedOf)
 	}
 	seat.member.SetRank(may.rank)
 	if err != nil {
@@ -111,7 +112,7 @@ func (s *Session) updateRights(seat *joinedRoom) {
 func (s *Session) setRole(m *hub.Member, as roomRole) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.rooms, func(seat joinedRoom) bool { return seat.member == m })
+	i := s.memberIndex(m)
 	if i < 0 || s.rooms[i].current == as {
 		return false
 	}
@@ -124,7 +125,7 @@ func (s *Session) setRole(m *hub.Member, as roomRole) bool {
 func (s *Session) sendRole(m *hub.Member, role string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if i := slices.IndexFunc(s.rooms, func(seat joinedRoom) bool { return seat.member == m }); s.phase == connected && i >= 0 && s.rooms[i].joined {
+	if i := s.memberIndex(m); s.phase == connected && i >= 0 && s.rooms[i].joined {
 		s.pushLocked(roleFrame(m, role))
 		s.flush()
 	}

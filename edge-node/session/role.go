@@ -73,7 +73,7 @@ func (s *Server) allowed(claims *auth.Claims, verb, room string) (permission, *p
 	policy := s.policy(room)
 	p := permission{roleIn(claims, policy, room), policy}
 	switch {
-	case p.role == protocol.RoleMuted && (verb == verbPublish || verb == verbSpeak):
+	case p.role == protocol.RoleMuted && (verb == token.Publish || verb == token.Speak):
 		return p, protocol.Errorf(protocol.Muted, "you may read this room, but not publish in it")
 	case claims.May(verb, room), slices.Contains(policy.GetVerbs(), verb), slices.Contains(token.Implied(named(policy, claims.User)), verb):
 		return p, nil
@@ -95,9 +95,9 @@ func (s *Server) allowedInFeed(claims *auth.Claims, verb, feed, room string) (pe
 	switch {
 	case !p.moderates():
 		return p, protocol.Errorf(protocol.Forbidden, "this is the moderation feed of a room; it is for the room's moderators")
-	case verb == verbPublish || verb == verbSpeak:
+	case verb == token.Publish || verb == token.Speak:
 		return p, protocol.Errorf(protocol.Forbidden, "clients cannot publish to a moderation feed; publish to the room instead")
-	case verb == verbModerate || verb == verbManage:
+	case verb == token.Moderate || verb == token.Manage:
 		return p, protocol.Errorf(protocol.Forbidden, "a moderation feed cannot be moderated; moderate the room instead")
 	}
 	return p, nil
@@ -119,14 +119,3 @@ func (s *Session) feedOf(feed string) string {
 	}
 	return ""
 }
-
-// Verbs, as in claims and policies.
-const (
-	verbJoin     = token.Join
-	verbPublish  = token.Publish
-	verbHistory  = token.History
-	verbMembers  = token.Members
-	verbModerate = token.Moderate
-	verbSpeak    = token.Speak
-	verbManage   = token.Manage
-)

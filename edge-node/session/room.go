@@ -1,17 +1,18 @@
 package session
 
 import (
-	"errors"
+	"slices"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // join starts to join a room. The hub calls Joined or JoinFailed.
 func (s *Session) join(id uint64, j *wire.Join) {
 	room := j.GetRoom()
-	may, err := s.authorise(verbJoin, room)
+	may, err := s.authorise(token.Join, room)
 	if err != nil {
 		s.refuse(id, err)
 		return
@@ -67,12 +68,12 @@ func (s *Session) join(id uint64, j *wire.Join) {
 
 // roomIndex finds a room; -1 if the session is not in it. Caller holds mu.
 func (s *Session) roomIndex(room string) int {
-	for i := range s.rooms {
-		if s.rooms[i].room == room {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.room == room })
+}
+
+// memberIndex finds the room of a member; -1 if the session has left it. Caller holds mu.
+func (s *Session) memberIndex(m *hub.Member) int {
+	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.member == m })
 }
 
 func (s *Session) removeRoom(i int) {
@@ -91,7 +92,7 @@ func (s *Session) Identity() (user, name string) {
 // Joined implements hub.Owner.
 func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 	defer s.guard()
-	may, err := s.allowed(verbJoin, reply.GetRoom())
+	may, err := s.allowed(token.Join, reply.GetRoom())
 	if is := may.roomRole; err == nil && (is.role != m.Join.Role || is.rank != m.Join.Rank) {
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "your role in the room has changed meanwhile; join again", RetryAfter: 100}
 	}
@@ -109,8 +110,8 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := s.roomIndex(reply.GetRoom())
-	if s.phase != connected || i < 0 || s.rooms[i].member != m {
+	i := s.memberIndex(m)
+	if s.phase != connected || i < 0 {
 		return false
 	}
 	out, err := protocol.AppendJoined(s.out, s.format.Encoding(), m.Join.ID, reply, records)
@@ -145,11 +146,8 @@ func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bo
 func (s *Session) JoinFailed(m *hub.Member, err *protocol.Error) {
 	defer s.guard()
 	s.mu.Lock()
-	for i := range s.rooms {
-		if s.rooms[i].member == m {
-			s.removeRoom(i)
-			break
-		}
+	if i := s.memberIndex(m); i >= 0 {
+		s.removeRoom(i)
 	}
 	s.mu.Unlock()
 	s.refuse(m.Join.ID, err)
@@ -170,14 +168,4 @@ func (s *Session) leave(id uint64, l *wire.Leave) {
 	s.mu.Unlock()
 	s.srv.hub.Leave(m)
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Left{Left: &wire.Left{Room: l.GetRoom()}}})
-}
-
-// asError converts err to an error for clients. Errors that are not for clients become
-// Unavailable.
-func asError(err error) *protocol.Error {
-	var e *protocol.Error
-	if errors.As(err, &e) && e.Code < 300 {
-		return e
-	}
-	return &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be reached at the moment; try again", RetryAfter: 1000}
 }

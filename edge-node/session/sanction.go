@@ -28,12 +28,7 @@ func (s *Server) silenced(user, room string, rank rpc.Rank) *protocol.Error {
 func (s *Session) Sanctioned(m *hub.Member, told *wire.Sanction) {
 	defer s.guard()
 	s.mu.Lock()
-	at := -1
-	for i := range s.rooms {
-		if s.rooms[i].member == m {
-			at = i
-		}
-	}
+	at := s.memberIndex(m)
 	switch {
 	case at < 0: // it has left
 		s.mu.Unlock()

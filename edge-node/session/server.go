@@ -158,7 +158,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	address := countedAddress(info.Remote)
 	switch {
 	case s.draining.Load():
-		err = protocol.Errorf(protocol.CloseDraining, "this edge is shutting down; connect to another one")
+		err = errStopping()
 	case s.RedirectsClients():
 		err = errLeft()
 	case s.cfg.MaxConnections > 0 && s.count.Load() >= int64(s.cfg.MaxConnections):

@@ -22,7 +22,7 @@ const outFor = 10 * time.Second
 
 // History returns a page of a room's messages.
 func (s *Server) History(ctx context.Context, claims *auth.Claims, h *wire.History) (*wire.Messages, *protocol.Error) {
-	may, err := s.ask(claims, verbHistory, h.GetRoom())
+	may, err := s.ask(claims, token.History, h.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (s *Server) History(ctx context.Context, claims *auth.Claims, h *wire.Histo
 
 // Members returns a page of a room's members.
 func (s *Server) Members(ctx context.Context, claims *auth.Claims, m *wire.Members) (*wire.MembersPage, *protocol.Error) {
-	may, err := s.ask(claims, verbMembers, m.GetRoom())
+	may, err := s.ask(claims, token.Members, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (s *Server) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 	var at []int // indexes in list of the rooms that core is asked for
 	req := &rpc.LookAtRoomsRequest{}
 	for i, name := range names {
-		if _, err := s.ask(claims, verbMembers, name); err != nil {
+		if _, err := s.ask(claims, token.Members, name); err != nil {
 			list[i] = &rpc.RoomGlance{Code: uint32(err.Code)}
 			continue
 		}
@@ -101,7 +101,7 @@ func (s *Server) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 
 // Moderate carries out a moderator's command, except approve.
 func (s *Server) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Moderate) (*wire.Moderated, *protocol.Error) {
-	may, err := s.ask(claims, verbModerate, m.GetRoom())
+	may, err := s.ask(claims, token.Moderate, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (s *Server) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Mode
 
 // TakeOut removes a user from a room, on all edges. The user may come back after outFor.
 func (s *Server) TakeOut(ctx context.Context, claims *auth.Claims, room, user, reason string) (*wire.Moderated, *protocol.Error) {
-	if _, err := s.ask(claims, verbManage, room); err != nil {
+	if _, err := s.ask(claims, token.Manage, room); err != nil {
 		return nil, err
 	}
 	// The short ban below would replace a longer one, which has taken the user out already.
@@ -193,11 +193,17 @@ func (s *Server) affordCall(claims *auth.Claims) *protocol.Error {
 	return nil
 }
 
-// beginRead takes part of the edge's budget for reading pages, until done is called.
+// beginRead counts a call, and takes a place for reading a page.
 func (s *Server) beginRead(claims *auth.Claims) (done func(), err *protocol.Error) {
 	if err := s.affordCall(claims); err != nil {
 		return nil, err
 	}
+	return s.takeReader()
+}
+
+// takeReader takes one of the edge's Config.Reads places for reading a page, until done is
+// called.
+func (s *Server) takeReader() (done func(), err *protocol.Error) {
 	select {
 	case s.reading <- struct{}{}:
 		return func() { <-s.reading }, nil

@@ -135,8 +135,8 @@ func (s *Session) afford(n int32) bool {
 }
 
 func (s *Session) malformed(f *wire.ClientFrame, err error) {
-	var e *protocol.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*protocol.Error](err)
+	if !ok {
 		e = protocol.Errorf(protocol.Malformed, "the frame cannot be read")
 	}
 	if f.GetId() != 0 && s.is(connected) { // only this command is refused
@@ -177,7 +177,7 @@ func (s *Session) OnClose(err error) {
 	s.mu.Unlock()
 
 	reason := "client"
-	if e := (*protocol.Error)(nil); errors.As(err, &e) && e.Code >= 4000 {
+	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code >= 4000 {
 		reason = e.Code.Name()
 	}
 	s.srv.met.closed.WithLabelValues(reason).Inc()
@@ -316,8 +316,8 @@ func (s *Session) visit(now time.Time) (next time.Time) {
 	default:
 		next = s.beatFixed(now)
 	}
-	if !expires.IsZero() && expires.Add(cfg.ExpiryGrace).Before(next) {
-		next = expires.Add(cfg.ExpiryGrace)
+	if !expires.IsZero() {
+		next = earlier(next, expires.Add(cfg.ExpiryGrace))
 	}
 	return next
 }
@@ -339,12 +339,7 @@ func (s *Session) beatFixed(now time.Time) (next time.Time) {
 	case s.asked != 0 && now.Sub(steady.Time(s.asked)) >= cfg.HeartbeatTimeout:
 		s.endLocked(protocol.Errorf(protocol.CloseHeartbeat, "no answer to the heartbeat within %v", cfg.HeartbeatTimeout))
 	case s.asked == 0 && !s.asks && quiet >= cfg.Heartbeat:
-		s.asks = true
-		s.out = protocol.AppendServer(s.out, s.format.Encoding(), &wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{
-			Heartbeat: &wire.Heartbeat{IntervalMs: uint32(cfg.Heartbeat.Milliseconds())},
-		}})
-		s.flush()
-		s.srv.met.heartbeats.Inc()
+		s.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(cfg.Heartbeat)})
 		quiet = 0
 	}
 	switch {

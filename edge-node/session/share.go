@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -125,12 +126,10 @@ func (sh *sharing) remind(ctx context.Context) error {
 	for class, total := range sh.totals {
 		all = append(all, heartbeat.Entry{Class: class, Counts: *total})
 	}
-	for len(all) > 0 {
-		n := min(len(all), rpc.MaxHeartbeatShare)
-		if _, err := sh.core(ctx, &rpc.HeartbeatShare{Classes: encodeClasses(all[:n]), Known: true, Memory: sh.memory, Version: sh.version}); err != nil {
+	for part := range slices.Chunk(all, rpc.MaxHeartbeatShare) {
+		if _, err := sh.core(ctx, &rpc.HeartbeatShare{Classes: encodeClasses(part), Known: true, Memory: sh.memory, Version: sh.version}); err != nil {
 			return err
 		}
-		all = all[n:]
 	}
 	return nil
 }

@@ -57,6 +57,6 @@ func (s *Session) ask(reason string, least, most time.Duration) {
 	}
 	s.srv.met.moved.Inc()
 	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{
-		Reason: reason, WaitMinMs: uint64(least.Milliseconds()), WaitMaxMs: uint64(most.Milliseconds()), Endpoints: s.elsewhere(),
+		Reason: reason, WaitMinMs: uint64(least.Milliseconds()), WaitMaxMs: uint64(most.Milliseconds()), Endpoints: s.srv.OtherEndpoints(s.overUDP()),
 	}}})
 }

@@ -23,10 +23,7 @@ func (s *Session) beatTrial(now time.Time) (next time.Time) {
 	case s.asked == 0 && silence < s.trial:
 		return now.Add(s.trial - silence)
 	case s.asked == 0:
-		s.asks = true
-		s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: &wire.Heartbeat{IntervalMs: ms(s.trial), Seq: 1}}})
-		s.flush()
-		s.srv.met.heartbeats.Inc()
+		s.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(s.trial), Seq: 1})
 	}
 	return now.Add(timeout)
 }

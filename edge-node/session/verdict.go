@@ -31,12 +31,11 @@ func (s *Server) sendToCore(from publisher, out *upstream.Publish, m *upstream.M
 	if out.Trace != nil {
 		traceChecked(out.Trace, v, time.Now())
 	}
+	m.Rules = v.Rules
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
-		m.Rules = v.Rules
 		return s.core.Publish(*out, m)
 	}
 	item := s.modFeed.item(out.Room, m, v) // made before the text is masked
-	m.Rules = v.Rules
 	switch v.Action {
 	case filter.Flag:
 		m.Verdict = relayedFlag
