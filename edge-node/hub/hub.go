@@ -7,10 +7,13 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,22 +61,15 @@ const minTailBytes = 16 << 10
 func Default() Config { return Config{}.withDefaults() }
 
 func (c Config) withDefaults() Config {
-	set(&c.TailBytes, 1<<20)
-	set(&c.TailMessages, 2000)
-	set(&c.TotalTailBytes, 512<<20)
-	set(&c.Behind, 10_000)
-	set(&c.Linger, 30*time.Second)
-	set(&c.JoinTimeout, 5*time.Second)
-	set(&c.Readers, 16)
-	set(&c.Workers, runtime.GOMAXPROCS(0))
+	c.TailBytes = cmp.Or(c.TailBytes, 1<<20)
+	c.TailMessages = cmp.Or(c.TailMessages, 2000)
+	c.TotalTailBytes = cmp.Or(c.TotalTailBytes, 512<<20)
+	c.Behind = cmp.Or(c.Behind, 10_000)
+	c.Linger = cmp.Or(c.Linger, 30*time.Second)
+	c.JoinTimeout = cmp.Or(c.JoinTimeout, 5*time.Second)
+	c.Readers = cmp.Or(c.Readers, 16)
+	c.Workers = cmp.Or(c.Workers, runtime.GOMAXPROCS(0))
 	return c
-}
-
-func set[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // A Hub has the rooms of one edge.
@@ -153,6 +149,12 @@ func (h *Hub) Room(name string) *Room {
 	return h.rooms[name]
 }
 
+func (h *Hub) allRooms() []*Room {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Collect(maps.Values(h.rooms))
+}
+
 func (h *Hub) now() time.Time { return time.Now() }
 
 // A task is one of: a room to flush, a flush to help with, a join to answer.
@@ -213,10 +215,7 @@ func (h *Hub) later(r *Room) {
 
 func (h *Hub) pushLate(now time.Time) {
 	h.lateMu.Lock()
-	late := make([]*Room, 0, len(h.late))
-	for r := range h.late {
-		late = append(late, r)
-	}
+	late := slices.Collect(maps.Keys(h.late))
 	clear(h.late)
 	h.lateMu.Unlock()
 	for _, r := range late {

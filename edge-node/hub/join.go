@@ -118,14 +118,14 @@ func (r *Room) reply() *wire.Joined {
 func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Joined, records []byte) {
 	r := m.room
 	moderation := r.Moderation()
-	if err := r.barred(m, moderation); err != nil {
+	if err := barred(m, moderation); err != nil {
 		h.fail(m, err)
 		return
 	}
 	if m.answered.Swap(true) {
 		return
 	}
-	reply.Role = r.role(m, moderation)
+	reply.Role = roleOf(m, moderation)
 	m.epoch, m.cursor, m.state = epoch, start, joining
 	r.mu.Lock()
 	r.formats[m.format]++

@@ -196,7 +196,7 @@ func (m *Member) sendBacklog() {
 			return
 		case !covered:
 			m.state = reading
-			r.hub.read(job{member: m})
+			r.hub.reads.put(job{member: m})
 			return
 		default:
 			if !m.sendBatch(epoch, m.view().open(records, shadows), last) {

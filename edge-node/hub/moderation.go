@@ -49,15 +49,15 @@ func Refusal(s *rpc.Sanction) *protocol.Error {
 }
 
 // barred returns the error for a banned member that wants to join, or nil.
-func (r *Room) barred(m *Member, is *rpc.Moderation) *protocol.Error {
+func barred(m *Member, is *rpc.Moderation) *protocol.Error {
 	if s := Sanction(is, protocol.Ban, m.user, m.Rank()); s != nil {
 		return Refusal(s)
 	}
 	return nil
 }
 
-// role returns a member's role, as the reply to the join reports it.
-func (r *Room) role(m *Member, is *rpc.Moderation) string {
+// roleOf returns a member's role, as the reply to the join reports it.
+func roleOf(m *Member, is *rpc.Moderation) string {
 	if m.Join.Role == protocol.RoleMember && Sanction(is, protocol.Mute, m.user, m.Rank()) != nil {
 		return protocol.RoleMuted
 	}

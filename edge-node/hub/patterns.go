@@ -1,11 +1,6 @@
 package hub
 
-import (
-	"maps"
-	"slices"
-
-	"github.com/barrage-im/barrage/protocol/rpc"
-)
+import "github.com/barrage-im/barrage/protocol/rpc"
 
 // SetSanctions applies the operators' sanctions for all rooms of a pattern to every room,
 // and notifies the members that they affect.
@@ -13,10 +8,7 @@ func (h *Hub) SetSanctions(p *rpc.PatternSanctions) {
 	if h.sanctions.Swap(p).GetVersion() == p.GetVersion() {
 		return
 	}
-	h.mu.Lock()
-	rooms := slices.Collect(maps.Values(h.rooms))
-	h.mu.Unlock()
-	for _, r := range rooms {
+	for _, r := range h.allRooms() {
 		r.mu.Lock()
 		var was, is *rpc.Moderation
 		if r.live { // otherwise Subscribed decides

@@ -39,12 +39,7 @@ func (t *table) of(room string) *rpc.Policy {
 // other changes.
 func (h *Hub) SetPolicies(p *rpc.Policies) {
 	h.policies.Store(newTable(p))
-	h.mu.Lock()
-	rooms := make([]*Room, 0, len(h.rooms))
-	for _, r := range h.rooms {
-		rooms = append(rooms, r)
-	}
-	h.mu.Unlock()
+	rooms := h.allRooms()
 	before := make(map[*Room]*rpc.Policy, len(rooms))
 	for _, r := range rooms {
 		r.mu.Lock()

@@ -21,8 +21,6 @@ type job struct {
 	ahead  bool
 }
 
-func (h *Hub) read(j job) { h.reads.put(j) }
-
 // A waitingJoin is a join that waits for a read from core.
 type waitingJoin struct {
 	member *Member
@@ -35,7 +33,7 @@ func (h *Hub) readFor(j job) {
 	h.lateMu.Lock()
 	h.asking = append(h.asking, waitingJoin{j.member, h.now()})
 	h.lateMu.Unlock()
-	h.read(j)
+	h.reads.put(j)
 }
 
 // overdue removes and returns the joins that have waited for the readers for too long. It
@@ -72,7 +70,7 @@ func (h *Hub) readAgain() {
 	h.again = nil
 	h.lateMu.Unlock()
 	for _, m := range again {
-		h.read(job{member: m})
+		h.reads.put(job{member: m})
 	}
 }
 
@@ -194,8 +192,7 @@ func (h *Hub) joinAhead(ctx context.Context, m *Member) {
 
 // refusal converts an error from core to the error for the client.
 func refusal(err error) *protocol.Error {
-	var e *protocol.Error
-	if errors.As(err, &e) && e.Code < 300 {
+	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code < 300 {
 		return e
 	}
 	return errNoCore

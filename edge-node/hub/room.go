@@ -95,17 +95,10 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		return
 	}
 	begin := !r.live
-	switch {
-	case begin || r.epoch != s.GetEpoch():
-		r.hub.tails.Add(-int64(r.tail.bytes))
-		r.tail.reset(s.GetStart())
-		r.sampling.restart()
-		r.epoch, r.flushed, r.sweep = s.GetEpoch(), s.GetStart(), true
-	case s.GetStart() > r.tail.head: // the messages in between are only in history, if they still exist
-		r.hub.tails.Add(-int64(r.tail.bytes))
-		r.tail.reset(s.GetStart())
-		r.sampling.restart()
-		r.flushed, r.sweep = s.GetStart(), true
+	// If the feed starts after the tail's head, the messages in between are only in history.
+	if begin || r.epoch != s.GetEpoch() || s.GetStart() > r.tail.head {
+		r.epoch = s.GetEpoch()
+		r.restartTail(s.GetStart())
 	}
 	r.live = true
 	if !begin && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
@@ -132,6 +125,14 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.sanction(was, is)
 	r.hub.answerJoins(waiters)
 	r.pushPresence(r.hub.now())
+}
+
+// restartTail empties the tail, which continues after seq start. Caller holds mu.
+func (r *Room) restartTail(start uint64) {
+	r.hub.tails.Add(-int64(r.tail.bytes))
+	r.tail.reset(start)
+	r.sampling.restart()
+	r.flushed, r.sweep = start, true
 }
 
 // ready removes and returns the waiting joins, if they can be answered now. Caller holds
@@ -207,10 +208,7 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 		r.mu.Unlock()
 		return
 	}
-	r.hub.tails.Add(-int64(r.tail.bytes))
-	r.tail.reset(g.GetLast())
-	r.sampling.restart()
-	r.flushed, r.sweep = g.GetLast(), true
+	r.restartTail(g.GetLast())
 	waiters := r.ready()
 	r.queueFlush()
 	r.mu.Unlock()
