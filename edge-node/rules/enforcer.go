@@ -52,8 +52,8 @@ var baseline = sync.OnceValue(corpus.Canary)
 type Source interface {
 	// State returns the newest control state; nil until there is one.
 	State() *rpc.ControlState
-	// Changed returns a channel that has a value when State may have changed.
-	Changed() <-chan struct{}
+	// Watch returns a channel that has a value when State may have changed.
+	Watch() <-chan struct{}
 	// FetchFilter fetches a bundle by its SHA-256.
 	FetchFilter(ctx context.Context, digest []byte, size int) ([]byte, error)
 	Report(filters []*rpc.FilterReport)
@@ -118,6 +118,7 @@ func (s *Enforcer) Close() {
 // run owns sets. It compares them with the state whenever the state changes, a load ends,
 // or a retry is due.
 func (s *Enforcer) run(ctx context.Context) {
+	changed := s.source.Watch()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -132,7 +133,7 @@ func (s *Enforcer) run(ctx context.Context) {
 				<-s.loading.result
 			}
 			return
-		case <-s.source.Changed():
+		case <-changed:
 		case <-timer.C:
 		case r := <-loaded:
 			s.finish(r)

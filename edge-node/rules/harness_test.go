@@ -67,7 +67,7 @@ func (w *world) State() *rpc.ControlState {
 	return w.state
 }
 
-func (w *world) Changed() <-chan struct{} { return w.changed }
+func (w *world) Watch() <-chan struct{} { return w.changed }
 
 func (w *world) FetchFilter(ctx context.Context, digest []byte, _ int) ([]byte, error) {
 	select {

@@ -234,7 +234,5 @@ func (c *Client) renewLeases() {
 	}
 	c.mu.Unlock()
 	c.signal()
-	if l := c.link.Load(); l != nil {
-		l.renew()
-	}
+	c.sendHello()
 }

@@ -42,13 +42,13 @@ func TestThePauseAfterAHelloDelaysOnlyTheNextHello(t *testing.T) {
 				t.Fatalf("%d hellos and %d proposals were sent; want %d and %d", stream.hellos.Load(), stream.proposals.Load(), hellos, proposals)
 			}
 		}
-		l.renew()
+		c.sendHello()
 		sent(1, 0)
 		c.mu.Lock()
 		c.lane(1, time.Now()) // begins with its lease
 		c.mu.Unlock()
 		c.signal()
-		l.renew()
+		c.sendHello()
 		sent(1, 1)
 		time.Sleep(renewPause)
 		sent(2, 1)

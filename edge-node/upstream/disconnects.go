@@ -22,10 +22,7 @@ func (d *disconnects) add(news *rpc.Disconnects) {
 	d.mu.Lock()
 	d.waiting = append(d.waiting, news)
 	d.mu.Unlock()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	notify(d.wake)
 }
 
 // Disconnects waits for news about disconnected users, or until ctx ends. After every

@@ -3,6 +3,8 @@ package upstream
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -45,7 +47,7 @@ func (c *Client) Subscribe(room string, feed Feed) {
 	f.subs[room] = feed
 	f.ask = append(f.ask, room)
 	f.mu.Unlock()
-	f.signal()
+	notify(f.wake)
 }
 
 // Resubscribe requests the room's messages again from the feed's position, because
@@ -57,7 +59,7 @@ func (c *Client) Resubscribe(room string) {
 		f.ask = append(f.ask, room)
 	}
 	f.mu.Unlock()
-	f.signal()
+	notify(f.wake)
 }
 
 // Unsubscribe ends the feed of a room. One of its methods may still be running when
@@ -68,25 +70,15 @@ func (c *Client) Unsubscribe(room string) {
 	delete(f.subs, room)
 	f.ask = append(f.ask, room)
 	f.mu.Unlock()
-	f.signal()
-}
-
-func (f *feeds) signal() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	notify(f.wake)
 }
 
 // restart subscribes to every room again, because a new link has no subscriptions.
 func (f *feeds) restart() {
 	f.mu.Lock()
-	f.ask = f.ask[:0]
-	for room := range f.subs {
-		f.ask = append(f.ask, room)
-	}
+	f.ask = slices.AppendSeq(f.ask[:0], maps.Keys(f.subs))
 	f.mu.Unlock()
-	f.signal()
+	notify(f.wake)
 }
 
 // send sends the subscriptions on a feed stream.

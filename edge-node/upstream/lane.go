@@ -117,10 +117,8 @@ func newLane(shard uint32, now time.Time) *lane {
 
 // push appends a command. Commands of clients may be refused.
 func (l *lane) push(o *op) *protocol.Error {
-	if o.owned() {
-		if l.bytes >= maxLaneBytes || len(l.queue) >= maxLaneCommands {
-			return &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are waiting for core; send more slowly", RetryAfter: 200}
-		}
+	if o.owned() && (l.bytes >= maxLaneBytes || len(l.queue) >= maxLaneCommands) {
+		return &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are waiting for core; send more slowly", RetryAfter: 200}
 	}
 	if o.kind == opPublish {
 		if l.dropping {
@@ -291,9 +289,7 @@ func (l *lane) answersDelivered() {
 			continue
 		}
 		delete(l.held, room)
-		o := &op{kind: opRelease, room: room, data: encodeRelease(room)}
-		l.queue = append(l.queue, o)
-		l.bytes += len(o.data) + opOverhead
+		_ = l.push(&op{kind: opRelease, room: room, data: encodeRelease(room)}) // only clients' commands are refused
 	}
 }
 

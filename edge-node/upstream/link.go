@@ -59,11 +59,11 @@ type link struct {
 // hears records that a frame has arrived.
 func (l *link) hears() { l.heard.Store(int64(time.Since(l.since))) }
 
-// renew requests another hello.
-func (l *link) renew() {
-	select {
-	case l.hello <- struct{}{}:
-	default:
+// sendHello asks the current link to describe this edge to core again. A new link does
+// that anyway.
+func (c *Client) sendHello() {
+	if l := c.link.Load(); l != nil {
+		notify(l.hello)
 	}
 }
 
@@ -313,10 +313,6 @@ func (c *Client) learn(state *rpc.ControlState) {
 		return
 	}
 	c.state.Store(state)
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
 	c.watchers.wake()
 }
 
@@ -348,10 +344,8 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 }
 
 func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
 	case <-ctx.Done():
-	case <-t.C:
+	case <-time.After(d):
 	}
 }

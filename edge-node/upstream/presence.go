@@ -100,10 +100,7 @@ func (r *roster) hurryUnsent() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.unsent > 0 && time.Since(r.newest) < hurryRooms {
-		select {
-		case r.hurry <- struct{}{}:
-		default:
-		}
+		notify(r.hurry)
 	}
 }
 

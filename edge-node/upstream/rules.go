@@ -19,17 +19,11 @@ import (
 // largest bundle on a slow connection between regions.
 const fetchTimeout = 30 * time.Second
 
-// Changed returns a channel that has a value when State may have changed. Only one
-// goroutine may read it.
-func (c *Client) Changed() <-chan struct{} { return c.changed }
-
 // Report stores which filter rules this edge has in force or has refused, and sends that
 // to core immediately.
 func (c *Client) Report(filters []*rpc.FilterReport) {
 	c.filters.Store(&filters)
-	if l := c.link.Load(); l != nil {
-		l.renew()
-	}
+	c.sendHello()
 }
 
 // reports returns the reports from the last call of Report.
@@ -52,10 +46,13 @@ func (c *Client) FetchFilter(ctx context.Context, digest []byte, size int) ([]by
 	}
 	defer l.conn.release()
 	data, err := fetchFilter(ctx, l.core, digest, size)
-	if err == nil || !elsewhere(err) {
-		return data, wrapFetch(l.node, err)
+	if err == nil {
+		return data, nil
 	}
-	first := wrapFetch(l.node, err)
+	first := fmt.Errorf("fetch filter rules from core node %s: %w", l.node, err)
+	if !elsewhere(err) {
+		return nil, first
+	}
 	for _, address := range c.nodes() {
 		if address == l.node {
 			continue
@@ -65,13 +62,6 @@ func (c *Client) FetchFilter(ctx context.Context, digest []byte, size int) ([]by
 		}
 	}
 	return nil, first
-}
-
-func wrapFetch(node string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("fetch filter rules from core node %s: %w", node, err)
 }
 
 // elsewhere reports whether another node may have the bundle.

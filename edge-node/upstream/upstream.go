@@ -137,7 +137,6 @@ type Client struct {
 	redirecting atomic.Bool // clients are being sent to other regions
 	welcome     atomic.Pointer[rpc.Welcome]
 	filters     atomic.Pointer[[]*rpc.FilterReport] // reports on this edge's filter rules
-	changed     chan struct{}                       // state has been replaced
 	watchers    watchers                            // the channels from Watch
 	disconnects disconnects
 
@@ -174,7 +173,7 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Client{
 		cfg: cfg, log: log, met: met, cancel: cancel,
-		lanes: make(map[uint32]*lane), wake: make(chan struct{}, 1), changed: make(chan struct{}, 1),
+		lanes: make(map[uint32]*lane), wake: make(chan struct{}, 1),
 		conns: conns{kept: make(map[string]*conn)}, disconnects: disconnects{wake: make(chan struct{}, 1)},
 	}
 	c.roster.init()
@@ -256,18 +255,14 @@ func (c *Client) Unanswered() int {
 // Drain reports to core that this edge is draining.
 func (c *Client) Drain() {
 	c.draining.Store(true)
-	if l := c.link.Load(); l != nil {
-		l.renew()
-	}
+	c.sendHello()
 }
 
 // SetRedirecting reports to core whether this edge sends its clients to other regions
 // because its region is being drained. It also updates the number of clients.
 func (c *Client) SetRedirecting(away bool) {
 	c.redirecting.Store(away)
-	if l := c.link.Load(); l != nil {
-		l.renew()
-	}
+	c.sendHello()
 }
 
 // Publish sends m on the lane of p's room. It returns an error if the publish is refused;
@@ -355,9 +350,12 @@ func (c *Client) lease() []byte {
 }
 
 // signal wakes the goroutine that sends proposals.
-func (c *Client) signal() {
+func (c *Client) signal() { notify(c.wake) }
+
+// notify puts a value into a channel of capacity 1, unless it has one already.
+func notify(wake chan<- struct{}) {
 	select {
-	case c.wake <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
 }

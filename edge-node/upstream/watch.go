@@ -22,9 +22,6 @@ func (w *watchers) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, wake := range w.list {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		notify(wake)
 	}
 }
