@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/admission"
@@ -156,8 +157,12 @@ func (l Listen) validate() (errs []error) {
 			bad("listen %q: want host:port", a)
 		}
 	}
-	if l.API != "" {
-		errs = append(errs, l.validateAPI()...)
+	switch host, _, err := net.SplitHostPort(l.API); {
+	case l.API == "":
+	case err != nil:
+		bad("listen.api %q: want host:port", l.API)
+	case l.Cert == "" && !loopback(l.API) && !net.ParseIP(host).IsPrivate(): // tokens and messages would be sent in plain text
+		bad("listen.api %s can be reached from other networks without TLS; set listen.cert and listen.key, or use an address of loopback or a private network", l.API)
 	}
 	secure, certified := l.HTTPS != "" || l.TCPS != "" || l.QUIC != "", l.Cert != "" && l.Key != ""
 	if secure != certified && !(certified && l.API != "") {
@@ -169,25 +174,8 @@ func (l Listen) validate() (errs []error) {
 	return errs
 }
 
-// validateAPI refuses to serve tokens and messages in plain text to other networks.
-func (l Listen) validateAPI() (errs []error) {
-	host, _, err := net.SplitHostPort(l.API)
-	switch ip := net.ParseIP(host); {
-	case err != nil:
-		errs = append(errs, fmt.Errorf("listen.api %q: want host:port", l.API))
-	case l.Cert == "" && !loopback(l.API) && !ip.IsPrivate():
-		errs = append(errs, fmt.Errorf("listen.api %s can be reached from other networks without TLS; set listen.cert and listen.key, or use an address of loopback or a private network", l.API))
-	}
-	return errs
-}
-
-func (l Listen) addresses() (list []string) {
-	for _, a := range []string{l.HTTP, l.HTTPS, l.TCP, l.TCPS, l.QUIC} {
-		if a != "" {
-			list = append(list, a)
-		}
-	}
-	return list
+func (l Listen) addresses() []string {
+	return slices.DeleteFunc([]string{l.HTTP, l.HTTPS, l.TCP, l.TCPS, l.QUIC}, func(a string) bool { return a == "" })
 }
 
 // loopback reports whether an address can only be reached from this machine.

@@ -157,24 +157,24 @@ func (d *listeners) open(e *Edge, opts Options) error {
 	}
 	transport.CountRefused(d.server, d.options.Refused)
 	for _, at := range d.web {
-		d.serving.Go(func() {
-			if err := d.server.Serve(d.ws.Listener(at.web)); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-				d.fail(err)
-			}
-		})
+		d.serveHTTP(d.server, d.ws.Listener(at.web))
 	}
 	if d.api != nil {
 		d.apiServer = api.NewServer(e.api)
-		d.serving.Go(func() {
-			if err := d.apiServer.Serve(d.api); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-				d.fail(err)
-			}
-		})
+		d.serveHTTP(d.apiServer, d.api)
 	}
 	for _, at := range d.raw {
 		d.serving.Go(func() { d.fail(at.stream.Serve(ctx, e.sessions.Accept)) })
 	}
 	return nil
+}
+
+func (d *listeners) serveHTTP(server *http.Server, ln net.Listener) {
+	d.serving.Go(func() {
+		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+			d.fail(err)
+		}
+	})
 }
 
 // besidePage serves the API on the clients' port, except where clients have a path below

@@ -3,6 +3,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,9 +111,7 @@ func (c *Check) Connect(ctx context.Context, q Question) *protocol.Error {
 // the reason for the refusal.
 func (c *Check) Join(ctx context.Context, policy string, q Question, then func(*protocol.Error)) {
 	switch {
-	case policy == "" || policy == Off:
-		then(nil)
-	case c == nil && policy == Open:
+	case policy == "", policy == Off, c == nil && policy == Open:
 		then(nil)
 	case c == nil:
 		then(&protocol.Error{Code: protocol.Unavailable, Message: "this room needs an admission check, and this edge has none; an operator has to set admission.address", RetryAfter: 1000})
@@ -132,10 +131,7 @@ func (c *Check) ask(ctx context.Context, policy string, q question, then func(*p
 		case ok && *a.Allow, !ok && policy == Open:
 			then(nil)
 		case ok:
-			reason := "the application does not admit you"
-			if a.Reason != "" {
-				reason = rules.CutText(a.Reason, maxReason)
-			}
+			reason := rules.CutText(cmp.Or(a.Reason, "the application does not admit you"), maxReason)
 			then(&protocol.Error{Code: protocol.Forbidden, Message: reason})
 		default:
 			then(&protocol.Error{

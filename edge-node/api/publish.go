@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -47,9 +48,7 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 	if in.Key != "" && key != "" && in.Key != key {
 		return nil, protocol.Errorf(protocol.BadArgument, "key and the header Idempotency-Key differ: send one of them")
 	}
-	if in.Key == "" {
-		in.Key = key
-	}
+	in.Key = cmp.Or(in.Key, key)
 	made, err := in.complete()
 	if err != nil {
 		return nil, err
@@ -58,7 +57,9 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 	post.Traceparent = []byte(in.Traceparent)
 	p := a.sessions.Post(ctx, claimsOf(ctx), []session.Post{post})[0]
 	if p.Err != nil {
-		return nil, refused(p.Err, made)
+		r := refusalOf(p.Err)
+		r.Key = made
+		return nil, r
 	}
 	out := outcome(in.Room, &p, made)
 	return &out, nil
@@ -95,12 +96,6 @@ func outcome(room string, p *session.Posted, key string) published {
 		out.Verdict = protocol.VerdictMask
 	}
 	return out
-}
-
-func refused(err *protocol.Error, key string) *Refusal {
-	r := refusalOf(err)
-	r.Key = key
-	return r
 }
 
 type batchIn struct {

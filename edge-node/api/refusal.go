@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"strconv"
@@ -86,21 +87,15 @@ var codes = map[int]protocol.Code{
 
 // asRefusal turns any error of an operation into the answer for the caller.
 func asRefusal(err error) *Refusal {
-	if r := (*Refusal)(nil); errors.As(err, &r) {
+	if r, ok := errors.AsType[*Refusal](err); ok {
 		return r
 	}
-	if p := (*rest.Problem)(nil); errors.As(err, &p) {
-		code := codes[p.Status]
-		if code == protocol.OK {
-			code = protocol.BadArgument
-		}
-		r := refusalOf(protocol.Errorf(code, "%s", p.Message))
-		if p.Hint != "" {
-			r.Hint = p.Hint
-		}
+	if p, ok := errors.AsType[*rest.Problem](err); ok {
+		r := refusalOf(protocol.Errorf(cmp.Or(codes[p.Status], protocol.BadArgument), "%s", p.Message))
+		r.Hint = cmp.Or(p.Hint, r.Hint)
 		return r
 	}
-	if e := (*protocol.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		return refusalOf(e)
 	}
 	return refusalOf(&protocol.Error{Code: protocol.Unavailable, Message: "the request could not be carried out", RetryAfter: 1000})
@@ -108,10 +103,7 @@ func asRefusal(err error) *Refusal {
 
 // write sends the refusal.
 func (r *Refusal) write(w http.ResponseWriter) (status int) {
-	status = http.StatusBadRequest
-	if a, known := answers[r.Code]; known {
-		status = a.status
-	}
+	status = cmp.Or(answers[r.Code].status, http.StatusBadRequest)
 	if r.Temporary {
 		w.Header().Set("Retry-After", strconv.FormatInt(max((r.RetryAfterMS+999)/1000, 1), 10))
 	}

@@ -184,8 +184,8 @@ func (v *Verifier) Verify(ctx context.Context, raw string) (*Claims, error) {
 
 // refusal counts an error of verify, and converts it to one with a close code.
 func (v *Verifier) refusal(err error) *protocol.Error {
-	var r *refusal
-	if !errors.As(err, &r) {
+	r, ok := errors.AsType[*refusal](err)
+	if !ok {
 		r = refuse("malformed", "the token is not a well-formed JWT")
 	}
 	v.refused.WithLabelValues(r.reason).Inc()
@@ -196,7 +196,7 @@ func (v *Verifier) refusal(err error) *protocol.Error {
 // connection. The code is TokenInvalid, or Unavailable if a retry may succeed.
 func Reply(err error) *protocol.Error {
 	e := &protocol.Error{Code: protocol.TokenInvalid, Message: err.Error()}
-	if verdict := (*protocol.Error)(nil); errors.As(err, &verdict) {
+	if verdict, ok := errors.AsType[*protocol.Error](err); ok {
 		e.Message, e.RetryAfter = verdict.Message, verdict.RetryAfter
 		if verdict.Code == protocol.CloseOverloaded {
 			e.Code = protocol.Unavailable
@@ -304,7 +304,7 @@ func (i *issuer) checkAudience(aud []string) error {
 // classify converts an error of the parser to a refusal that does not repeat the token.
 // parsed is the part of raw that the parser could read.
 func classify(err error, parsed *jwt.Token, raw string) *refusal {
-	if r := (*refusal)(nil); errors.As(err, &r) {
+	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
 	}
 	if wrong := token.Misfit(raw); errors.Is(err, jwt.ErrTokenMalformed) && wrong != "" {

@@ -107,7 +107,7 @@ func (c *Client) Post(ctx context.Context, question, answer any) error {
 	signature.Sign(post.Header, "check_"+rand.Text(), time.Now(), body, c.secrets...)
 	resp, err := c.client.Do(post)
 	if err != nil {
-		if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
+		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err // without the URL
 		}
 		return err

@@ -59,10 +59,6 @@ func (c *copies) write(of *rpc.FilterSet, data []byte) error {
 	return durable.Write(c.path(of.GetName()), 0o600, []byte(copyMagic), sum[:], rest)
 }
 
-func (c *copies) remove(name string) error {
-	return c.discard(c.path(name))
-}
-
 func (c *copies) discard(path string) error {
 	err := os.Remove(path)
 	if errors.Is(err, fs.ErrNotExist) {

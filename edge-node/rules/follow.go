@@ -3,6 +3,7 @@ package rules
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -117,7 +118,7 @@ func (s *Enforcer) drop(w *setState) {
 	}
 	s.met.forget(w.name)
 	if s.copies != nil {
-		if err := s.copies.remove(w.name); err != nil {
+		if err := s.copies.discard(s.copies.path(w.name)); err != nil {
 			s.log.Error("could not remove a copy of filter rules", "set", w.name, "err", err)
 		}
 	}
@@ -140,12 +141,7 @@ func (s *Enforcer) enforce() {
 }
 
 func (s *Enforcer) sorted() []*setState {
-	list := make([]*setState, 0, len(s.sets))
-	for _, w := range s.sets {
-		list = append(list, w)
-	}
-	slices.SortFunc(list, func(a, b *setState) int { return strings.Compare(a.name, b.name) })
-	return list
+	return slices.SortedFunc(maps.Values(s.sets), func(a, b *setState) int { return strings.Compare(a.name, b.name) })
 }
 
 // report sends the state of the sets to core if it has changed. During a load it waits

@@ -87,11 +87,11 @@ func newService(cfg HookConfig, log *slog.Logger) (service checkService, name st
 	if err != nil {
 		return nil, "", err
 	}
-	at, err := newHTTPService(cfg, u)
+	client, err := backend.NewClient("filter.hook", u, cfg.Secret, cfg.InFlight, `{"verdict":"pass"}`)
 	if err != nil {
 		return nil, "", err
 	}
-	return at, at.Name(), nil
+	return &httpService{client}, client.Name(), nil
 }
 
 func (h *Hook) measure(reg prometheus.Registerer) error {

@@ -2,7 +2,6 @@ package rules
 
 import (
 	"context"
-	"net/url"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -10,11 +9,6 @@ import (
 
 // An httpService is an external check at a URL.
 type httpService struct{ *backend.Client }
-
-func newHTTPService(cfg HookConfig, u *url.URL) (*httpService, error) {
-	c, err := backend.NewClient("filter.hook", u, cfg.Secret, cfg.InFlight, `{"verdict":"pass"}`)
-	return &httpService{c}, err
-}
 
 // A question is a CheckRequest as JSON. All fields are always there, because many
 // languages complain about those that are missing.

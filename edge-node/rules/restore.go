@@ -21,8 +21,7 @@ func (s *Enforcer) restore() {
 	for _, path := range files {
 		if err := s.restoreOne(path); err != nil {
 			reason := reasonCopy
-			var no *refusal
-			if errors.As(err, &no) {
+			if no, ok := errors.AsType[*refusal](err); ok {
 				reason = no.reason
 			}
 			s.met.refused.WithLabelValues(reason).Inc()
