@@ -4,8 +4,10 @@
 package coretest
 
 import (
+	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -36,9 +38,6 @@ type Core struct {
 	lagging  bool
 	edges    map[uint64]*rpc.Edge
 	bundles  map[string][]byte // by digest
-	filters  []*rpc.FilterSet
-	regions  []*rpc.Region
-	drill    *rpc.Drill
 	cut      []*rpc.Disconnect
 	reads    int
 	reading  func()
@@ -83,7 +82,7 @@ func New() *Core {
 	policy := &rpc.Policy{Pattern: "*", MessageBytes: 4096, UserRate: 1e6, UserBurst: 1e6, RosterLimit: 500}
 	return &Core{
 		changed: make(chan struct{}), rooms: map[string]*room{}, lanes: map[laneKey]*lane{}, reset: map[laneKey]uint64{}, edges: map[uint64]*rpc.Edge{},
-		moderations: map[string]*rpc.Moderation{},
+		moderations: map[string]*rpc.Moderation{}, bundles: map[string][]byte{},
 		state: &rpc.ControlState{
 			Cluster: "test", Version: 1, Level: rpc.Level,
 			Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1, 2}}},
@@ -95,11 +94,7 @@ func New() *Core {
 
 // Start serves on loopback. After Stop it uses the same address again.
 func (c *Core) Start() error {
-	address := c.address
-	if address == "" {
-		address = "127.0.0.1:0"
-	}
-	ln, err := net.Listen("tcp", address) //nolint:noctx // only used in tests
+	ln, err := net.Listen("tcp", cmp.Or(c.address, "127.0.0.1:0")) //nolint:noctx // only used in tests
 	if err != nil {
 		return fmt.Errorf("fake core: %w", err)
 	}
@@ -155,35 +150,34 @@ func (c *Core) change(f func()) {
 
 // Policy changes the policy of all rooms.
 func (c *Core) Policy(change func(*rpc.Policy)) {
-	c.change(func() {
-		policy := proto.CloneOf(c.policy)
-		change(policy)
-		c.policy = policy
+	c.editState(func(s *rpc.ControlState) {
+		c.policy = proto.CloneOf(c.policy)
+		change(c.policy)
 		c.edition++
-		c.restate(c.state.GetEdges(), &rpc.Policies{Version: c.state.GetPolicies().GetVersion() + 1, Policies: []*rpc.Policy{policy}})
+		s.Policies = &rpc.Policies{Version: s.GetPolicies().GetVersion() + 1, Policies: []*rpc.Policy{c.policy}}
 	})
 }
 
 // PolicyAhead changes the operators' policy, but not the one in the rooms' feeds. A real
 // core sends the latter later, together with other changes in the room.
 func (c *Core) PolicyAhead(change func(*rpc.Policy)) {
-	c.change(func() {
-		policy := proto.CloneOf(c.state.GetPolicies().GetPolicies()[0])
-		change(policy)
-		c.restate(c.state.GetEdges(), &rpc.Policies{Version: c.state.GetPolicies().GetVersion() + 1, Policies: []*rpc.Policy{policy}})
+	c.editState(func(s *rpc.ControlState) {
+		s.Policies.Version++
+		change(s.GetPolicies().GetPolicies()[0])
 	})
 }
 
-// restate replaces the cluster's state and sends it to the edges. Caller holds mu.
-func (c *Core) restate(edges []*rpc.Edge, policies *rpc.Policies) {
-	c.state = &rpc.ControlState{
-		Cluster: c.state.GetCluster(), Version: c.state.GetVersion() + 1, Placements: c.state.GetPlacements(),
-		Policies: policies, Edges: edges, Filters: c.filters, Regions: c.regions, Drill: c.drill,
-		Level: c.state.GetLevel(), Sanctions: c.state.GetSanctions(),
-	}
-	for _, a := range c.attach {
-		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.state}})
-	}
+// editState changes a copy of the cluster's state, and sends it to the edges. edit runs
+// with mu held.
+func (c *Core) editState(edit func(*rpc.ControlState)) {
+	c.change(func() {
+		c.state = proto.CloneOf(c.state)
+		c.state.Version++
+		edit(c.state)
+		for _, a := range c.attach {
+			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.state}})
+		}
+	})
 }
 
 // Refuse sets a function that decides about each publish before it is stored; with OK the
@@ -211,9 +205,7 @@ func (c *Core) Reset() {
 	for _, a := range c.attach {
 		for key, l := range c.lanes {
 			if key.edge == a.edge {
-				a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Reset_{Reset_: &rpc.LaneReset{
-					Shard: key.shard, Generation: l.generation, Code: uint32(protocol.NoLeader), RetryAfterMs: 20,
-				}}})
+				a.reset(key.shard, l.generation, protocol.NoLeader, 20)
 			}
 		}
 	}
@@ -232,9 +224,7 @@ func (c *Core) Forget() {
 	for _, a := range c.attach {
 		for _, shard := range c.state.GetPlacements()[0].GetShards() {
 			for g := range uint64(64) {
-				a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Reset_{Reset_: &rpc.LaneReset{
-					Shard: shard, Generation: g + 1, Code: uint32(protocol.LaneUnknown), RetryAfterMs: 10,
-				}}})
+				a.reset(shard, g+1, protocol.LaneUnknown, 10)
 			}
 		}
 	}
@@ -245,7 +235,7 @@ func (c *Core) Append(name string, texts ...string) (head uint64) {
 	c.change(func() {
 		r := c.room(name)
 		for _, text := range texts {
-			r.append(protocol.AppendBody(nil, "core", "", "", text, nil))
+			r.put(protocol.RecordMark{}, protocol.AppendBody(nil, "core", "", "", text, nil))
 		}
 		head = r.head
 	})
@@ -271,12 +261,8 @@ func (c *Core) Renew(name string) {
 
 // Texts returns the texts of a room's messages, oldest first.
 func (c *Core) Texts(name string) (texts []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r := c.rooms[name]; r != nil {
-		for _, record := range r.records {
-			texts = append(texts, textOf(record))
-		}
+	for _, m := range c.Messages(name) {
+		texts = append(texts, m.GetText())
 	}
 	return texts
 }
@@ -305,36 +291,25 @@ func (c *Core) Reads() (history, heads int) {
 func (c *Core) Faults() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return append([]string(nil), c.crossed...)
+	return slices.Clone(c.crossed)
 }
 
 // PutEdge adds an edge to the cluster's state, or replaces it.
 func (c *Core) PutEdge(e *rpc.Edge) {
-	c.change(func() {
-		edges := []*rpc.Edge{e}
-		for _, other := range c.state.GetEdges() {
-			if other.GetIncarnation() != e.GetIncarnation() {
-				edges = append(edges, other)
-			}
-		}
-		c.restate(edges, c.state.GetPolicies())
+	c.editState(func(s *rpc.ControlState) {
+		others := slices.DeleteFunc(s.GetEdges(), func(other *rpc.Edge) bool { return other.GetIncarnation() == e.GetIncarnation() })
+		s.Edges = append([]*rpc.Edge{e}, others...)
 	})
 }
 
 // PutDrill replaces the current drill.
 func (c *Core) PutDrill(d *rpc.Drill) {
-	c.change(func() {
-		c.drill = d
-		c.restate(c.state.GetEdges(), c.state.GetPolicies())
-	})
+	c.editState(func(s *rpc.ControlState) { s.Drill = d })
 }
 
 // PutRegions replaces the operators' settings for regions.
 func (c *Core) PutRegions(regions ...*rpc.Region) {
-	c.change(func() {
-		c.regions = regions
-		c.restate(c.state.GetEdges(), c.state.GetPolicies())
-	})
+	c.editState(func(s *rpc.ControlState) { s.Regions = regions })
 }
 
 // Edge returns the last hello of an edge.
@@ -359,14 +334,10 @@ func (c *Core) room(name string) *room {
 	r := c.rooms[name]
 	if r == nil {
 		c.epochs++
-		r = &room{epoch: 1000 + c.epochs, first: 1, keys: map[string]*rpc.Result{}, users: map[string]*rpc.UserPresence{}}
+		r = &room{epoch: 1000 + c.epochs, first: 1, keys: map[string]*rpc.Result{}, bodies: map[uint64]uint64{}, users: map[string]*rpc.UserPresence{}}
 		c.rooms[name] = r
 	}
 	return r
-}
-
-func (r *room) append(body []byte) uint64 {
-	return r.put(protocol.RecordMark{}, body)
 }
 
 // after returns the records after seq: at most limit, and not much more than size bytes.

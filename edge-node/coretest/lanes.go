@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // beat is the heartbeat interval. Tests that wait for missed heartbeats need it short,
@@ -30,6 +30,11 @@ func (a *attachment) send(m *rpc.AttachResponse) {
 	default:
 		panic("coretest: an edge does not read core's answers")
 	}
+}
+
+func (a *attachment) reset(shard uint32, generation uint64, code protocol.Code, waitMS uint64) {
+	reset := &rpc.LaneReset{Shard: shard, Generation: generation, Code: uint32(code), RetryAfterMs: waitMS}
+	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Reset_{Reset_: reset}})
 }
 
 // Attach implements rpc.CoreServer.
@@ -56,11 +61,7 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		for i, other := range c.attach {
-			if other == a {
-				c.attach = append(c.attach[:i:i], c.attach[i+1:]...)
-			}
-		}
+		c.attach = slices.DeleteFunc(c.attach, func(other *attachment) bool { return other == a })
 	}()
 	ended := make(chan error, 1)
 	go func() { ended <- c.read(a, stream.Recv) }()
@@ -119,9 +120,7 @@ func (c *Core) apply(a *attachment, p *rpc.Proposal) {
 	key := laneKey{a.edge, p.GetShard()}
 	if c.headless || c.reset[key] == p.GetGeneration() { // after a reset the rest of the generation is ignored
 		c.reset[key] = p.GetGeneration()
-		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Reset_{Reset_: &rpc.LaneReset{
-			Shard: p.GetShard(), Generation: p.GetGeneration(), Code: uint32(protocol.NoLeader), RetryAfterMs: 20,
-		}}})
+		a.reset(p.GetShard(), p.GetGeneration(), protocol.NoLeader, 20)
 		return
 	}
 	l := c.lanes[key]
@@ -238,9 +237,6 @@ func (c *Core) publish(l *lane, p *rpc.Publish, res *rpc.Result) {
 	res.Seq = r.put(protocol.RecordMark{Shadow: p.GetVerdict() == shadowVerdict}, p.GetBody())
 	res.TimeMs = 1
 	r.keys[key] = res
-	if r.bodies == nil {
-		r.bodies = make(map[uint64]uint64)
-	}
 	r.bodies[res.GetSeq()] = bodyHash(p)
 }
 
@@ -249,13 +245,4 @@ func bodyHash(p *rpc.Publish) uint64 {
 		return p.GetOrigin()
 	}
 	return protocol.BodyHash(p.GetBody())
-}
-
-func textOf(record []byte) string {
-	_, message, _, ok := protocol.NextRecord(record)
-	m := &wire.Message{}
-	if !ok || proto.Unmarshal(message, m) != nil {
-		return "(damaged)"
-	}
-	return m.GetText()
 }

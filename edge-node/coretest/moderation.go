@@ -116,20 +116,14 @@ func (c *Core) purge(m *rpc.Moderate, res *rpc.Result) {
 
 // Sanction replaces the sanctions for all rooms of a pattern.
 func (c *Core) Sanction(list ...*rpc.Sanction) {
-	c.change(func() {
-		c.state = proto.CloneOf(c.state)
-		c.state.Sanctions = &rpc.PatternSanctions{Version: c.state.GetSanctions().GetVersion() + 1, Sanctions: list}
-		c.restate(c.state.GetEdges(), c.state.GetPolicies())
+	c.editState(func(s *rpc.ControlState) {
+		s.Sanctions = &rpc.PatternSanctions{Version: s.GetSanctions().GetVersion() + 1, Sanctions: list}
 	})
 }
 
 // Level sets the level of the cluster.
 func (c *Core) Level(level uint32) {
-	c.change(func() {
-		c.state = proto.CloneOf(c.state)
-		c.state.Level = level
-		c.restate(c.state.GetEdges(), c.state.GetPolicies())
-	})
+	c.editState(func(s *rpc.ControlState) { s.Level = level })
 }
 
 // barred returns the code of the sanction that stops a user, or OK. Caller holds mu.

@@ -3,8 +3,8 @@ package coretest
 import (
 	"context"
 	"io"
+	"maps"
 	"slices"
-	"sort"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -183,10 +183,9 @@ func (c *Core) ListMembers(_ context.Context, req *rpc.MembersRequest) (*rpc.Mem
 		return &rpc.MembersResponse{Code: uint32(code)}, nil
 	}
 	page := &rpc.MembersResponse{Epoch: r.epoch, Total: uint64(r.sessions)}
-	for _, u := range r.users {
-		page.Users = append(page.Users, u)
+	for _, user := range slices.Sorted(maps.Keys(r.users)) {
+		page.Users = append(page.Users, r.users[user])
 	}
-	sort.Slice(page.Users, func(i, j int) bool { return page.Users[i].GetUser() < page.Users[j].GetUser() })
 	return page, nil
 }
 

@@ -2,6 +2,7 @@ package coretest
 
 import (
 	"crypto/sha256"
+	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -19,21 +20,13 @@ const chunkBytes = 1000
 // PutBundle stores a bundle and returns its digest.
 func (c *Core) PutBundle(data []byte) []byte {
 	sum := sha256.Sum256(data)
-	c.change(func() {
-		if c.bundles == nil {
-			c.bundles = map[string][]byte{}
-		}
-		c.bundles[string(sum[:])] = data
-	})
+	c.change(func() { c.bundles[string(sum[:])] = data })
 	return sum[:]
 }
 
 // PutFilters replaces the filter sets.
 func (c *Core) PutFilters(sets ...*rpc.FilterSet) {
-	c.change(func() {
-		c.filters = sets
-		c.restate(c.state.GetEdges(), c.state.GetPolicies())
-	})
+	c.editState(func(s *rpc.ControlState) { s.Filters = sets })
 }
 
 // FetchFilter implements rpc.CoreServer.
@@ -44,12 +37,10 @@ func (c *Core) FetchFilter(req *rpc.FetchFilterRequest, stream grpc.ServerStream
 	if !ok {
 		return status.Error(codes.NotFound, "no such bundle")
 	}
-	for len(data) > 0 {
-		n := min(chunkBytes, len(data))
-		if err := stream.Send(&rpc.FilterChunk{Data: data[:n]}); err != nil {
+	for chunk := range slices.Chunk(data, chunkBytes) {
+		if err := stream.Send(&rpc.FilterChunk{Data: chunk}); err != nil {
 			return err
 		}
-		data = data[n:]
 	}
 	return nil
 }
