@@ -59,14 +59,8 @@ func (p *pattern) key() string {
 
 // hasAccent says whether a word has a Latin letter with an accent, and no other letters
 // beyond ASCII.
-func hasAccent(word string) (has bool) {
-	for i := 0; i < len(word); i++ {
-		if word[i] >= utf8.RuneSelf {
-			has = true
-			break
-		}
-	}
-	if !has {
+func hasAccent(word string) bool {
+	if !strings.ContainsFunc(word, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return false
 	}
 	for _, r := range norm.NFD.String(word) {

@@ -171,7 +171,7 @@ func contradiction(a, b *Entry) string {
 		return "they have different marks at their ends (* and |)"
 	case a.Strict != b.Strict:
 		return "only one of them is strict"
-	case strings.Join(a.Categories, ",") != strings.Join(b.Categories, ","):
+	case !slices.Equal(a.Categories, b.Categories):
 		return "the categories differ"
 	case a.Language != b.Language:
 		return fmt.Sprintf("that line has language %q, this one %q", a.Language, b.Language)

@@ -8,23 +8,21 @@ import (
 // AppendList appends the canonical form of a list. ParseList reads the same entries back,
 // but with other line numbers. Comments are lost.
 func AppendList(dst []byte, l *List) []byte {
-	dst = append(dst, "%list "+ListVersion+"\n%name "...)
-	dst = append(dst, l.Name...)
-	dst = append(dst, '\n')
+	dst = append(dst, "%list "+ListVersion+"\n%name "+l.Name+"\n"...)
 	if l.Language != "" {
 		dst = append(append(append(dst, "%language "...), l.Language...), '\n')
 	}
 	if l.License != "" {
 		dst = append(append(append(dst, "%license "...), l.License...), '\n')
 	}
-	fallback := Entry{Severity: builtin.severity, Action: builtin.action, Language: l.Language}
+	base := Entry{Severity: builtin.severity, Action: builtin.action, Language: l.Language}
+	fallback := base
 	for i := range l.Entries {
 		e := &l.Entries[i]
 		// Write a %default line only if the next entry has the same options too.
 		if next := i + 1; next < len(l.Entries) && !e.Allow && !sameOptions(e, &fallback) &&
 			!l.Entries[next].Allow && sameOptions(e, &l.Entries[next]) {
 			fallback = *e
-			base := Entry{Severity: builtin.severity, Action: builtin.action, Language: l.Language}
 			dst = append(appendOptions(append(dst, "%default"...), ' ', e, &base), '\n')
 		}
 		dst = append(appendEntry(dst, e, &fallback), '\n')

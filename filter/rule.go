@@ -1,6 +1,9 @@
 package filter
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Action is what happens to a message with a match. Actions are in ascending order of
 // strength; if several apply, the strongest counts.
@@ -26,10 +29,8 @@ func (a Action) String() string {
 
 // ParseAction reads the name of an action.
 func ParseAction(name string) (Action, error) {
-	for i, n := range actions {
-		if n == name {
-			return Action(i), nil
-		}
+	if i := slices.Index(actions[:], name); i >= 0 {
+		return Action(i), nil
 	}
 	return Pass, fmt.Errorf("unknown action %.40q: use one of %v", name, actions)
 }

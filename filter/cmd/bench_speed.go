@@ -67,7 +67,7 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 	gc, heap := collection(seconds), live()
 	var hold any
 	var err error
-	c.BuildMS, err = c.quickest(engine, func() (err error) {
+	c.BuildMS, err = quickest(engine, func() (err error) {
 		if engine == benchReference {
 			var r *reference
 			if r, err = newReference(lower); err == nil {
@@ -93,7 +93,7 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 
 // quickest returns the shortest build time. It builds the engine for large lists several
 // times, and the others only once, because they are slow.
-func (c *contestant) quickest(engine string, once func() error) (ms float64, err error) {
+func quickest(engine string, once func() error) (ms float64, err error) {
 	const builds = 5
 	for i := range builds {
 		runtime.GC() // free the previous build, so that it does not slow this one
@@ -114,11 +114,9 @@ func (c *contestant) quickest(engine string, once func() error) (ms float64, err
 // lowered returns the words for the reference in lower case, and their total size in
 // bytes.
 func lowered(entries []filter.Entry) (words []string, size int) {
-	for i := range entries {
-		if !entries[i].Allow {
-			words = append(words, strings.ToLower(entries[i].Word))
-			size += len(entries[i].Word)
-		}
+	for _, w := range benchWordsOf(entries) {
+		words = append(words, strings.ToLower(w))
+		size += len(w)
 	}
 	return words, size
 }
@@ -163,9 +161,9 @@ func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float6
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			c.best = c.shorter(c.best, texts, c.pass)
+			c.best = shorter(c.best, texts, c.pass)
 			if c.filter != nil {
-				c.judge = c.shorter(c.judge, texts, c.judgeAll)
+				c.judge = shorter(c.judge, texts, c.judgeAll)
 			}
 		}
 	}
@@ -179,7 +177,7 @@ func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float6
 
 // shorter returns the shortest of the previous best (0: none) and two passes. The first
 // pass also loads the engine's tables into the processor's caches.
-func (c *contestant) shorter(best time.Duration, texts [][]byte, pass func([][]byte)) time.Duration {
+func shorter(best time.Duration, texts [][]byte, pass func([][]byte)) time.Duration {
 	for range 2 {
 		start := startWatch()
 		pass(texts)

@@ -180,8 +180,8 @@ func BenchmarkFoldedAgainstReference(b *testing.B) {
 			texts := corpus.Messages(benchMessages, benchSeed, benchWordsOf(entries), benchDirty)
 			folded, plain := build(benchFolded, entries, 0), build(benchReference, entries, 0)
 			for b.Loop() {
-				folded.best = folded.shorter(folded.best, texts, folded.pass)
-				plain.best = plain.shorter(plain.best, texts, plain.pass)
+				folded.best = shorter(folded.best, texts, folded.pass)
+				plain.best = shorter(plain.best, texts, plain.pass)
 			}
 			b.ReportMetric(float64(plain.best)/float64(folded.best), "×")
 			b.ReportMetric(float64(folded.best.Nanoseconds())/benchMessages, "ns/message")

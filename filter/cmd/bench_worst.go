@@ -26,13 +26,8 @@ var families = []family{
 	{"listed words without their last letter", func(dst []byte, w string) []byte { return append(dst, beginning(w)...) }},
 	{"the same, three times each", func(dst []byte, w string) []byte { return append(dst, strings.Repeat(beginning(w), 3)...) }},
 	{"three letters of listed words", func(dst []byte, w string) []byte {
-		for i, r := range []rune(w) {
-			if i == 3 {
-				break
-			}
-			dst = utf8.AppendRune(dst, r)
-		}
-		return dst
+		letters := []rune(w)
+		return append(dst, string(letters[:min(3, len(letters))])...)
 	}},
 	{"listed words with symbols inserted", func(dst []byte, w string) []byte {
 		for _, r := range beginning(w) {
@@ -96,7 +91,7 @@ func worstCases(ctx context.Context, f *filter.Filter, words []string, clean [][
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			c.best = c.shorter(c.best, texts[i], c.pass)
+			c.best = shorter(c.best, texts[i], c.pass)
 		}
 	}
 	perByte := func(i int) float64 {

@@ -10,13 +10,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-type removeOptions struct {
-	operator.Options `yaml:",inline"`
-}
-
 // remove implements "barrage filter remove": it removes a set from all regions.
 func remove(ctx context.Context, s streams, args []string) error {
-	o := removeOptions{operator.Defaults()}
+	o := operator.Defaults()
 	rest, err := ops.Arguments("filter remove [flags] NAME", &o, args, 1, 1)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/barrage-im/barrage/filter"
@@ -142,6 +143,6 @@ func (v textView) write(s streams) error {
 	if v.Masked != "" {
 		fmt.Fprintf(&b, "        masked: %s\n", asWritten(v.Masked))
 	}
-	_, err := s.out.Write([]byte(b.String()))
+	_, err := io.WriteString(s.out, b.String())
 	return err
 }

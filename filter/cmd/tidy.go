@@ -1,8 +1,8 @@
 package cmd
 
 import (
-	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"unicode"
@@ -19,7 +19,7 @@ import (
 // edges never have to guess.
 func tidy(data []byte) (source []byte, notes []string, err error) {
 	if advice := textfile.Foreign(data); advice != "" {
-		return nil, nil, fmt.Errorf("%s", advice)
+		return nil, nil, errors.New(advice)
 	}
 	text, encoding, err := textfile.Decode(data)
 	if err != nil {
@@ -218,7 +218,7 @@ const plainEnds = separators + `"'“”„‘’«»` + "`()[]{}:"
 
 // loose returns a word without such characters at its ends, or "" if it has none.
 func loose(word string) string {
-	if inner := strings.Trim(word, plainEnds); inner != word && bytes.IndexFunc([]byte(inner), unicode.IsLetter) >= 0 {
+	if inner := strings.Trim(word, plainEnds); inner != word && strings.ContainsFunc(inner, unicode.IsLetter) {
 		return inner
 	}
 	return ""

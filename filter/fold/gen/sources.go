@@ -29,12 +29,11 @@ type sources struct {
 
 // char is a line of UnicodeData.txt.
 type char struct {
-	name    string
-	gc      string // general category
-	compat  bool   // it is a compatibility decomposition
-	decomp  []rune
-	digit   int // its value as a digit; -1: it is not a digit
-	numeric string
+	name   string
+	gc     string // general category
+	compat bool   // it is a compatibility decomposition
+	decomp []rune
+	digit  int // its value as a digit; -1: it is not a digit
 }
 
 func readSources(dir string) (*sources, error) {
@@ -135,16 +134,15 @@ func (s *sources) unicodeData() func(string) error {
 		if err != nil {
 			return err
 		}
-		c := &char{name: f[1], gc: f[2], digit: -1, numeric: f[8]}
-		d, compat := f[5], false
+		c := &char{name: f[1], gc: f[2], digit: -1}
+		d := f[5]
 		if strings.HasPrefix(d, "<") {
 			_, d, _ = strings.Cut(d, ">")
-			compat = true
+			c.compat = true
 		}
 		if c.decomp, err = hexes(d); err != nil {
 			return err
 		}
-		c.compat = compat
 		if f[7] != "" {
 			if c.digit, err = strconv.Atoi(f[7]); err != nil {
 				return err

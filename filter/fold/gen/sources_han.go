@@ -11,16 +11,7 @@ func firstChoice(_ rune, to []string) (string, bool) { return to[0], true }
 // onlyChoice returns the counterpart if there is exactly one and it is not the
 // character itself.
 func onlyChoice(from rune, to []string) (string, bool) {
-	var other []string
-	for _, t := range to {
-		if t != string(from) {
-			other = append(other, t)
-		}
-	}
-	if len(other) != 1 || len(other) != len(to) {
-		return "", false
-	}
-	return other[0], true
+	return to[0], len(to) == 1 && to[0] != string(from)
 }
 
 // openCC parses a dictionary of OpenCC. A line has a character, a tab and the
