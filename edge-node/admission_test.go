@@ -7,8 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +17,6 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // gated starts an edge that asks a service who may enter. The service gets "connect USER"
@@ -41,20 +38,13 @@ func gated(t *testing.T, mode string, service func(question string) string, chan
 		_, _ = io.WriteString(w, service(strings.TrimSpace(fmt.Sprint(q.Type, " ", q.User, " ", q.Room))))
 	}))
 	t.Cleanup(server.Close)
-	path := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(path, []byte(secret), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := tempFile(t, []byte(secret))
 	core, reg := startCore(t), prometheus.NewRegistry()
 	e := startEdgeWith(t, core, reg, append([]func(*Config){func(c *Config) {
 		c.Admission.Address, c.Admission.Secret, c.Admission.Deadline = server.URL, path, 5*time.Second
 	}}, change...)...)
 	setPolicy(t, core, e, func(p *rpc.Policy) { p.Admission = mode })
 	return reg, e
-}
-
-func connecting(user string) *wire.ClientFrame {
-	return &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: "anonymous:" + user}}}
 }
 
 func TestABackEndDecidesWhoEnters(t *testing.T) {
@@ -72,7 +62,7 @@ func TestABackEndDecidesWhoEnters(t *testing.T) {
 		return `{"allow":true}`
 	})
 	eve := dial(t, e, "tcp")
-	eve.send(connecting("eve"))
+	eve.send(connect("anonymous:eve"))
 	if c := eve.closed(); protocol.Code(c.GetCode()) != protocol.CloseUnauthenticated || c.GetMessage() != "buy a ticket first" || c.GetReconnect() != nil {
 		t.Errorf("eve: %v", c)
 	}
@@ -106,7 +96,7 @@ func TestABackEndThatDoesNotSayWhoEnters(t *testing.T) {
 	t.Run("closed to connections", func(t *testing.T) {
 		_, e := gated(t, "", answers("no"))
 		ann := dial(t, e, "tcp")
-		ann.send(connecting("ann"))
+		ann.send(connect("anonymous:ann"))
 		if c := ann.closed(); protocol.Code(c.GetCode()) != protocol.CloseOverloaded || c.GetReconnect() == nil {
 			t.Errorf("connect: %v", c)
 		}

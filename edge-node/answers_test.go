@@ -46,9 +46,7 @@ func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
 	if got := core.Texts("lobby"); !slices.Equal(got, []string{"first", "second", "third"}) {
 		t.Errorf("the room has %q", got)
 	}
-	if faults := core.Faults(); len(faults) > 0 {
-		t.Errorf("core reports violations: %q", faults)
-	}
+	faults(t, core)
 }
 
 func TestARetryFindsOutWhatHappened(t *testing.T) {
@@ -84,9 +82,7 @@ func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
 	began := time.Now()
 	for range 4 {
 		c := enter(t, e, "tcp", "ann")
-		j := &wire.Join{Room: "lobby"}
-		since(epoch, 10)(j)
-		all, joins = append(all, c), append(joins, c.send(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: j}}))
+		all, joins = append(all, c), append(joins, c.send(joining("lobby", since(epoch, 10))))
 	}
 	for i, c := range all {
 		refused(t, c.reply(joins[i]), protocol.Unavailable)

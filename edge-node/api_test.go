@@ -17,7 +17,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // A backend is an application's server, with a token.
@@ -295,7 +294,7 @@ func TestTokensOfBackEndsOpenNoConnections(t *testing.T) {
 	}
 	c := dial(t, b.edge, "tcp")
 	c.call(connect(sign("ann", time.Hour, token.Grant{Pattern: "*", Role: protocol.RoleMember})))
-	refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: b.token}}}), protocol.TokenInvalid)
+	refused(t, c.call(refresh(b.token)), protocol.TokenInvalid)
 }
 
 // Messages of a back end wait for the external check like others, in their order.

@@ -12,7 +12,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // startDated is startAPI with a function that makes tokens of a certain age.
@@ -26,16 +25,6 @@ func startDated(t *testing.T, core *coretest.Core) (b *backend, aged func(user s
 	}
 }
 
-// ended fails unless the connection ends so that its client gets a new token.
-func ended(t *testing.T, c *peer) *wire.Close {
-	t.Helper()
-	end := c.closed()
-	if protocol.Code(end.GetCode()) != protocol.CloseTokenExpired {
-		t.Errorf("the connection ended with %v, want token_expired", end)
-	}
-	return end
-}
-
 func TestRevokedTokensAreRefused(t *testing.T) {
 	b, aged := startDated(t, startCore(t))
 	old := aged("bob", time.Minute)
@@ -45,12 +34,12 @@ func TestRevokedTokensAreRefused(t *testing.T) {
 	if a := b.post("/v1/users/bob/disconnect", `{"revoke":true,"reason":"stolen"}`); a.status != 200 || a.body["revoked"] != true {
 		t.Fatalf("revoke: %v", a)
 	}
-	if end := ended(t, bob); end.GetMessage() != "stolen" {
+	if end := bob.closedWith(protocol.CloseTokenExpired); end.GetMessage() != "stolen" {
 		t.Errorf("bob was told %v", end)
 	}
 	c := dial(t, b.edge, "ws-json")
 	c.send(connect(old))
-	ended(t, c)
+	c.closedWith(protocol.CloseTokenExpired)
 	if r := events(t, b.edge, "/v1/rooms/lobby/events?token="+old); r.status != http.StatusUnauthorized {
 		t.Errorf("as events: status %d", r.status)
 	}
@@ -60,11 +49,8 @@ func TestRevokedTokensAreRefused(t *testing.T) {
 	if f := back.call(connect(fresh)); f.GetConnected() == nil {
 		t.Fatalf("with a new token: %v", f)
 	}
-	refresh := func(raw string) *wire.ServerFrame {
-		return back.call(&wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: raw}}})
-	}
-	refused(t, refresh(old), protocol.TokenInvalid)
-	if f := refresh(fresh); f.GetRefreshed() == nil {
+	refused(t, back.call(refresh(old)), protocol.TokenInvalid)
+	if f := back.call(refresh(fresh)); f.GetRefreshed() == nil {
 		t.Errorf("refresh with a new token: %v", f)
 	}
 	if f := ann.call(publish("lobby", "k", "still here")); f.GetPublished() == nil {
@@ -95,12 +81,10 @@ func TestAnEdgeThatWasAwayLearnsOfRevocations(t *testing.T) {
 	made, until := now.Add(-2*rpc.DisconnectFor).UnixMilli(), now.Add(time.Hour).UnixMilli()
 	core.Cut(&rpc.Disconnect{User: "ann", MadeMs: made, UntilMs: until})
 	core.Cut(&rpc.Disconnect{User: "bob", MadeMs: made, UntilMs: until, BeforeMs: made})
-	if err := core.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended(t, old)
+	serveCore(t, core)
+	old.closedWith(protocol.CloseTokenExpired)
 	for _, c := range []*peer{back, ann} {
-		if f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}); f.GetPong() == nil {
+		if f := c.call(ping()); f.GetPong() == nil {
 			t.Errorf("a connection that should stay has received %v", f)
 		}
 	}

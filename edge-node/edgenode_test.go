@@ -3,12 +3,14 @@ package edgenode
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -120,7 +122,7 @@ func TestResumeAheadAsksForTheTrueHead(t *testing.T) {
 	c := enter(t, e, "tcp", "ahead")
 	epoch := c.join("lobby").GetEpoch()
 	other := enter(t, e, "tcp", "liar")
-	f := other.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby", Epoch: epoch, Since: ptr(uint64(99))}}})
+	f := other.call(joining("lobby", since(epoch, 99)))
 	if err := f.GetError(); protocol.Code(err.GetCode()) != protocol.Future || err.GetHead() != 3 {
 		t.Fatalf("join beyond the head: %v", f)
 	}
@@ -167,7 +169,7 @@ func TestSlowReaderIsBroughtOnWithoutGapAndSlowsNobody(t *testing.T) {
 	long := strings.Repeat("x", 4000)
 	head := uint64(0)
 	for range 50 { // 10 MB in total, which is more than any socket buffer
-		head = core.Append("lobby", many(long, 50)...)
+		head = core.Append("lobby", slices.Repeat([]string{long}, 50)...)
 		fast.expect("lobby", 1, head)
 	}
 	slow.goOn()
@@ -186,7 +188,7 @@ func TestStuckReaderIsClosed(t *testing.T) {
 	stuck.pause()
 	long := strings.Repeat("x", 4000)
 	promptly(t, "the stuck reader is disconnected", func() bool {
-		core.Append("lobby", many(long, 200)...)
+		core.Append("lobby", slices.Repeat([]string{long}, 200)...)
 		return e.Sessions() == 0
 	})
 	stuck.goOn()
@@ -207,22 +209,19 @@ func TestTooFarBehindIsAGap(t *testing.T) {
 
 func TestOrderHoldsBackWhatFollowsARefusal(t *testing.T) {
 	core := startCore(t)
-	refusing := true
 	core.Refuse(func(p *rpc.Publish) protocol.Code {
-		if refusing && p.GetKey() == "k3" {
+		if p.GetKey() == "k3" {
 			return protocol.RateLimited
 		}
 		return protocol.OK
 	})
 	c := enter(t, startEdge(t, core), "tcp", "ann")
-	ordered := func(n int) *wire.ClientFrame {
-		f := publish("lobby", fmt.Sprint("k", n), fmt.Sprint("m", n))
-		f.GetPublish().Order = uint64(n)
-		return f
+	numbered := func(n int) *wire.ClientFrame {
+		return ordered("lobby", fmt.Sprint("k", n), fmt.Sprint("m", n), uint64(n))
 	}
 	var ids []uint64
 	for n := 1; n <= 6; n++ {
-		ids = append(ids, c.send(ordered(n)))
+		ids = append(ids, c.send(numbered(n)))
 	}
 	for i, id := range ids {
 		f := c.reply(id)
@@ -235,12 +234,12 @@ func TestOrderHoldsBackWhatFollowsARefusal(t *testing.T) {
 	}
 	core.Refuse(nil)
 	for n := 3; n <= 6; n++ {
-		await.True(t, fmt.Sprint("publish ", n, " is accepted"), func() bool { return c.call(ordered(n)).GetPublished() != nil })
+		await.True(t, fmt.Sprint("publish ", n, " is accepted"), func() bool { return c.call(numbered(n)).GetPublished() != nil })
 	}
 	if got := strings.Join(core.Texts("lobby"), " "); got != "m1 m2 m3 m4 m5 m6" {
 		t.Errorf("log: %s", got)
 	}
-	if f := c.call(ordered(9)); protocol.Code(f.GetError().GetCode()) != protocol.OutOfOrder {
+	if f := c.call(numbered(9)); code(f) != protocol.OutOfOrder {
 		t.Errorf("publish with a skipped order number: %v", f)
 	}
 	faults(t, core)
@@ -248,14 +247,10 @@ func TestOrderHoldsBackWhatFollowsARefusal(t *testing.T) {
 
 func TestRefusalForGoodUsesItsOrderUp(t *testing.T) {
 	c := enter(t, startEdge(t, startCore(t)), "tcp", "ann")
-	f := publish("lobby", "k1", strings.Repeat("x", 5000))
-	f.GetPublish().Order = 1
-	if r := c.call(f); protocol.Code(r.GetError().GetCode()) != protocol.TooLarge {
+	if r := c.call(ordered("lobby", "k1", strings.Repeat("x", 5000), 1)); code(r) != protocol.TooLarge {
 		t.Fatalf("got %v", r)
 	}
-	f = publish("lobby", "k2", "short")
-	f.GetPublish().Order = 2
-	if r := c.call(f); r.GetPublished() == nil {
+	if r := c.call(ordered("lobby", "k2", "short", 2)); r.GetPublished() == nil {
 		t.Fatalf("got %v", r)
 	}
 }
@@ -294,7 +289,7 @@ func TestLostLeaseRestatesMembers(t *testing.T) {
 	core.Forget()
 	promptly(t, "three members again", func() bool { n, _ := core.Members("lobby"); return n == 3 })
 	c := enter(t, e, "tcp", "reader")
-	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby"}}})
+	f := c.call(listing("lobby"))
 	if m := f.GetMembers(); len(m.GetMembers()) != 3 || m.GetMembers()[0].GetUser() != "user-0" {
 		t.Errorf("members %v", f)
 	}
@@ -320,9 +315,7 @@ func TestCoreGoesAndComesBack(t *testing.T) {
 		t.Fatalf("joined without core: %v", j)
 	}
 	core.Append("lobby", "meanwhile")
-	if err := core.Start(); err != nil {
-		t.Fatal(err)
-	}
+	serveCore(t, core)
 	c.expect("lobby", 1, 2)
 	await.True(t, "publishes are accepted again", func() bool { return c.call(publish("lobby", "k1", "during")).GetPublished() != nil })
 	back.expect("lobby", 1, 3)
@@ -371,34 +364,24 @@ func TestLeaveEndsDelivery(t *testing.T) {
 	stays, leaves := enter(t, e, "tcp", "stays"), enter(t, e, "tcp", "leaves")
 	stays.join("lobby")
 	leaves.join("lobby")
-	if f := leaves.call(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "lobby"}}}); f.GetLeft() == nil {
+	if f := leaves.call(leaving("lobby")); f.GetLeft() == nil {
 		t.Fatalf("leave: %v", f)
 	}
 	core.Append("lobby", "after")
 	stays.expect("lobby", 1, 1)
-	leaves.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
+	leaves.call(ping())
 	if seqs, _, _ := leaves.log("lobby"); len(seqs) > 0 {
 		t.Errorf("received messages %v after leaving", seqs)
 	}
 	promptly(t, "core knows that one member has left", func() bool { n, _ := core.Members("lobby"); return n == 1 })
 }
 
-func faults(t *testing.T, core interface{ Faults() []string }) {
+func faults(t *testing.T, core *coretest.Core) {
 	t.Helper()
 	if f := core.Faults(); len(f) > 0 {
 		t.Errorf("the edge violated the lane protocol: %v", f)
 	}
 }
-
-func many(text string, n int) []string {
-	list := make([]string, n)
-	for i := range list {
-		list[i] = text
-	}
-	return list
-}
-
-func ptr[T any](v T) *T { return &v }
 
 func TestTheAPINeedsTLSOnPublicAddresses(t *testing.T) {
 	for address, good := range map[string]bool{

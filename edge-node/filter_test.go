@@ -4,8 +4,6 @@ import (
 	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -30,10 +28,7 @@ func startWithRules(t *testing.T, core *coretest.Core, change ...func(*Config)) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "filter.pub")
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := tempFile(t, text)
 	e := startEdge(t, core, append([]func(*Config){func(c *Config) { c.Filter.Keys = []string{path} }}, change...)...)
 	var entries []filter.Entry
 	for a := filter.Flag; a <= filter.Block; a++ {
@@ -73,14 +68,6 @@ func setPolicy(t *testing.T, core *coretest.Core, e *Edge, change func(*rpc.Poli
 	core.Policy(change)
 	await.True(t, "the edge has received the policy", func() bool { return e.core.State().GetPolicies().GetVersion() != before })
 }
-
-func ordered(room, key, text string, n uint64) *wire.ClientFrame {
-	f := publish(room, key, text)
-	f.GetPublish().Order = n
-	return f
-}
-
-func code(f *wire.ServerFrame) protocol.Code { return protocol.Code(f.GetError().GetCode()) }
 
 // item returns the n-th message of a feed. It waits until the message is there.
 func item(t *testing.T, core *coretest.Core, feed string, n int) (m *wire.Message, data map[string]any) {

@@ -29,7 +29,7 @@ func TestAGuestWhoComesBackIsTheSameUser(t *testing.T) {
 		if f := c.call(publish("lobby", format, "once")); f.GetPublished() == nil {
 			t.Fatalf("%s: %v", format, f)
 		}
-		if f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: token}}}); f.GetRefreshed() == nil {
+		if f := c.call(refresh(token)); f.GetRefreshed() == nil {
 			t.Errorf("%s: refresh: %v", format, f)
 		}
 		_ = c.conn.Close()
@@ -62,9 +62,7 @@ func TestAResumeIsNoToken(t *testing.T) {
 	f := connect("")
 	f.GetConnect().Resume = "x/guest-12345678"
 	other.send(f)
-	if got := other.closed(); protocol.Code(got.GetCode()) != protocol.CloseUnauthenticated {
-		t.Errorf("closed with %v", got)
-	}
+	other.closedWith(protocol.CloseUnauthenticated)
 }
 
 // The Go SDK sends the resume value that it was given.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
@@ -77,11 +78,9 @@ func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 			}
 		}
 		m.expect(room(n), 1, uint64(len(texts)))
-		m.mu.Lock()
-		if slices.ContainsFunc(m.frames, func(f *wire.ServerFrame) bool { return f.GetPresence() != nil || f.GetReconnect() != nil }) {
+		if len(m.received(func(f *wire.ServerFrame) bool { return f.GetPresence() != nil || f.GetReconnect() != nil })) > 0 {
 			t.Errorf("a member of %s was told that members have joined or left, or to reconnect", room(n))
 		}
-		m.mu.Unlock()
 	}
 	if now, _ := core.Members(room(0)); now != joined {
 		t.Errorf("%d members, want %d", now, joined)
@@ -123,9 +122,7 @@ func TestALostCoreNodeIsTriedLast(t *testing.T) {
 	gone["second:1"], tried = true, nil
 	mu.Unlock()
 	core.Stop()
-	if err := core.Start(); err != nil {
-		t.Fatal(err)
-	}
+	serveCore(t, core)
 	promptly(t, "the edge tries the third node", func() bool { mu.Lock(); defer mu.Unlock(); return slices.Contains(tried, "third:1") })
 	await.True(t, "the edge is connected again", func() bool { return e.Ready() == nil })
 	mu.Lock()
@@ -157,7 +154,7 @@ func steady(ctx context.Context, e *Edge, name string, next func(uint64) *wire.C
 		return err
 	}
 	defer conn.Close()
-	f := &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: "anonymous:" + name}}}
+	f := connect("anonymous:" + name)
 	for id := uint64(1); ; id++ {
 		f.Id = id
 		if err := conn.WriteFrames(protocol.AppendClient(nil, protocol.Proto, f)); err != nil {
@@ -186,17 +183,23 @@ func steady(ctx context.Context, e *Edge, name string, next func(uint64) *wire.C
 
 func count(t *testing.T, reg *prometheus.Registry, name string) float64 {
 	t.Helper()
+	return metric(t, reg, name).GetCounter().GetValue()
+}
+
+// metric returns the first series of a metric.
+func metric(t *testing.T, reg *prometheus.Registry, name string) *dto.Metric {
+	t.Helper()
 	families, err := reg.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range families {
 		if f.GetName() == name {
-			return f.GetMetric()[0].GetCounter().GetValue()
+			return f.GetMetric()[0]
 		}
 	}
 	t.Fatalf("there is no metric %s", name)
-	return 0
+	return nil
 }
 
 func TestCoreAddresses(t *testing.T) {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/protocol"
@@ -26,11 +28,17 @@ const patience = 10 * time.Second
 func startCore(t testing.TB) *coretest.Core {
 	t.Helper()
 	core := coretest.New()
+	serveCore(t, core)
+	t.Cleanup(core.Stop)
+	return core
+}
+
+// serveCore starts a core that is new, or was stopped.
+func serveCore(t testing.TB, core *coretest.Core) {
+	t.Helper()
 	if err := core.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(core.Stop)
-	return core
 }
 
 // startEdge runs an edge for anonymous users on loopback.
@@ -60,6 +68,24 @@ func startEdgeWith(t testing.TB, core *coretest.Core, reg *prometheus.Registry, 
 	t.Cleanup(e.Close)
 	await.True(t, "edge connects to core", func() bool { return e.Ready() == nil })
 	return e
+}
+
+// endpoints returns the URLs of an edge that have one of these schemes.
+func endpoints(e *Edge, schemes ...string) []string {
+	return slices.DeleteFunc(slices.Clone(e.Endpoints()), func(url string) bool {
+		scheme, _, _ := strings.Cut(url, ":")
+		return !slices.Contains(schemes, scheme)
+	})
+}
+
+// tempFile writes a file that is deleted at the end of the test, and returns its path.
+func tempFile(t testing.TB, content []byte) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // promptly is await.True for events that a slower timer, such as a lease or a default
@@ -96,11 +122,16 @@ var formats = map[string]struct {
 func dial(t testing.TB, e *Edge, format string) *peer {
 	t.Helper()
 	f := formats[format]
+	return dialURL(t, e.Endpoints()[f.url], transport.DialOptions{Encoding: f.enc})
+}
+
+func dialURL(t testing.TB, url string, o transport.DialOptions) *peer {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	conn, err := transport.Dial(ctx, e.Endpoints()[f.url], transport.DialOptions{Encoding: f.enc})
+	conn, err := transport.Dial(ctx, url, o)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s: %v", url, err)
 	}
 	c := &peer{t: t, conn: conn, came: make(chan struct{}), resume: make(chan struct{})}
 	go c.read()
@@ -112,7 +143,7 @@ func dial(t testing.TB, e *Edge, format string) *peer {
 func enter(t testing.TB, e *Edge, format, name string) *peer {
 	t.Helper()
 	c := dial(t, e, format)
-	if c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: "anonymous:" + name}}}).GetConnected() == nil {
+	if c.call(connect("anonymous:"+name)).GetConnected() == nil {
 		t.Fatal("the edge did not accept the connection")
 	}
 	return c
@@ -225,45 +256,47 @@ func (c *peer) wait(what string, match func(*wire.ServerFrame) bool) *wire.Serve
 // closed waits until the connection has ended, and returns its close frame.
 func (c *peer) closed() *wire.Close {
 	c.t.Helper()
+	var err error
 	promptly(c.t, "connection ends", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.err != nil
+		err = c.err
+		return err != nil
 	})
 	_ = c.conn.Close()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, f := range c.frames {
-		if f.GetClose() != nil {
-			return f.GetClose()
-		}
+	if list := c.received(func(f *wire.ServerFrame) bool { return f.GetClose() != nil }); len(list) > 0 {
+		return list[0].GetClose()
 	}
-	var e *protocol.Error
-	if errors.As(c.err, &e) {
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		return &wire.Close{Code: uint32(e.Code)}
 	}
 	return &wire.Close{}
 }
 
+// closedWith is closed, and fails unless the connection has ended with this code.
+func (c *peer) closedWith(want protocol.Code) *wire.Close {
+	c.t.Helper()
+	got := c.closed()
+	if protocol.Code(got.GetCode()) != want {
+		c.t.Errorf("closed with %v, want %v", got, want)
+	}
+	return got
+}
+
+// received returns the frames so far that match.
+func (c *peer) received(match func(*wire.ServerFrame) bool) []*wire.ServerFrame {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(c.frames), func(f *wire.ServerFrame) bool { return !match(f) })
+}
+
 func (c *peer) join(room string, change ...func(*wire.Join)) *wire.Joined {
 	c.t.Helper()
-	j := &wire.Join{Room: room}
-	for _, f := range change {
-		f(j)
-	}
-	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: j}})
+	f := c.call(joining(room, change...))
 	if f.GetJoined() == nil {
 		c.t.Fatalf("join %s: %v", room, f)
 	}
 	return f.GetJoined()
-}
-
-func since(epoch string, seq uint64) func(*wire.Join) {
-	return func(j *wire.Join) { j.Epoch, j.Since = epoch, proto.Uint64(seq) }
-}
-
-func publish(room, key, text string) *wire.ClientFrame {
-	return &wire.ClientFrame{Command: &wire.ClientFrame_Publish{Publish: &wire.Publish{Room: room, Key: key, Text: text}}}
 }
 
 // log returns the messages of a room that the client has received since its join, and the

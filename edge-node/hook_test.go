@@ -365,15 +365,7 @@ func TestAnUnreliableHookKeepsPublishersInOrder(t *testing.T) {
 		publishing.Go(func() { publishSteadily(t, c, name, each, time.Millisecond) })
 	}
 	publishing.Wait()
-	next := map[string]int{}
-	for _, text := range core.Texts("lobby") {
-		name, _, _ := strings.Cut(text, " ")
-		if want := fmt.Sprint(name, " ", next[name]); text != want {
-			t.Fatalf("the log has %q, want %q", text, want)
-		}
-		next[name]++
-	}
-	for name, n := range next {
+	for name, n := range inOrder(t, core.Texts("lobby")) {
 		if n != each {
 			t.Errorf("%s: %d messages of %d", name, n, each)
 		}

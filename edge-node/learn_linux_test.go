@@ -170,17 +170,6 @@ func edgeBehind(t *testing.T, n *nat, change func(*Config)) (e *Edge, raw string
 	return e, sign("ann", time.Hour)
 }
 
-func endpoints(e *Edge, schemes ...string) (urls []string) {
-	for _, u := range e.Endpoints() {
-		for _, s := range schemes {
-			if strings.HasPrefix(u, s+":") {
-				urls = append(urls, u)
-			}
-		}
-	}
-	return urls
-}
-
 // Four kinds of NAT drop a connection after a silence of 8 s. Silent clients behind them
 // must find out how long they may be silent.
 func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -44,10 +43,7 @@ func issuer(t testing.TB) (sign func(user string, made *jwt.NumericDate, life ti
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "key.pem")
-	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := tempFile(t, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 	sign = func(user string, made *jwt.NumericDate, life time.Duration, grants ...token.Grant) string {
 		raw, err := token.Sign(token.Claims{
 			RegisteredClaims: jwt.RegisteredClaims{Subject: user, IssuedAt: made, ExpiresAt: jwt.NewNumericDate(time.Now().Add(life))},
@@ -61,17 +57,6 @@ func issuer(t testing.TB) (sign func(user string, made *jwt.NumericDate, life ti
 	return sign, func(c *Config) { c.Anonymous, c.Auth.Keys, c.Auth.Leeway = false, []string{"EdDSA:" + path}, 0 }
 }
 
-func connect(raw string) *wire.ClientFrame {
-	return &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: raw}}}
-}
-
-func refused(t *testing.T, f *wire.ServerFrame, want protocol.Code) {
-	t.Helper()
-	if got := protocol.Code(f.GetError().GetCode()); got != want {
-		t.Errorf("got %v, want %v", f, want)
-	}
-}
-
 func TestClaimsAndPolicyDecideWhatIsAllowed(t *testing.T) {
 	core := startCore(t)
 	sign, trust := signer(t)
@@ -80,8 +65,8 @@ func TestClaimsAndPolicyDecideWhatIsAllowed(t *testing.T) {
 	c.call(connect(sign("ann", time.Hour, token.Grant{Pattern: "open-*", Verbs: []string{token.Join}})))
 	c.join("open-1")
 	refused(t, c.call(publish("open-1", "k", "text")), protocol.Forbidden)
-	refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "closed"}}}), protocol.Forbidden)
-	refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: "open-1"}}}), protocol.Forbidden)
+	refused(t, c.call(joining("closed")), protocol.Forbidden)
+	refused(t, c.call(reading("open-1")), protocol.Forbidden)
 
 	core.Policy(func(p *rpc.Policy) { p.Verbs = []string{token.Publish} })
 	d := dial(t, startEdge(t, core, trust, func(c *Config) { c.Name = "edge-2" }), "tcp")
@@ -124,16 +109,16 @@ func TestTokenEndsUnlessRefreshed(t *testing.T) {
 			t.Fatalf("connect: %v", f)
 		}
 	}
-	f := kept.call(&wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: sign("ann", time.Hour)}}})
+	f := kept.call(refresh(sign("ann", time.Hour)))
 	if f.GetRefreshed() == nil {
 		t.Fatalf("refresh: %v", f)
 	}
-	refused(t, kept.call(&wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: sign("ben", time.Hour)}}}), protocol.TokenInvalid)
+	refused(t, kept.call(refresh(sign("ben", time.Hour))), protocol.TokenInvalid)
 	got := lost.closed()
 	if protocol.Code(got.GetCode()) != protocol.CloseTokenExpired || got.GetReconnect() == nil {
 		t.Errorf("closed with %v", got)
 	}
-	if f := kept.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}); f.GetPong() == nil {
+	if f := kept.call(ping()); f.GetPong() == nil {
 		t.Errorf("ping: %v", f)
 	}
 }
@@ -142,43 +127,32 @@ func TestConnectComesFirstAndOnce(t *testing.T) {
 	e := startEdge(t, startCore(t))
 	early := dial(t, e, "ws-json")
 	early.send(publish("lobby", "k", "text"))
-	if got := early.closed(); protocol.Code(got.GetCode()) != protocol.CloseNotConnected {
-		t.Errorf("closed with %v", got)
-	}
+	early.closedWith(protocol.CloseNotConnected)
 	c := enter(t, e, "tcp", "ann")
 	refused(t, c.call(connect("anonymous:ann")), protocol.AlreadyConnected)
 	newer := dial(t, e, "tcp")
 	f := connect("anonymous:ann")
 	f.GetConnect().Version = 2
 	newer.send(f)
-	if got := newer.closed(); protocol.Code(got.GetCode()) != protocol.CloseVersion {
-		t.Errorf("closed with %v", got)
-	}
+	newer.closedWith(protocol.CloseVersion)
 }
 
 func TestBadCommandsAreRefusedWithTheirCode(t *testing.T) {
 	c := enter(t, startEdge(t, startCore(t), func(c *Config) { c.Limits.Rooms = 2 }), "ws-json", "ann")
-	join := func(room string, change ...func(*wire.Join)) *wire.ServerFrame {
-		j := &wire.Join{Room: room}
-		for _, f := range change {
-			f(j)
-		}
-		return c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: j}})
-	}
 	c.join("one")
-	refused(t, join("one"), protocol.AlreadyJoined)
+	refused(t, c.call(joining("one")), protocol.AlreadyJoined)
 	c.join("two")
-	refused(t, join("three"), protocol.TooManyRooms)
-	refused(t, join("no room"), protocol.BadRoom)
-	refused(t, join("x", func(j *wire.Join) { j.Recent = 10_000 }), protocol.BadArgument)
-	refused(t, join("x", since("NOT", 1)), protocol.BadArgument)
+	refused(t, c.call(joining("three")), protocol.TooManyRooms)
+	refused(t, c.call(joining("no room")), protocol.BadRoom)
+	refused(t, c.call(joining("x", func(j *wire.Join) { j.Recent = 10_000 })), protocol.BadArgument)
+	refused(t, c.call(joining("x", since("NOT", 1))), protocol.BadArgument)
 	refused(t, c.call(publish("one", "", "text")), protocol.BadKey)
 	refused(t, c.call(publish("one", "k", "")), protocol.BadArgument)
 	refused(t, c.call(publish("one", "k", strings.Repeat("x", 4097))), protocol.TooLarge)
 	late := publish("one", "k", "text")
 	late.GetPublish().TimeoutMs = 1 << 20
 	refused(t, c.call(late), protocol.BadArgument)
-	refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "elsewhere"}}}), protocol.NotJoined)
+	refused(t, c.call(leaving("elsewhere")), protocol.NotJoined)
 	refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: "one", Limit: 5000}}}), protocol.BadArgument)
 	refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "one", Limit: 5000}}}), protocol.BadArgument)
 }
@@ -189,9 +163,7 @@ func TestNoiseClosesOnlyItsOwnConnection(t *testing.T) {
 	if err := bad.conn.WriteFrames(protocol.AppendFrame(nil, []byte("\xff\xff\xff"))); err != nil {
 		t.Fatal(err)
 	}
-	if got := bad.closed(); protocol.Code(got.GetCode()) != protocol.CloseMalformed {
-		t.Errorf("closed with %v", got)
-	}
+	bad.closedWith(protocol.CloseMalformed)
 	good.join("lobby")
 }
 
@@ -231,9 +203,9 @@ func TestFramesAboveTheRateWait(t *testing.T) {
 		began := time.Now()
 		var last uint64
 		for range 550 {
-			last = c.send(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
+			last = c.send(ping())
 		}
-		if other.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}); time.Since(began) > 500*time.Millisecond {
+		if other.call(ping()); time.Since(began) > 500*time.Millisecond {
 			t.Errorf("%s: another client was answered after %v", format, time.Since(began))
 		}
 		if c.reply(last).GetPong() == nil || time.Since(began) < 700*time.Millisecond {
@@ -246,7 +218,7 @@ func TestJoinsCostMoreThanOtherFrames(t *testing.T) {
 	c := enter(t, startEdge(t, startCore(t), func(c *Config) { c.Limits.FrameRate, c.Limits.FrameBurst = 1, 30 }), "tcp", "ann")
 	refusals := 0
 	for i := range 6 {
-		f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: fmt.Sprint("room-", i)}}})
+		f := c.call(joining(fmt.Sprint("room-", i)))
 		if f.GetJoined() == nil {
 			refused(t, f, protocol.RateLimited)
 			refusals++
@@ -276,9 +248,7 @@ func TestUserConnectionsAreLimited(t *testing.T) {
 	first := enter(t, e, "tcp", "ann")
 	second := dial(t, e, "tcp")
 	second.send(connect("anonymous:ann"))
-	if got := second.closed(); protocol.Code(got.GetCode()) != protocol.CloseUserConnections {
-		t.Errorf("closed with %v", got)
-	}
+	second.closedWith(protocol.CloseUserConnections)
 	_ = first.conn.Close()
 	promptly(t, "the first connection is removed", func() bool { return e.Sessions() == 0 })
 	enter(t, e, "tcp", "ann")
@@ -290,10 +260,8 @@ func TestSilentClientIsAskedThenClosed(t *testing.T) {
 	answers, mute := enter(t, e, "tcp", "answers"), enter(t, e, "ws-json", "mute")
 	mute.ignore()
 	answers.wait("heartbeat", func(f *wire.ServerFrame) bool { return f.GetHeartbeat() != nil })
-	if got := mute.closed(); protocol.Code(got.GetCode()) != protocol.CloseHeartbeat {
-		t.Errorf("closed with %v", got)
-	}
-	if f := answers.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}); f.GetPong() == nil {
+	mute.closedWith(protocol.CloseHeartbeat)
+	if f := answers.call(ping()); f.GetPong() == nil {
 		t.Errorf("ping: %v", f)
 	}
 }
@@ -311,14 +279,14 @@ func TestDrainAsksThenCloses(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		e.Drain(context.Background())
+		e.Drain(t.Context())
 	}()
 	id := all[0].send(publish("lobby", "k", "in flight"))
 	if all[0].reply(id).GetPublished() == nil {
 		t.Error("a publish during the drain was not answered")
 	}
 	for _, c := range all {
-		f := c.wait("reconnect", func(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }).GetReconnect()
+		f := c.wait("reconnect", asked).GetReconnect()
 		if len(f.GetEndpoints()) != 1 || f.GetWaitMaxMs() == 0 {
 			t.Errorf("asked with %v", f)
 		}
@@ -337,12 +305,10 @@ func TestDrainAsksThenCloses(t *testing.T) {
 func TestHurriedDrainEndsAtOnce(t *testing.T) {
 	e := startEdge(t, startCore(t), func(c *Config) { c.Drain = time.Hour })
 	c := enter(t, e, "tcp", "ann")
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	e.Drain(ctx)
-	if got := c.closed(); protocol.Code(got.GetCode()) != protocol.CloseDraining {
-		t.Errorf("closed with %v", got)
-	}
+	c.closedWith(protocol.CloseDraining)
 }
 
 func TestAnonymousOnlyOnLoopback(t *testing.T) {

@@ -36,14 +36,6 @@ func user(name string) func(*wire.Moderate) { return func(m *wire.Moderate) { m.
 
 func seq(n uint64) func(*wire.Moderate) { return func(m *wire.Moderate) { m.Seq = n } }
 
-func joining(room string) *wire.ClientFrame {
-	return &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: room}}}
-}
-
-func reading(room string) *wire.ClientFrame {
-	return &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{Room: room}}}
-}
-
 // holds returns the messages of the lobby that the client has received, as short texts.
 func (c *peer) holds() (list []string) {
 	c.mu.Lock()
@@ -80,17 +72,12 @@ func short(ms []*wire.Message) (list []string) {
 
 func (c *peer) expectHeld(want ...string) {
 	c.t.Helper()
-	end := time.Now().Add(patience)
-	for {
-		got := c.holds()
-		if slices.Equal(got, want) {
-			return
+	await.Success(c.t, "the lobby's messages arrive", func() error {
+		if got := c.holds(); !slices.Equal(got, want) {
+			return fmt.Errorf("got %q, want %q", got, want)
 		}
-		if time.Now().After(end) {
-			c.t.Fatalf("got %q, want %q", got, want)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 func TestRolesOfTokensAndPolicies(t *testing.T) {
@@ -125,7 +112,7 @@ func TestRolesOfTokensAndPolicies(t *testing.T) {
 		}
 		if !want.moderates {
 			refused(t, c.call(reading("mod:lobby")), protocol.Forbidden)
-			refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "mod:lobby"}}}), protocol.Forbidden)
+			refused(t, c.call(listing("mod:lobby")), protocol.Forbidden)
 		}
 		refused(t, c.call(publish("mod:lobby", "k", "hi")), protocol.Forbidden)
 		refused(t, c.call(moderate(protocol.Slow, func(m *wire.Moderate) { m.Room = "mod:lobby" })), protocol.Forbidden)
@@ -134,7 +121,7 @@ func TestRolesOfTokensAndPolicies(t *testing.T) {
 	d := dial(t, e, "tcp")
 	d.call(connect(sign("ann", time.Hour, token.Grant{Pattern: "*", Role: "member"})))
 	await.True(t, "the policy mutes members", func() bool {
-		return protocol.Code(d.call(publish("lobby", "k2", "hi")).GetError().GetCode()) == protocol.Muted
+		return code(d.call(publish("lobby", "k2", "hi"))) == protocol.Muted
 	})
 	f := dial(t, e, "tcp") // a grant with an unknown role allows nothing
 	f.call(connect(sign("fay", time.Hour, token.Grant{Pattern: "*", Role: "guest", Verbs: []string{"join"}})))
@@ -206,14 +193,7 @@ func TestModerationIsSentAgainAfterAReset(t *testing.T) {
 		t.Errorf("core received %v", list)
 	}
 	c.call(publish("lobby", "k3", "three"))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	answers := 0
-	for _, f := range c.frames {
-		if f.GetId() == mod {
-			answers++
-		}
-	}
+	answers := len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == mod }))
 	if answers != 1 || len(core.Faults()) != 0 {
 		t.Errorf("%d answers, faults %v", answers, core.Faults())
 	}
@@ -389,11 +369,11 @@ func TestBannedUsersAreTakenOut(t *testing.T) {
 	bob.expectHeld("1 core before", "2 core after")
 	for _, f := range []*wire.ClientFrame{
 		joining("lobby"), reading("lobby"), publish("lobby", "k", "hi"),
-		{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby"}}},
+		listing("lobby"),
 	} {
 		refused(t, eve.call(f), protocol.Banned)
 	}
-	refused(t, eve.call(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "lobby"}}}), protocol.NotJoined)
+	refused(t, eve.call(leaving("lobby")), protocol.NotJoined)
 	eve.expectHeld("1 core before")
 	promptly(t, "core learns that eve left", func() bool { n, _ := core.Members("lobby"); return n == 2 })
 	mia.call(moderate(protocol.Unban, user("eve")))
@@ -426,7 +406,7 @@ func TestBanDuringAJoin(t *testing.T) {
 		} else {
 			refused(t, f, protocol.Banned)
 		}
-		refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: "lobby"}}}), protocol.NotJoined)
+		refused(t, c.call(leaving("lobby")), protocol.NotJoined)
 		_ = c.conn.Close()
 	}
 }
@@ -536,14 +516,11 @@ func TestLosingTheRoleLosesTheView(t *testing.T) {
 	d.join("mod:lobby")
 	core.Put("lobby", protocol.RecordMark{Shadow: true}, "eve", "", "one", nil)
 	c.expectHeld("1 eve one (shadow)")
-	refresh := func(user string) *wire.ClientFrame {
-		return &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: sign(user, time.Hour, grant)}}}
-	}
-	c.call(refresh("mia"))
+	c.call(refresh(sign("mia", time.Hour, grant)))
 	core.Put("lobby", protocol.RecordMark{Shadow: true}, "eve", "", "two", nil)
 	c.expectHeld("1 eve one (shadow)", "2  withheld")
 	d.expectHeld("1 eve one (shadow)", "2 eve two (shadow)") // before max loses the right to see them
-	d.call(refresh("max"))
+	d.call(refresh(sign("max", time.Hour, grant)))
 	if s := d.sanction(protocol.Ban); s.GetRoom() != "mod:lobby" {
 		t.Errorf("after losing the right to read the feed: got sanction %v", s)
 	}
@@ -635,7 +612,7 @@ func TestApprovingAHeldMessage(t *testing.T) {
 		"no key":          core.Put("mod:lobby", protocol.RecordMark{}, "ann", protocol.KindHeld, "x", note(func(m map[string]any) { delete(m, "key") })),
 		"what is no JSON": core.Put("mod:lobby", protocol.RecordMark{}, "ann", protocol.KindHeld, "x", []byte("?")),
 	} {
-		if f := mia.call(moderate(protocol.Approve, seq(at))); protocol.Code(f.GetError().GetCode()) != protocol.BadArgument {
+		if f := mia.call(moderate(protocol.Approve, seq(at))); code(f) != protocol.BadArgument {
 			t.Errorf("%s: %v", why, f)
 		}
 	}

@@ -1,7 +1,6 @@
 package edgenode
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -28,7 +27,7 @@ func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
 	await.True(t, "the outage starts", func() bool { return e.outage.Active() })
 	id := ann.send(publish("lobby", "k2", "during the outage"))
 	late := dial(t, e, "tcp")
-	late.send(&wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: "anonymous:late"}}})
+	late.send(connect("anonymous:late"))
 	promptly(t, "the outage ends", func() bool { return !e.outage.Active() })
 	if took := time.Since(now); took < time.Second {
 		t.Errorf("the outage ended after %v", took)
@@ -38,11 +37,9 @@ func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
 			t.Errorf("%s is still connected", name)
 		}
 	}
-	ann.mu.Lock()
-	if slices.ContainsFunc(ann.frames, func(f *wire.ServerFrame) bool { return f.GetId() == id }) {
+	if len(ann.received(func(f *wire.ServerFrame) bool { return f.GetId() == id })) > 0 {
 		t.Error("a publish during the outage was answered")
 	}
-	ann.mu.Unlock()
 	if texts := core.Texts("lobby"); len(texts) != 1 {
 		t.Errorf("the room has %q", texts)
 	}

@@ -20,7 +20,9 @@ func BenchmarkPublish(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.WriteFrames(protocol.AppendClient(nil, protocol.Proto, connectAs("ann"))); err != nil {
+	hello := connect("anonymous:ann")
+	hello.Id = 1
+	if err := conn.WriteFrames(protocol.AppendClient(nil, protocol.Proto, hello)); err != nil {
 		b.Fatal(err)
 	}
 	reply := func() *wire.ServerFrame {
@@ -66,10 +68,4 @@ func BenchmarkPublish(b *testing.B) {
 	}
 	b.StopTimer()
 	b.ReportMetric(float64((proc.CPUTime()-busy).Nanoseconds())/1e3/float64(b.N), "cpu-µs/publish")
-}
-
-func connectAs(name string) *wire.ClientFrame {
-	f := connect("anonymous:" + name)
-	f.Id = 1
-	return f
 }

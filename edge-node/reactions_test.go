@@ -2,7 +2,6 @@ package edgenode
 
 import (
 	"net/http"
-	"slices"
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -15,7 +14,7 @@ import (
 func (c *peer) react(kind string, count uint32) protocol.Code {
 	c.t.Helper()
 	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_React{React: &wire.React{Room: "lobby", Kind: kind, Count: count}}})
-	return protocol.Code(f.GetError().GetCode())
+	return code(f)
 }
 
 func (c *peer) wantReaction(kind string, count uint32, want protocol.Code) {
@@ -59,9 +58,7 @@ func TestReactionsReachOnlyThoseWhoWatch(t *testing.T) {
 	if r := events(t, e, "/v1/rooms/lobby/events?reactions=perhaps"); r.status != http.StatusBadRequest {
 		t.Errorf("a bad value of reactions: status %d", r.status)
 	}
-	ann.mu.Lock()
-	defer ann.mu.Unlock()
-	if slices.ContainsFunc(ann.frames, func(f *wire.ServerFrame) bool { return f.GetReactions() != nil }) {
+	if len(ann.received(func(f *wire.ServerFrame) bool { return f.GetReactions() != nil })) > 0 {
 		t.Error("a client that has not asked for reactions got them")
 	}
 }

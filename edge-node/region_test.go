@@ -2,13 +2,13 @@ package edgenode
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -49,7 +49,9 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 			t.Errorf("client %d got the endpoints %v", i, list)
 		}
 	}
-	turnedAway(t, e)
+	if got := dial(t, e, "tcp").closedWith(protocol.CloseDraining); !slices.Equal(got.GetReconnect().GetEndpoints(), []string{"ws://us.example"}) {
+		t.Errorf("a new client got %v", got)
+	}
 	for _, c := range all[1:] {
 		_ = c.conn.Close() // as if it had moved
 	}
@@ -68,26 +70,6 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 	}
 }
 
-func turnedAway(t *testing.T, e *Edge) {
-	t.Helper()
-	conn, err := transport.Dial(t.Context(), e.Endpoints()[1], transport.DialOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	b, err := conn.ReadFrame()
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, err := protocol.DecodeServer(conn.Encoding(), b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := f.GetClose(); protocol.Code(got.GetCode()) != protocol.CloseDraining || got.GetReconnect().GetEndpoints()[0] != "ws://us.example" {
-		t.Errorf("a new client got %v", f)
-	}
-}
-
 func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
@@ -96,18 +78,12 @@ func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
 	first, second := enter(t, e, "tcp", "ann"), enter(t, e, "tcp", "bob")
 	core.PutRegions(inState("eu", rpc.RegionDraining))
 	await.True(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
-	promptly(t, "a client is asked to move", func() bool {
-		first.mu.Lock()
-		defer first.mu.Unlock()
-		second.mu.Lock()
-		defer second.mu.Unlock()
-		return len(first.frames)+len(second.frames) > 2
-	})
+	promptly(t, "a client is asked to move", func() bool { return len(first.received(asked))+len(second.received(asked)) > 0 })
 	core.PutRegions(inState("eu", rpc.RegionActive))
 	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil })
 	for range 2 { // the second time during another drain
 		for _, c := range []*peer{first, second} {
-			if c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}).GetPong() == nil {
+			if c.call(ping()).GetPong() == nil {
 				t.Error("a client was disconnected")
 			}
 		}

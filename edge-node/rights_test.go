@@ -21,7 +21,7 @@ func expelled(t *testing.T, c *peer, room string) *wire.Sanction {
 	if told.GetReason() == "" {
 		t.Errorf("notified without a reason: %v", told)
 	}
-	refused(t, c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: room}}}), protocol.NotJoined)
+	refused(t, c.call(leaving(room)), protocol.NotJoined)
 	return told
 }
 
@@ -41,7 +41,7 @@ func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
 		c.join("secret")
 		c.join("lobby")
 		await.True(t, "core has the member", func() bool { n, _ := core.Members("secret"); return n == 1 })
-		f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: sign("ann", time.Hour, in("lobby")...)}}})
+		f := c.call(refresh(sign("ann", time.Hour, in("lobby")...)))
 		if f.GetRefreshed() == nil {
 			t.Fatalf("refresh: %v", f)
 		}
@@ -50,7 +50,7 @@ func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
 		}
 		for _, f := range []*wire.ClientFrame{
 			joining("secret"), reading("secret"), publish("secret", "k", "x"),
-			{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "secret"}}},
+			listing("secret"),
 		} {
 			refused(t, c.call(f), protocol.Forbidden)
 		}
@@ -134,8 +134,8 @@ func TestAPageIsNotForWhoLosesTheRightMeanwhile(t *testing.T) {
 	sign, trust := signer(t)
 	c := dial(t, startEdge(t, core, trust), "tcp")
 	c.call(connect(sign("ann", time.Hour, token.Grant{Pattern: "secret", Verbs: token.Verbs()})))
-	refresh := &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: sign("ann", time.Hour)}}}
-	core.WhileReading(func() { c.call(refresh) })
+	withoutRooms := refresh(sign("ann", time.Hour))
+	core.WhileReading(func() { c.call(withoutRooms) })
 	refused(t, c.call(reading("secret")), protocol.Forbidden)
 }
 
@@ -146,13 +146,12 @@ func TestARoleThatChangesDuringAJoin(t *testing.T) {
 	core.Append("lobby", texts(3000)...)
 	e := startEdge(t, core)
 	ann, mia := enter(t, e, "tcp", "ann"), enter(t, e, "ws-json", "mia")
-	join := &wire.Join{Room: "lobby"}
-	since(ann.join("lobby").GetEpoch(), 10)(join)
+	epoch := ann.join("lobby").GetEpoch()
 	core.WhileReading(func() {
 		core.PolicyAhead(func(p *rpc.Policy) { p.Moderators, p.MessageBytes = nil, 1000 })
 		ann.wait("the new policy", func(f *wire.ServerFrame) bool { return f.GetRoom().GetMessageBytes() == 1000 })
 	})
-	refused(t, mia.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: join}}), protocol.Unavailable)
+	refused(t, mia.call(joining("lobby", since(epoch, 10))), protocol.Unavailable)
 	core.WhileReading(nil)
 	if role := mia.join("lobby").GetRole(); role != protocol.RoleMember {
 		t.Errorf("joined as %s", role)

@@ -35,9 +35,7 @@ func TestWhatHistoryLostWhileCoreWasAwayIsAGap(t *testing.T) {
 	core.Stop()
 	core.Append("lobby", texts(97)...)
 	core.Trim("lobby", 90)
-	if err := core.Start(); err != nil {
-		t.Fatal(err)
-	}
+	serveCore(t, core)
 	g := c.wait("gap", func(f *wire.ServerFrame) bool { return f.GetGap() != nil }).GetGap()
 	if g.GetFirst() != 4 || g.GetLast() != 89 || g.GetReason() != "trimmed" {
 		t.Errorf("gap %v", g)
@@ -70,14 +68,12 @@ func TestJoinWithoutCoreIsRefusedForNow(t *testing.T) {
 	c := enter(t, e, "ws-json", "ann")
 	core.Stop()
 	promptly(t, "the edge is not ready", func() bool { return e.Ready() != nil })
-	f := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby"}}})
+	f := c.call(joining("lobby"))
 	refused(t, f, protocol.Unavailable)
 	if !f.GetError().GetTemporary() || f.GetError().GetRetryAfterMs() == 0 {
 		t.Errorf("refused with %v", f)
 	}
-	if err := core.Start(); err != nil {
-		t.Fatal(err)
-	}
+	serveCore(t, core)
 	await.True(t, "the edge is ready again", func() bool { return e.Ready() == nil })
 	c.join("lobby")
 }
@@ -104,7 +100,7 @@ func TestHistoryAndMembersPages(t *testing.T) {
 		t.Errorf("trimmed: %v", f)
 	}
 	await.True(t, "core has the member", func() bool { n, _ := core.Members("lobby"); return n == 1 })
-	members := c.call(&wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{Room: "lobby"}}}).GetMembers()
+	members := c.call(listing("lobby")).GetMembers()
 	if members.GetTotal() != 1 || members.GetMembers()[0].GetUser() != "ann" || members.GetMembers()[0].GetName() != "ann" {
 		t.Errorf("members %v", members)
 	}

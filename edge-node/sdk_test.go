@@ -49,11 +49,7 @@ func sdk(t *testing.T, name, scheme string, roots *x509.CertPool, edges ...*Edge
 	t.Helper()
 	var urls []string
 	for _, e := range edges {
-		for _, u := range e.Endpoints() {
-			if strings.HasPrefix(u, scheme+":") {
-				urls = append(urls, u)
-			}
-		}
+		urls = append(urls, endpoints(e, scheme)...)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -111,9 +107,7 @@ func nothingIsLost(t *testing.T, scheme string) {
 	core.Reset()
 	reached(150)
 	core.Stop()
-	if err := core.Start(); err != nil {
-		t.Fatal(err)
-	}
+	serveCore(t, core)
 	reached(220)
 	first.Drain(t.Context())
 	first.Close()
@@ -123,14 +117,7 @@ func nothingIsLost(t *testing.T, scheme string) {
 	if len(texts) != publishers*each {
 		t.Errorf("the room has %d messages, want %d", len(texts), publishers*each)
 	}
-	next := map[string]int{}
-	for _, text := range texts {
-		name, _, _ := strings.Cut(text, " ")
-		if want := fmt.Sprint(name, " ", next[name]); text != want {
-			t.Fatalf("the room has %q, want %q", text, want)
-		}
-		next[name]++
-	}
+	inOrder(t, texts)
 	for i, l := range listeners {
 		await.True(t, fmt.Sprint("member ", i, " has all messages"), func() bool { return l.count() >= len(texts) })
 		for at, seq := range l.seqs {
@@ -174,4 +161,19 @@ func publishSteadily(t *testing.T, c *client.Client, name string, count int, pau
 		time.Sleep(pause)
 	}
 	open.Wait()
+}
+
+// inOrder checks that the texts of publishSteadily are in order, and none is missing in
+// between. It returns how many there are of each publisher.
+func inOrder(t *testing.T, texts []string) map[string]int {
+	t.Helper()
+	next := map[string]int{}
+	for _, text := range texts {
+		name, _, _ := strings.Cut(text, " ")
+		if want := fmt.Sprint(name, " ", next[name]); text != want {
+			t.Fatalf("the room has %q, want %q", text, want)
+		}
+		next[name]++
+	}
+	return next
 }

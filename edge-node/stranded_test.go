@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // An edge that loses core becomes not ready, and then packets of its QUIC clients are
@@ -30,20 +28,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"quic://other.example"}})
 	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
 	tcp := enter(t, e, "tcp", "ann")
-	var quic *peer
-	for _, url := range e.Endpoints() {
-		if strings.HasPrefix(url, "quic:") {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			conn, err := transport.Dial(ctx, url, transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			quic = &peer{t: t, conn: conn, came: make(chan struct{}), resume: make(chan struct{})}
-			go quic.read()
-			t.Cleanup(func() { _ = conn.Close() })
-		}
-	}
+	quic := dialURL(t, endpoints(e, "quic")[0], transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})
 	quic.call(connect("anonymous:bob"))
 
 	core.Stop()
@@ -51,23 +36,19 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	if !errors.Is(e.Ready(), ops.ErrDraining) {
 		t.Errorf("the edge was not ready before its clients could move: %v", e.Ready())
 	}
-	asked := quic.wait("reconnect", func(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }).GetReconnect()
+	hint := quic.wait("reconnect", asked).GetReconnect()
 	if !errors.Is(e.Ready(), ops.ErrDraining) {
 		t.Errorf("the client was asked only after the edge was not ready: %v", e.Ready())
 	}
-	if asked.GetWaitMinMs() == 0 || len(asked.GetEndpoints()) != 1 {
-		t.Errorf("asked with %v", asked)
+	if hint.GetWaitMinMs() == 0 || len(hint.GetEndpoints()) != 1 {
+		t.Errorf("asked with %v", hint)
 	}
 	promptly(t, "the edge is not ready", func() bool { return !errors.Is(e.Ready(), ops.ErrDraining) })
-	if f := tcp.call(&wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}); f.GetPong() == nil {
+	if f := tcp.call(ping()); f.GetPong() == nil {
 		t.Errorf("ping over TCP: %v", f)
 	}
-	tcp.mu.Lock()
-	defer tcp.mu.Unlock()
-	for _, f := range tcp.frames {
-		if f.GetReconnect() != nil {
-			t.Errorf("a client over TCP was asked to move: %v", f)
-		}
+	if list := tcp.received(asked); len(list) > 0 {
+		t.Errorf("a client over TCP was asked to move: %v", list)
 	}
 }
 

@@ -1,7 +1,6 @@
 package edgenode
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -63,21 +62,13 @@ func TestClientsComeInOverTLS(t *testing.T) {
 		t.Errorf("endpoints %v; want wss, tcps, quic and https", urls)
 	}
 	for _, url := range urls {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		conn, err := transport.Dial(ctx, url, transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})
-		cancel()
-		if err != nil {
-			t.Fatalf("%s: %v", url, err)
-		}
-		c := &peer{t: t, conn: conn, came: make(chan struct{}), resume: make(chan struct{})}
-		go c.read()
+		c := dialURL(t, url, transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})
 		if c.call(connect("anonymous:ann")).GetConnected() == nil {
 			t.Errorf("%s: not connected", url)
 		}
 		if f := c.call(publish("lobby", "k"+url[:5], "over TLS")); f.GetPublished() == nil {
 			t.Errorf("%s: %v", url, f)
 		}
-		_ = conn.Close()
 	}
 }
 

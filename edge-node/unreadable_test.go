@@ -18,11 +18,7 @@ func TestHalfAnEmojiCostsOneMessage(t *testing.T) {
 	} {
 		c := enter(t, e, format, format)
 		c.join("lobby")
-		in := func(key string, order uint64) *wire.ServerFrame {
-			f := publish("lobby", key, key)
-			f.GetPublish().Order = order
-			return c.call(f)
-		}
+		in := func(key string, order uint64) *wire.ServerFrame { return c.call(ordered("lobby", key, key, order)) }
 		if f := in("k1", 1); f.GetPublished() == nil {
 			t.Fatalf("%s: %v", format, f)
 		}
@@ -33,7 +29,7 @@ func TestHalfAnEmojiCostsOneMessage(t *testing.T) {
 		if f := in("k3", 3); f.GetPublished() == nil {
 			t.Errorf("%s: the next message: %v", format, f)
 		}
-		if f := in("k5", 5); protocol.Code(f.GetError().GetCode()) != protocol.OutOfOrder {
+		if f := in("k5", 5); code(f) != protocol.OutOfOrder {
 			t.Errorf("%s: a skipped order number was accepted: %v", format, f)
 		}
 	}
