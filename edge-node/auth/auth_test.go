@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -62,7 +63,12 @@ var noon = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
 
 func verifier(t testing.TB, cfg Config) *Verifier {
 	t.Helper()
-	v, err := newVerifier(cfg, discard, func() time.Time { return noon })
+	return verifierAt(t, cfg, func() time.Time { return noon })
+}
+
+func verifierAt(t testing.TB, cfg Config, now func() time.Time) *Verifier {
+	t.Helper()
+	v, err := newVerifier(cfg, discard, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,9 +105,7 @@ func (p pair) sign(t testing.TB, c token.Claims, id string) string {
 func (p pair) raw(t testing.TB, header, payload map[string]any) string {
 	t.Helper()
 	tok := jwt.New(jwt.GetSigningMethod(p.algorithm))
-	for k, v := range header {
-		tok.Header[k] = v
-	}
+	maps.Copy(tok.Header, header)
 	tok.Claims = jwt.MapClaims(payload)
 	s, err := tok.SignedString(p.private)
 	if err != nil {
@@ -111,7 +115,7 @@ func (p pair) raw(t testing.TB, header, payload map[string]any) string {
 }
 
 func codeOf(err error) protocol.Code {
-	if e := (*protocol.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		return e.Code
 	}
 	return 0
@@ -181,10 +185,7 @@ func TestBadTokens(t *testing.T) {
 	stranger := newPair(t, token.EdDSA)
 	payload := map[string]any{"sub": "mallory", "exp": noon.Add(time.Hour).Unix()}
 	with := func(changes map[string]any) map[string]any {
-		m := map[string]any{}
-		for k, v := range payload {
-			m[k] = v
-		}
+		m := maps.Clone(payload)
 		for k, v := range changes {
 			if m[k] = v; v == nil {
 				delete(m, k)

@@ -15,11 +15,7 @@ import (
 func TestTokensOfRequestsAreRemembered(t *testing.T) {
 	key, now := newPair(t, token.EdDSA), noon
 	cfg := config(key)
-	v, err := newVerifier(cfg, discard, func() time.Time { return now })
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(v.Close)
+	v := verifierAt(t, cfg, func() time.Time { return now })
 	c := claims()
 	c.Rooms = []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}
 	raw := key.sign(t, c, "")

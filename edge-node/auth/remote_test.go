@@ -8,7 +8,9 @@ import (
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"math/big"
 	"net/http"
 	"net/http/httptest"
@@ -115,12 +117,7 @@ func remoteVerifier(t *testing.T, now func() time.Time, urls ...string) *Verifie
 	for i, u := range urls {
 		cfg.Issuers = append(cfg.Issuers, Issuer{Issuer: fmt.Sprintf("https://issuer-%d", i), JWKSURL: u})
 	}
-	v, err := newVerifier(cfg, discard, now)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(v.Close)
-	return v
+	return verifierAt(t, cfg, now)
 }
 
 // by signs a token of an issuer. It is valid for a year, so that it does not expire when
@@ -141,9 +138,7 @@ func TestKeysOfEveryKindAreFetched(t *testing.T) {
 	}
 	secret := newPair(t, token.HS256)
 	all := map[string]pair{"secret": secret}
-	for id, p := range pairs {
-		all[id] = p
-	}
+	maps.Copy(all, pairs)
 	p := newProvider(t, serve(keySet(t, all)))
 	v := remoteVerifier(t, func() time.Time { return noon }, p.URL)
 	for id, k := range pairs {
@@ -258,12 +253,11 @@ func TestStaleKeysServeThroughAnOutage(t *testing.T) {
 		t.Errorf("an unknown key during the outage: %v", err)
 	}
 	c.advance(time.Second)
-	var refused *protocol.Error
 	_, err := v.Verify(t.Context(), k.by(t, 0, "k"))
 	if codeOf(err) != protocol.CloseOverloaded {
 		t.Fatalf("beyond the age: %v", err)
 	}
-	if refused, _ = err.(*protocol.Error); refused.RetryAfter <= 0 { //nolint:errorlint // Verify returns it as it is
+	if refused, _ := errors.AsType[*protocol.Error](err); refused.RetryAfter <= 0 {
 		t.Errorf("the error has no RetryAfter: %v", refused)
 	}
 	p.set(serve(keySet(t, map[string]pair{"k": k})))

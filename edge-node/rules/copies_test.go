@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
@@ -24,10 +25,8 @@ func TestAnEdgeThatStartsWithoutCoreFiltersAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "filters")
 		kept(t, dir, me, newWorld())
-		away := newWorld()
-		away.state = nil
+		away := worldWithoutCore()
 		s := startEnforcer(t, Config{Dir: dir, Keys: []string{me.public}}, away)
-		defer s.Close()
 		s.expect("lobby", "badword", filter.Block) // before anything else happens
 		s.expect("garden", "badword", filter.Pass)
 		settle()
@@ -64,14 +63,13 @@ func TestADamagedCopyIsRemovedAndFetchedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		damaged := [][]byte{nil, []byte("barrage"), good[:len(good)/2], good[:len(good)-1], append(append([]byte(nil), good...), 0)}
+		damaged := [][]byte{nil, []byte("barrage"), good[:len(good)/2], good[:len(good)-1], append(bytes.Clone(good), 0)}
 		for i := range good {
-			b := append([]byte(nil), good...)
+			b := bytes.Clone(good)
 			b[i] ^= 0x10
 			damaged = append(damaged, b)
 		}
-		away := newWorld()
-		away.state = nil
+		away := worldWithoutCore()
 		for i, b := range damaged {
 			if err := os.WriteFile(path, b, 0o600); err != nil {
 				t.Fatal(err)
@@ -90,7 +88,6 @@ func TestADamagedCopyIsRemovedAndFetchedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := startEnforcer(t, Config{Dir: dir, Keys: []string{me.public}}, w)
-		defer s.Close()
 		settle()
 		s.expect("lobby", "badword", filter.Block)
 		if now, err := os.ReadFile(path); err != nil || string(now) != string(good) {
@@ -104,10 +101,8 @@ func TestACopyOfAStrangerIsNotUsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		kept(t, dir, me, newWorld())
-		away := newWorld()
-		away.state = nil
+		away := worldWithoutCore()
 		s := startEnforcer(t, Config{Dir: dir, Keys: []string{other.public}}, away)
-		defer s.Close()
 		s.expect("lobby", "badword", filter.Pass)
 		if s.metric("barrage_filter_refused_total", reasonSignature) != 1 {
 			t.Error("the refusal was not counted")
@@ -124,10 +119,8 @@ func TestAnUnfinishedCopyIsForgotten(t *testing.T) {
 		if err := os.WriteFile(left, []byte("barrage fil"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		away := newWorld()
-		away.state = nil
+		away := worldWithoutCore()
 		s := startEnforcer(t, Config{Dir: dir, Keys: []string{me.public}}, away)
-		defer s.Close()
 		s.expect("lobby", "badword", filter.Block)
 		if _, err := os.Stat(left); err == nil {
 			t.Error("the unfinished copy was not deleted")
@@ -141,7 +134,6 @@ func TestACopyThatCannotBeWrittenIsAnAlarmOnly(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "filters")
 		w := newWorld()
 		s := startEnforcer(t, Config{Dir: dir, Keys: []string{me.public}}, w)
-		defer s.Close()
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}

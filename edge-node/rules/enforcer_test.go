@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"strings"
 	"testing"
@@ -38,7 +39,6 @@ func TestRulesAreFetchedAndPutInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		s := startEnforcer(t, Config{Keys: []string{me.public}}, w)
-		defer s.Close()
 		settle()
 		s.expect("lobby", "so badword it is", filter.Pass)
 
@@ -97,7 +97,7 @@ func TestWhatIsRefusedLeavesWhatWasInForce(t *testing.T) {
 		}},
 		"signature damaged": {reasonSignature, func(w *world) *rpc.FilterStage {
 			s := w.stage(me, "words", 2, modeEnforce, word("new", filter.Block))
-			b := append([]byte(nil), w.bundles[string(s.GetDigest())]...)
+			b := bytes.Clone(w.bundles[string(s.GetDigest())])
 			b[len(b)-2] ^= 1
 			sum := sha256.Sum256(b)
 			w.bundles[string(sum[:])] = b
@@ -130,7 +130,6 @@ func TestWhatIsRefusedLeavesWhatWasInForce(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld()
 				s := startEnforcer(t, Config{Keys: []string{me.public}}, w)
-				defer s.Close()
 				w.put(aSet("words", "*", w.stage(me, "words", 1, modeEnforce, word("badword", filter.Block))))
 				settle()
 				w.put(aSet("words", "*", c.stage(w)))
@@ -167,7 +166,6 @@ func TestWithoutKeysEverySetIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		s := startEnforcer(t, Config{}, w)
-		defer s.Close()
 		w.put(aSet("words", "*", w.stage(me, "words", 1, modeEnforce, word("badword", filter.Block))))
 		settle()
 		s.expect("lobby", "badword", filter.Pass)
@@ -182,7 +180,6 @@ func TestAnOperatorMayAcceptManyHits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		s := startEnforcer(t, Config{Keys: []string{me.public}}, w)
-		defer s.Close()
 		stage := w.stage(me, "words", 1, modeEnforce, word("e", filter.Flag), word("a", filter.Flag))
 		w.put(aSet("words", "*", stage))
 		settle()
@@ -204,7 +201,6 @@ func TestAFetchThatFailsIsTriedAgain(t *testing.T) {
 		w := newWorld()
 		w.breaks(true)
 		s := startEnforcer(t, Config{Keys: []string{me.public}}, w)
-		defer s.Close()
 		w.put(
 			aSet("a", "*", w.stage(me, "a", 1, modeEnforce, word("badword", filter.Block))),
 			aSet("b", "*", w.stage(me, "b", 1, modeEnforce, word("other", filter.Block))),
@@ -231,7 +227,6 @@ func TestAPanicWhileLoadingRefusesTheVersionOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		s := startEnforcer(t, Config{Keys: []string{me.public}}, w)
-		defer s.Close()
 		w.put(aSet("words", "*", w.stage(me, "words", 1, modeEnforce, word("badword", filter.Block))))
 		settle()
 		bad := w.stage(me, "words", 2, modeEnforce, word("new", filter.Block))
@@ -251,7 +246,6 @@ func TestASetThatGoesWhileItIsLoadedDoesNotComeBack(t *testing.T) {
 		w := newWorld()
 		w.slow = time.Minute
 		s := startEnforcer(t, Config{Keys: []string{me.public}}, w)
-		defer s.Close()
 		w.put(aSet("words", "*", w.stage(me, "words", 1, modeEnforce, word("badword", filter.Block))))
 		settle()
 		w.put()

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -36,11 +37,16 @@ func newSigner(t testing.TB, seed byte) signer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "filter.pub")
-	if err := os.WriteFile(path, text, 0o600); err != nil {
+	return signer{t, key, tempFile(t, string(text))}
+}
+
+func tempFile(t testing.TB, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return signer{t, key, path}
+	return path
 }
 
 // world is a Source whose content tests can change.
@@ -59,6 +65,13 @@ type world struct {
 
 func newWorld() *world {
 	return &world{state: &rpc.ControlState{}, bundles: map[string][]byte{}, changed: make(chan struct{}, 1)}
+}
+
+// worldWithoutCore has no state, as before the first connection to core.
+func worldWithoutCore() *world {
+	w := newWorld()
+	w.state = nil
+	return w
 }
 
 func (w *world) State() *rpc.ControlState {
@@ -158,6 +171,7 @@ func startEnforcer(t testing.TB, cfg Config, w *world) *started {
 	if s.Enforcer, err = Start(cfg, "eu", w, slog.New(slog.NewTextHandler(s.log, nil)), s.reg); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(s.Close)
 	return s
 }
 
@@ -187,19 +201,10 @@ func (s *started) metric(name, label string) (sum float64) {
 			continue
 		}
 		for _, m := range f.GetMetric() {
-			if label == "" || has(m, label) {
+			if label == "" || slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetValue() == label }) {
 				sum += m.GetCounter().GetValue() + m.GetGauge().GetValue() + float64(m.GetHistogram().GetSampleCount())
 			}
 		}
 	}
 	return sum
-}
-
-func has(m *dto.Metric, value string) bool {
-	for _, l := range m.GetLabel() {
-		if l.GetValue() == value {
-			return true
-		}
-	}
-	return false
 }

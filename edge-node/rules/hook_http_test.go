@@ -9,8 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,15 +21,6 @@ import (
 )
 
 var secretText = "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
-
-func secretFile(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "check.secret")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // serveJSON serves an external check over HTTP. It verifies each request with the official
 // library.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -94,7 +93,7 @@ func newHook(t *testing.T, address string, change ...func(*HookConfig)) *Hook {
 	cfg := Default().Hook
 	cfg.Address, cfg.Deadline = address, maxDeadline // tests of slow services have their own
 	if strings.Contains(address, "://") {
-		cfg.Secret = secretFile(t, secretText)
+		cfg.Secret = tempFile(t, secretText)
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -225,10 +224,7 @@ func callsInFlightAreBounded(t *testing.T, k kind) {
 func TestADeadHookComesBack(t *testing.T) { forEachKind(t, aDeadHookComesBack) }
 
 func aDeadHookComesBack(t *testing.T, k kind) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := listen(t, "127.0.0.1:0")
 	address := ln.Addr().String()
 	_ = ln.Close() // the port is closed now
 	h := newHook(t, k.scheme+address)
@@ -237,18 +233,14 @@ func aDeadHookComesBack(t *testing.T, k kind) {
 			t.Fatal("got an answer from a closed port")
 		}
 	}
-	ln, err = net.Listen("tcp", address)
+	ln, err := net.Listen("tcp", address)
 	if err != nil {
 		t.Skip("another process uses the port now:", err)
 	}
 	k.serve(t, ln, func(context.Context, *rpc.CheckRequest) (*rpc.CheckResponse, error) {
 		return &rpc.CheckResponse{Verdict: "flag"}, nil
 	})
-	for end := time.Now().Add(4 * maxBreak); !ask(t, h, "").ok; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the hook did not answer after it was started")
-		}
-	}
+	await.True(t, "the hook answers after it was started", func() bool { return ask(t, h, "").ok })
 }
 
 func TestHookTLSNeedsTheRoleHook(t *testing.T) {
@@ -307,12 +299,8 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 	if err := Default().Validate(); err != nil {
 		t.Error(err)
 	}
-	bad := filepath.Join(t.TempDir(), "key")
 	for name, content := range map[string]string{"not PEM": "key", "private": "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n", "cut": "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"} {
-		if err := os.WriteFile(bad, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := readKeys([]string{bad}); err == nil {
+		if _, err := readKeys([]string{tempFile(t, content)}); err == nil {
 			t.Errorf("%s was accepted as a key", name)
 		}
 	}

@@ -35,8 +35,8 @@ func (c *conn) stall(busy bool) {
 	c.busy = busy
 }
 
-func heartbeatAck() []byte {
-	return payloadOf(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{}}})
+func heartbeatAck(seq uint32) *wire.ClientFrame {
+	return &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: seq}}}
 }
 
 // bubble runs a server in a synctest bubble, where the test controls the time.
@@ -73,7 +73,7 @@ func TestWhoAnswersNothingIsGoneWhateverItIsSent(t *testing.T) {
 			}
 			if alive.heartbeats(t) > 0 {
 				asked++
-				listens.OnFrame(heartbeatAck())
+				listens.OnFrame(payloadOf(heartbeatAck(0)))
 			}
 			if dead.closed() != 0 && gone == 0 {
 				gone = time.Duration(second+1) * time.Second
@@ -129,7 +129,7 @@ func TestSilentConnectionsGiveWayToTheirUser(t *testing.T) {
 			h.OnClose(nil)
 		}
 		time.Sleep(s.cfg.Heartbeat + answerTime + time.Second)
-		h3.OnFrame(heartbeatAck())
+		h3.OnFrame(payloadOf(heartbeatAck(0)))
 		for i, c := range []*conn{first, second} {
 			fresh, h := enter(t, s, "ann")
 			if fresh.closed() != 0 || c.closed() != protocol.CloseHeartbeat {

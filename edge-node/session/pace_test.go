@@ -32,11 +32,6 @@ func (c *conn) take(t *testing.T) (frames []*wire.ServerFrame) {
 	return frames
 }
 
-func encoded(f *wire.ClientFrame) []byte {
-	payload, _, _ := protocol.NextFrame(protocol.AppendClient(nil, protocol.Proto, f), protocol.MaxClientFrame)
-	return payload
-}
-
 // A sleeper is a client in a network that drops a connection after a silence of forgets.
 // The client's next frame creates the connection's state again.
 type sleeper struct {
@@ -66,7 +61,7 @@ func sleep(t *testing.T, s *Server, user string, hello *wire.HeartbeatHello, for
 func sleepOn(t *testing.T, s *Server, over transport.Conn, c *conn, user string, hello *wire.HeartbeatHello, forgets time.Duration) *sleeper {
 	t.Helper()
 	z := &sleeper{c: c, h: s.Accept(over), forgets: forgets, last: time.Now()}
-	z.h.OnFrame(encoded(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: user, Network: "wifi", Heartbeat: hello}}}))
+	z.h.OnFrame(payloadOf(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: user, Network: "wifi", Heartbeat: hello}}}))
 	z.look(t)
 	if z.policy == nil {
 		t.Fatal("not connected")
@@ -78,7 +73,7 @@ func (z *sleeper) silence() time.Duration { return time.Since(z.last) }
 
 func (z *sleeper) say(f *wire.ClientFrame) {
 	z.last = time.Now()
-	z.h.OnFrame(encoded(f))
+	z.h.OnFrame(payloadOf(f))
 }
 
 // look reads the frames that have arrived, and answers them.
@@ -101,7 +96,7 @@ func (z *sleeper) look(t *testing.T) {
 			z.beats++
 			z.seq = b.GetSeq()
 			z.policy.IntervalMs, z.policy.WatchdogMs, z.policy.Memory, z.policy.TrialMs = b.GetIntervalMs(), b.GetWatchdogMs(), b.GetMemory(), b.GetTrialMs()
-			z.say(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: b.GetSeq()}}})
+			z.say(heartbeatAck(b.GetSeq()))
 		}
 	}
 	z.interval, z.watchdog = fromMS(z.policy.GetIntervalMs()), fromMS(z.policy.GetWatchdogMs())
@@ -199,9 +194,9 @@ func TestAFrameOfTheClientProvesNothing(t *testing.T) {
 				}
 			}
 			time.Sleep(s.cfg.Pace.Floor / 4)
-			z.say(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: beat.GetSeq() + 7}}})
+			z.say(heartbeatAck(beat.GetSeq() + 7))
 			time.Sleep(100 * time.Millisecond)
-			z.say(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: beat.GetSeq()}}})
+			z.say(heartbeatAck(beat.GetSeq()))
 			z.c.take(t)
 		}
 		session := z.h.(*Session)
@@ -275,7 +270,7 @@ func (z *sleeper) hears(t *testing.T, every, d time.Duration) {
 // shows early whether the client is still there.
 func TestHeartbeatsComeWithMessages(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
-		known := &wire.HeartbeatHello{Background: true, Memory: &wire.HeartbeatMemory{ProvenMs: ms(20 * time.Minute)}}
+		known := knows(20 * time.Minute)
 		z := sleep(t, s, "ann", known, patient)
 		if z.hears(t, time.Second, 10*time.Minute); z.beats < 20 || z.beats > 25 {
 			t.Errorf("%d heartbeats in ten minutes with messages, want one every 25 s", z.beats)
@@ -294,7 +289,7 @@ func TestHeartbeatsComeWithMessages(t *testing.T) {
 // sent along with it.
 func TestWhoOnlyListensIsAskedInTheEnd(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
-		known := &wire.HeartbeatHello{Background: true, Memory: &wire.HeartbeatMemory{ProvenMs: ms(2 * time.Minute)}}
+		known := knows(2 * time.Minute)
 		z := sleep(t, s, "ann", known, patient)
 		time.Sleep(s.cfg.Heartbeat - 5*time.Second)
 		if z.hears(t, s.cfg.Heartbeat, 10*time.Minute); z.beats < 4 {
@@ -312,7 +307,7 @@ func TestALostConnectionEndsWithTheNextOne(t *testing.T) {
 		for _, user := range []string{"ben", "ann"} {
 			c := &conn{}
 			h := s.Accept(c)
-			h.OnFrame(encoded(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
+			h.OnFrame(payloadOf(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
 				Token: user, Resume: session.name(), Heartbeat: &wire.HeartbeatHello{Lost: &wire.HeartbeatLoss{How: "silent", IntervalMs: 60_000}},
 			}}}))
 			if closed := old.c.closed() != 0; closed != (user == "ann") {
@@ -334,7 +329,7 @@ func TestASilentPhoneKeepsItsPlace(t *testing.T) {
 	cfg := Default()
 	cfg.PerUser = 1
 	bubble(t, cfg, func(t *testing.T, s *Server) {
-		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Memory: &wire.HeartbeatMemory{ProvenMs: ms(20 * time.Minute)}}, patient)
+		z := sleep(t, s, "ann", knows(20*time.Minute), patient)
 		z.live(t, 10*time.Minute)
 		if c, h := enter(t, s, "ann"); c.closed() != protocol.CloseUserConnections || z.c.closed() != 0 {
 			t.Errorf("the second connection was closed with %v, the first with %v", c.closed(), z.c.closed())

@@ -47,7 +47,7 @@ func TestRoomsThatShowWhoIsThereHaveMoreHeartbeats(t *testing.T) {
 			rooms.SetPolicies(&rpc.Policies{Policies: []*rpc.Policy{{Pattern: "*", PresenceEvents: who}}})
 		}
 		shows(true)
-		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Memory: &wire.HeartbeatMemory{ProvenMs: ms(20 * time.Minute)}}, patient)
+		z := sleep(t, s, "ann", knows(20*time.Minute), patient)
 		c := z.h.(*Session)
 		c.mu.Lock()
 		c.claims.Rooms = []token.Grant{{Pattern: "*", Verbs: []string{token.Join}}}
@@ -162,7 +162,7 @@ func TestAnAlarmOfAnotherEdgeIsHeard(t *testing.T) {
 				}
 				time.Sleep(300 * time.Millisecond)
 				if answers {
-					z.say(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: beat.GetSeq()}}})
+					z.say(heartbeatAck(beat.GetSeq()))
 				}
 				if z.live(t, 3*time.Minute); z.beats < 5 || z.interval > s.cfg.Pace.Floor {
 					t.Errorf("%d heartbeats in the next three minutes, and an interval of %v", z.beats, z.interval)

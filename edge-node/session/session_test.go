@@ -123,9 +123,7 @@ func TestUnreadRepliesAreBounded(t *testing.T) {
 	cfg := Default()
 	cfg.Outbox = 1000
 	s := newServer(t, cfg, anybody)
-	c := &conn{}
-	session := s.Accept(c)
-	session.OnFrame(frame(1, "ann"))
+	c, session := enter(t, s, "ann")
 	c.busy = true
 	refused := false
 	for id := uint64(2); id < 1000 && c.code == 0; id++ {
@@ -145,9 +143,7 @@ func TestFasterFramesAreHeldBack(t *testing.T) {
 	cfg := Default()
 	cfg.FrameRate, cfg.FrameBurst = 100, 50
 	s := newServer(t, cfg, anybody)
-	c := &conn{}
-	session := s.Accept(c)
-	session.OnFrame(frame(1, "ann"))
+	c, session := enter(t, s, "ann")
 	for id := uint64(2); id <= 50; id++ {
 		session.OnFrame(ping(id))
 	}
@@ -188,22 +184,17 @@ func TestFrameBudgetComesBack(t *testing.T) {
 
 func TestRepliesLeaveInOrderWhenTheConnectionIsFree(t *testing.T) {
 	s := newServer(t, Default(), anybody)
-	c := &conn{}
-	session := s.Accept(c)
-	session.OnFrame(frame(1, "ann"))
+	c, session := enter(t, s, "ann")
 	c.frames, c.busy = nil, true
 	for id := uint64(2); id < 6; id++ {
 		session.OnFrame(ping(id))
 	}
 	c.busy = false
 	session.OnWritable()
-	rest := c.frames
-	for id := uint64(2); id < 6; id++ {
-		var payload []byte
-		payload, rest, _ = protocol.NextFrame(rest, protocol.MaxServerFrame)
-		f, err := protocol.DecodeServer(protocol.Proto, payload)
-		if err != nil || f.GetId() != id || f.GetPong() == nil {
-			t.Fatalf("reply %d: %v, %v", id, f, err)
+	replies := c.take(t)
+	for i := range 4 {
+		if i >= len(replies) || replies[i].GetId() != uint64(i+2) || replies[i].GetPong() == nil {
+			t.Fatalf("reply %d is not in its place: %v", i+2, replies)
 		}
 	}
 }

@@ -76,11 +76,7 @@ func answers(l *lane, first uint64, codes ...protocol.Code) string {
 		r.Results = append(r.Results, &rpc.Result{Code: uint32(c)})
 	}
 	got, _ := l.results(r, t0)
-	var words []string
-	for _, a := range got {
-		words = append(words, key(a)+"="+protocol.Code(a.result.GetCode()).Name())
-	}
-	return strings.Join(words, " ")
+	return words(got)
 }
 
 func want(t *testing.T, got, want string) {

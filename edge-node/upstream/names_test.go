@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 )
 
@@ -59,11 +59,9 @@ func TestTheNextNodeIsFoundWithoutNames(t *testing.T) {
 	t.Cleanup(c.Close)
 	serves := func(core *coretest.Core) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); !c.Connected() || core.Edge(c.Incarnation()) == nil || int(asked.Load()) < len(nodes); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("connected: %v; looked up %d names", c.Connected(), asked.Load())
-			}
-		}
+		await.True(t, "the edge has looked up all names, and is connected to "+core.Address(), func() bool {
+			return c.Connected() && core.Edge(c.Incarnation()) != nil && int(asked.Load()) >= len(nodes)
+		})
 	}
 	serves(cores[0])
 	gone.Store(true)
