@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 func masked(words ...string) (entries []filter.Entry) {
@@ -205,11 +206,11 @@ func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
 		for what, text := range texts {
 			least := time.Duration(1 << 62)
 			for range 3 {
-				before := usedCPU()
+				before := proc.CPUTime()
 				dst = c.f.Scan(dst[:0], text)
 				c.f.Judge(text, 0)
 				out = c.f.AppendMasked(out[:0], text, 0)
-				if least = min(least, usedCPU()-before); least < most {
+				if least = min(least, proc.CPUTime()-before); least < most {
 					break
 				}
 			}

@@ -2,7 +2,6 @@ package filter_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,24 +20,12 @@ var benchSpans = make([]filter.Span, 0, 256)
 // one in 50 contains one of the words.
 func benchRules(b *testing.B, n int, engine string) (f *filter.Filter, texts [][]byte, size int) {
 	b.Helper()
-	f, err := filter.Compile(benchEntries(b, n), filter.Options{Engine: engine})
-	if err != nil {
-		b.Fatal(err)
-	}
+	f = compile(b, listed(b, corpus.Words(n)), engine)
 	texts = corpus.Messages(8000, 1, corpus.Words(n), 0.02)
 	for _, t := range texts {
 		size += len(t)
 	}
 	return f, texts, size
-}
-
-func benchEntries(b *testing.B, n int) []filter.Entry {
-	b.Helper()
-	list, problems := filter.ParseList("words", []byte("%list 1\n"+strings.Join(corpus.Words(n), "\n")))
-	if filter.Fatal(problems) {
-		b.Fatal(problems[0])
-	}
-	return list.Entries
 }
 
 func benchOver(b *testing.B, call func(f *filter.Filter, text []byte)) {
@@ -69,7 +56,7 @@ func BenchmarkJudge(b *testing.B) {
 func BenchmarkCompile(b *testing.B) {
 	for _, n := range benchSizes {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			entries := benchEntries(b, n)
+			entries := listed(b, corpus.Words(n))
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, err := filter.Compile(entries, filter.Options{}); err != nil {

@@ -40,10 +40,7 @@ func TestLettersOfSeveralCharacters(t *testing.T) {
 		{"größer", norm.NFD.String("viel größer"), norm.NFD.String("größer")},
 	} {
 		for _, engine := range []string{"folded", "cloudflare"} {
-			f, err := filter.Compile([]filter.Entry{{Word: c.word, Action: filter.Mask, Severity: 2}}, filter.Options{Engine: engine})
-			if err != nil {
-				t.Fatal(err)
-			}
+			f := compile(t, []filter.Entry{{Word: c.word, Action: filter.Mask, Severity: 2}}, engine)
 			want := c.text
 			if c.found != "" {
 				want = strings.Replace(c.text, c.found, strings.Repeat("*", len([]rune(c.found))), 1)
@@ -70,13 +67,10 @@ func TestExceptionsTellAccentsApart(t *testing.T) {
 		{"sik", "sık", "sık sık gelirim", "sik"},
 		{"schwul", "schwül", "heute ist es schwüüül", "sch.wul"},
 	} {
-		f, err := filter.Compile([]filter.Entry{
+		f := compile(t, []filter.Entry{
 			{Word: c.word, Action: filter.Mask, Severity: 2, Left: true, Right: true},
 			{Word: c.innocent, Allow: true, Left: true, Right: true},
-		}, filter.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		}, "")
 		if v := f.Judge([]byte(c.text), 0); v.Action != filter.Pass {
 			t.Errorf("%s matches despite !%s", c.text, c.innocent)
 		}
@@ -88,10 +82,7 @@ func TestExceptionsTellAccentsApart(t *testing.T) {
 
 // An exception that differs from every listed word also applies without its accents.
 func TestOtherExceptionsNeedNoAccents(t *testing.T) {
-	f, err := filter.Compile([]filter.Entry{{Word: "rich", Action: filter.Mask, Severity: 2}, {Word: "Zürich", Allow: true}}, filter.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	f := compile(t, []filter.Entry{{Word: "rich", Action: filter.Mask, Severity: 2}, {Word: "Zürich", Allow: true}}, "")
 	if v := f.Judge([]byte("in zurich"), 0); v.Action != filter.Pass {
 		t.Error("zurich matches despite !Zürich")
 	}
@@ -111,10 +102,7 @@ func TestANumberBehindAWordHidesNothing(t *testing.T) {
 		{"mp", "mp3", false}, // short words are often part of such names
 		{"ps4", "ps45", false},
 	} {
-		f, err := filter.Compile([]filter.Entry{{Word: c.word, Action: filter.Mask, Severity: 2, Left: true, Right: true}}, filter.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		f := compile(t, []filter.Entry{{Word: c.word, Action: filter.Mask, Severity: 2, Left: true, Right: true}}, "")
 		if spans := f.Scan(nil, []byte(c.text)); (len(spans) == 1) != c.found {
 			t.Errorf("%s in %s: %v", c.word, c.text, spans)
 		}
@@ -130,10 +118,7 @@ func TestLettersToComposeAtAnyPlace(t *testing.T) {
 		words = append(words, filter.Entry{Word: w, Action: filter.Block, Severity: 2})
 	}
 	for _, engine := range []string{"folded", "cloudflare"} {
-		f, err := filter.Compile(words, filter.Options{Engine: engine})
-		if err != nil {
-			t.Fatal(err)
-		}
+		f := compile(t, words, engine)
 		for _, word := range second {
 			for n := range 300 {
 				text := "zounds " + strings.Repeat("a, ", n) + word

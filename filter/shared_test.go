@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // Several goroutines may use one filter at the same time.
@@ -194,9 +195,9 @@ func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
 	mark := func(enough time.Duration) time.Duration {
 		least := time.Duration(1 << 62)
 		for n := 0; n < tries || n < more && least > enough; n++ {
-			before := usedCPU() // the runtime's own figures include the time of other processes
+			before := proc.CPUTime() // the runtime's own figures include the time of other processes
 			runtime.GC()
-			least = min(least, usedCPU()-before)
+			least = min(least, proc.CPUTime()-before)
 		}
 		return least
 	}

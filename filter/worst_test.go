@@ -5,22 +5,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
-
-// usedCPU returns the processor time of this process. On a busy machine it is more
-// reliable than wall-clock time.
-func usedCPU() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
 
 // family is a group of texts that are slow for the same reason.
 type family struct {
@@ -52,6 +43,12 @@ func dearest(words []string, r *rand.Rand) []family {
 		w := word()
 		_, last := utf8.DecodeLastRuneInString(w)
 		return w[:len(w)-last]
+	}
+	stretch := func(w string, times int) (stretched string) { // repeats each letter
+		for _, c := range runes(w) {
+			stretched += strings.Repeat(c, times)
+		}
+		return stretched
 	}
 	leet := strings.NewReplacer("a", "@", "i", "!", "s", "$", "l", "|")
 	repeat := func(piece func() string) [][]byte { // each text repeats one piece
@@ -89,27 +86,9 @@ func dearest(words []string, r *rand.Rand) []family {
 		{name: "words but the last letter", texts: fill(head)},
 		{name: "one word but its last letter", texts: repeat(head)},
 		{name: "words but the last letter, spaced", texts: fill(func() string { return head() + " " })},
-		{name: "words but the last letter, repeated letters", texts: fill(func() string {
-			var b strings.Builder
-			for _, c := range runes(head()) {
-				b.WriteString(strings.Repeat(c, 3))
-			}
-			return b.String()
-		})},
-		{hits: true, name: "letters repeated thrice", texts: fill(func() string {
-			var b strings.Builder
-			for _, c := range runes(word()) {
-				b.WriteString(strings.Repeat(c, 3))
-			}
-			return b.String()
-		})},
-		{hits: true, name: "letters repeated thirty times", texts: fill(func() string {
-			var b strings.Builder
-			for _, c := range runes(word()) {
-				b.WriteString(strings.Repeat(c, 30))
-			}
-			return b.String()
-		})},
+		{name: "words but the last letter, repeated letters", texts: fill(func() string { return stretch(head(), 3) })},
+		{hits: true, name: "letters repeated thrice", texts: fill(func() string { return stretch(word(), 3) })},
+		{hits: true, name: "letters repeated thirty times", texts: fill(func() string { return stretch(word(), 30) })},
 		{hits: true, name: "words dotted", texts: fill(func() string { return strings.Join(runes(word()), "...") })},
 		{hits: true, name: "words with zero-width characters", texts: fill(func() string { return strings.Join(runes(word()), "\u200b") })},
 		{hits: true, name: "words with much that is invisible", texts: fill(func() string { return strings.Join(runes(word()), strings.Repeat("\u200b", 30)) })},
@@ -135,7 +114,8 @@ func dearest(words []string, r *rand.Rand) []family {
 	}
 }
 
-// costs returns the time per byte of the texts: the minimum of several passes.
+// costs has the time per byte of the texts: the minimum of several passes. It is
+// processor time, which is more reliable than wall-clock time on a busy machine.
 type costs struct {
 	f      *filter.Filter
 	texts  [][]byte
@@ -145,14 +125,14 @@ type costs struct {
 
 func (c *costs) pass(dst []filter.Span) []filter.Span {
 	bytes := 0
-	before := usedCPU()
+	before := proc.CPUTime()
 	for range c.rounds {
 		for _, m := range c.texts {
 			dst = c.f.Scan(dst[:0], m)
 			bytes += len(m)
 		}
 	}
-	if each := float64(usedCPU()-before) / float64(bytes); c.least == 0 || each < c.least {
+	if each := float64(proc.CPUTime()-before) / float64(bytes); c.least == 0 || each < c.least {
 		c.least = each
 	}
 	return dst

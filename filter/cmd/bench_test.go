@@ -3,7 +3,6 @@ package cmd
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
-	"github.com/barrage-im/barrage/protocol/ops"
 )
 
 // quickly runs the benchmark with one pass over small lists.
@@ -101,8 +99,7 @@ func TestBenchRefuses(t *testing.T) {
 		}
 	}
 	allowed := write(t, "allowed.txt", "%list 1\n!fine\n")
-	_, _, err := invoke(t, "", "bench", allowed)
-	if usage := (*ops.UsageError)(nil); !errors.As(err, &usage) {
+	if _, _, err := invoke(t, "", "bench", allowed); !isUsage(err) {
 		t.Errorf("a list of allowed words only: %v", err)
 	}
 }

@@ -33,11 +33,7 @@ func must(t *testing.T, args ...string) string {
 
 func write(t *testing.T, name, text string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return keepFile(t, filepath.Join(t.TempDir(), name), []byte(text))
 }
 
 const words = "%list 1\n%language en\n%license CC0-1.0\nzounds\tseverity=4 action=block category=insult\ngadzooks\n!zounds and gadzooks\n"
@@ -277,8 +273,8 @@ func TestABadListIsNotTried(t *testing.T) {
 }
 
 func isUsage(err error) bool {
-	var u *ops.UsageError
-	return errors.As(err, &u)
+	_, ok := errors.AsType[*ops.UsageError](err)
+	return ok
 }
 
 func TestUsage(t *testing.T) {

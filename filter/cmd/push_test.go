@@ -124,11 +124,6 @@ func keepFile(t *testing.T, path string, data []byte) string {
 	return path
 }
 
-func listFile(t *testing.T, name, text string) string {
-	t.Helper()
-	return keepFile(t, filepath.Join(t.TempDir(), name), []byte(text))
-}
-
 const twoWords = "%list 1\nbadword\nworse\n"
 
 func TestListsArePushedAndFollowed(t *testing.T) {
@@ -136,7 +131,7 @@ func TestListsArePushedAndFollowed(t *testing.T) {
 	f.state.Edges[0].Filters = []*rpc.FilterReport{{Name: "default", Refused: 7}} // from a set that was removed
 	flags, key := serve(t, f)
 	var out bytes.Buffer
-	if err := push(t.Context(), to(&out), append(flags, "--mode", "report", "--accept-hits", listFile(t, "rude.txt", twoWords))); err != nil {
+	if err := push(t.Context(), to(&out), append(flags, "--mode", "report", "--accept-hits", write(t, "rude.txt", twoWords))); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	stage := f.state.GetFilters()[0].GetStages()[0]
@@ -148,11 +143,7 @@ func TestListsArePushedAndFollowed(t *testing.T) {
 	if err != nil || b.Name != "default" || b.Version != 8 || len(b.Entries()) != 2 || b.Lists[0].Name != "rude" {
 		t.Errorf("bundle %+v: %v", b, err)
 	}
-	for _, want := range []string{"default version 8 is stored", "e1 ", "u1 ", "in force", "folded"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing:\n%s", want, out.String())
-		}
-	}
+	contains(t, out.String(), "default version 8 is stored", "e1 ", "u1 ", "in force", "folded")
 	if strings.Contains(out.String(), "u2 ") {
 		t.Errorf("waited for an edge that drains:\n%s", out.String())
 	}
@@ -166,7 +157,7 @@ func TestPushReadsListsAsPeopleSaveThem(t *testing.T) {
 	} {
 		f := newFakeCore()
 		flags, key := serve(t, f)
-		if err := push(t.Context(), to(io.Discard), append(flags, listFile(t, "rude.txt", text))); err != nil {
+		if err := push(t.Context(), to(io.Discard), append(flags, write(t, "rude.txt", text))); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if got := mustOpen(t, f.pushed, key).Entries(); len(got) != 2 || got[0].Word != "badword" || got[1].Word != "worse" {
@@ -178,7 +169,7 @@ func TestPushReadsListsAsPeopleSaveThem(t *testing.T) {
 func TestABundleIsPushedAsItIs(t *testing.T) {
 	f := newFakeCore()
 	flags, key := serve(t, f)
-	text := listFile(t, "rude.txt", twoWords)
+	text := write(t, "rude.txt", twoWords)
 	o := pushOptions{Set: "kids", Key: filepath.Join(flags[3], "filter.key")}
 	sources, err := readInputs([]string{text})
 	if err != nil {
@@ -220,7 +211,7 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 		"no such file":     {[]string{filepath.Join(t.TempDir(), "none")}, "no such file"},
 		"bad mode":         {[]string{"--mode", "try", path}, "use enforce or report"},
 		"bad set":          {[]string{"--set", "a/b", path}, "a/b"},
-		"bad list":         {[]string{listFile(t, "x.txt", "badword\n")}, "x.txt:1: "},
+		"bad list":         {[]string{write(t, "x.txt", "badword\n")}, "x.txt:1: "},
 		"no key":           {[]string{"--key", filepath.Join(t.TempDir(), "none"), text}, "--key"},
 		"not a key":        {[]string{"--key", text, text}, "PEM"},
 		"no time":          {[]string{"--timeout", "0s", path}, "timeout"},
@@ -253,7 +244,7 @@ func TestAPushThatEdgesDoNotTakeIsAnError(t *testing.T) {
 	f := newFakeCore()
 	f.answer = refuses
 	flags, _ := serve(t, f)
-	path := listFile(t, "rude.txt", twoWords)
+	path := write(t, "rude.txt", twoWords)
 	var out bytes.Buffer
 	err := push(t.Context(), to(&out), append(flags, path))
 	if err == nil || !strings.Contains(err.Error(), `1 of 2 edges refuse default version 1: a jump\x1b of the hit rate`) || !strings.Contains(out.String(), "refused 1") {
@@ -325,7 +316,7 @@ func TestStatusAndRemove(t *testing.T) {
 	if got := show(); !strings.Contains(got, "no rules are in force") {
 		t.Errorf("empty: %s", got)
 	}
-	if err := push(t.Context(), to(io.Discard), append(flags, listFile(t, "rude.txt", twoWords))); err != nil {
+	if err := push(t.Context(), to(io.Discard), append(flags, write(t, "rude.txt", twoWords))); err != nil {
 		t.Fatal(err)
 	}
 	f.state.Edges[1].Filters = []*rpc.FilterReport{{Name: "default", Refused: 1, Problem: "no key\x1b[2J"}}
