@@ -69,11 +69,11 @@ func setPolicy(t *testing.T, core *coretest.Core, e *Edge, change func(*rpc.Poli
 	await.True(t, "the edge has received the policy", func() bool { return e.core.State().GetPolicies().GetVersion() != before })
 }
 
-// item returns the n-th message of a feed. It waits until the message is there.
-func item(t *testing.T, core *coretest.Core, feed string, n int) (m *wire.Message, data map[string]any) {
+// item returns the n-th message of a moderation feed. It waits until the message is there.
+func item(t *testing.T, core *coretest.Core, moderationFeed string, n int) (m *wire.Message, data map[string]any) {
 	t.Helper()
-	await.True(t, fmt.Sprintf("item %d of %s", n, feed), func() bool { return len(core.Messages(feed)) > n })
-	m = core.Messages(feed)[n]
+	await.True(t, fmt.Sprintf("item %d of %s", n, moderationFeed), func() bool { return len(core.Messages(moderationFeed)) > n })
+	m = core.Messages(moderationFeed)[n]
 	if err := json.Unmarshal(m.GetData(), &data); err != nil {
 		t.Fatalf("%s: %v", m.GetData(), err)
 	}
@@ -147,7 +147,7 @@ func TestVerdictAndRulesTravelInTheCommand(t *testing.T) {
 	}
 }
 
-// A held message is in the feed before its sender gets the verdict. If the feed cannot
+// A held message is in the moderation feed before its sender gets the verdict. If the moderation feed cannot
 // accept it, the sender gets a temporary error and can retry.
 func TestHeldIsToldOnceTheFeedHasIt(t *testing.T) {
 	core := startCore(t)
@@ -186,14 +186,14 @@ func TestHeldIsToldOnceTheFeedHasIt(t *testing.T) {
 		break
 	}
 	if attempts < 2 {
-		t.Errorf("held after %d refusals, but the feed refused twice", attempts)
+		t.Errorf("held after %d refusals, but the moderation feed refused twice", attempts)
 	}
 	// A retry, as after a lost answer, must not add a second item.
 	if f := ann.call(publish("lobby", "k1", "holdword")); code(f) != protocol.Held {
 		t.Errorf("retry: %v", f)
 	}
 	if n := len(core.Messages(protocol.FeedRoom("lobby"))); n != 1 {
-		t.Errorf("the feed has %d items, want 1", n)
+		t.Errorf("the moderation feed has %d items, want 1", n)
 	}
 	faults(t, core)
 }
@@ -227,13 +227,13 @@ func TestBlockedFloodsDoNotFloodModerators(t *testing.T) {
 	if f := ann.call(publish("lobby", "z", "flagword")); f.GetPublished() == nil {
 		t.Fatal(f)
 	}
-	feed := protocol.FeedRoom("lobby")
-	await.True(t, "the flagged message is in the feed", func() bool {
-		list := core.Messages(feed)
+	moderationFeed := protocol.FeedRoom("lobby")
+	await.True(t, "the flagged message is in the moderation feed", func() bool {
+		list := core.Messages(moderationFeed)
 		return len(list) > 0 && list[len(list)-1].GetKind() == "flagged"
 	})
-	if n := len(core.Messages(feed)); n > 40 {
-		t.Errorf("%d feed items for %d blocked messages, want at most 40", n, flood)
+	if n := len(core.Messages(moderationFeed)); n > 40 {
+		t.Errorf("%d items in the moderation feed for %d blocked messages, want at most 40", n, flood)
 	}
 }
 
@@ -268,13 +268,13 @@ func TestReportModeAndPolicies(t *testing.T) {
 	core := startCore(t)
 	e := startWithRules(t, core)
 	ann := enter(t, e, "tcp", "ann")
-	feed := protocol.FeedRoom("lobby")
+	moderationFeed := protocol.FeedRoom("lobby")
 
 	setPolicy(t, core, e, func(p *rpc.Policy) { p.Filter = "report" })
 	if f := ann.call(publish("lobby", "k1", "blockword")); f.GetPublished().GetSeq() != 1 {
 		t.Errorf("policy report: %v", f)
 	}
-	if m, data := item(t, core, feed, 0); m.GetKind() != "reported" || data["action"] != "block" {
+	if m, data := item(t, core, moderationFeed, 0); m.GetKind() != "reported" || data["action"] != "block" {
 		t.Errorf("%v %v", m, data)
 	}
 	setPolicy(t, core, e, func(p *rpc.Policy) { p.Filter = "off" })

@@ -74,11 +74,11 @@ func TestTheStrongerOfHookAndRulesCounts(t *testing.T) {
 		return res, nil
 	})
 	ann := enter(t, e, "tcp", "ann")
-	feed := protocol.FeedRoom("lobby")
+	moderationFeed := protocol.FeedRoom("lobby")
 	items := 0
 	next := func() (*wire.Message, map[string]any) {
 		items++
-		return item(t, core, feed, items-1)
+		return item(t, core, moderationFeed, items-1)
 	}
 	say := func(text string) *wire.ServerFrame {
 		return ann.call(publish("lobby", strings.ReplaceAll(text, " ", "-"), text))

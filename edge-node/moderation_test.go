@@ -108,7 +108,7 @@ func TestRolesOfTokensAndPolicies(t *testing.T) {
 			t.Errorf("%s moderates: %v", name, f)
 		}
 		if f := c.call(joining("mod:lobby")); (f.GetJoined() != nil) != want.moderates {
-			t.Errorf("%s joins the feed: %v", name, f)
+			t.Errorf("%s joins the moderation feed: %v", name, f)
 		}
 		if !want.moderates {
 			refused(t, c.call(reading("mod:lobby")), protocol.Forbidden)
@@ -133,13 +133,13 @@ func TestTheFeedOfALongNameIsEnteredFromItsRoom(t *testing.T) {
 	e := startEdge(t, core)
 	c := enter(t, e, "tcp", "mia")
 	room := strings.Repeat("r", protocol.MaxRoomName)
-	feed := protocol.FeedRoom(room)
-	refused(t, c.call(joining(feed)), protocol.Forbidden)
+	moderationFeed := protocol.FeedRoom(room)
+	refused(t, c.call(joining(moderationFeed)), protocol.Forbidden)
 	c.join(room)
-	c.join(feed)
+	c.join(moderationFeed)
 	d := enter(t, e, "tcp", "ann")
 	d.join(room)
-	refused(t, d.call(joining(feed)), protocol.Forbidden)
+	refused(t, d.call(joining(moderationFeed)), protocol.Forbidden)
 }
 
 func TestModeratorsCommandsAreChecked(t *testing.T) {
@@ -522,14 +522,14 @@ func TestLosingTheRoleLosesTheView(t *testing.T) {
 	d.expectHeld("1 eve one (shadow)", "2 eve two (shadow)") // before max loses the right to see them
 	d.call(refresh(sign("max", time.Hour, grant)))
 	if s := d.sanction(protocol.Ban); s.GetRoom() != "mod:lobby" {
-		t.Errorf("after losing the right to read the feed: got sanction %v", s)
+		t.Errorf("after losing the right to read the moderation feed: got sanction %v", s)
 	}
 	refused(t, d.call(reading("mod:lobby")), protocol.Forbidden)
 	core.Put("mod:lobby", protocol.RecordMark{}, "ann", protocol.KindHeld, "x", nil)
 	core.Put("lobby", protocol.RecordMark{}, "ann", "", "for all", nil)
 	d.expectHeld("1 eve one (shadow)", "2 eve two (shadow)", "3 ann for all")
 	if _, texts, _ := d.log("mod:lobby"); len(texts) > 0 {
-		t.Errorf("the feed still delivers %q", texts)
+		t.Errorf("the moderation feed still delivers %q", texts)
 	}
 	core.Policy(func(p *rpc.Policy) { p.Moderators = []string{"mia"} })
 	await.True(t, "the policy makes a moderator", func() bool {

@@ -18,7 +18,7 @@ func (s *Session) mayConnect(user, name string) *protocol.Error {
 func (s *Session) enter(m *hub.Member, room string, policy *rpc.Policy) {
 	asks := policy.GetAdmission()
 	if protocol.IsFeed(room) {
-		asks = "" // the room's own moderators may always read its feed
+		asks = "" // the room's own moderators may always read its moderation feed
 	}
 	user, name := s.Identity()
 	s.srv.cfg.Admission.Join(s.srv.ctx, asks, admission.Question{User: user, Name: name, Room: room}, func(err *protocol.Error) {

@@ -180,14 +180,14 @@ func (j *queuedPublish) hookAnswered(a rules.Answer, ok bool) {
 		}
 	case j.verdict.Action == filter.Block:
 		j.err = blocked()
-		j.srv.modFeed.report(j.out.Room, j.srv.modFeed.item(j.out.Room, &j.message, &j.verdict))
+		j.srv.moderationFeed.report(j.out.Room, j.srv.moderationFeed.item(j.out.Room, &j.message, &j.verdict))
 	}
 	j.release()
 }
 
 // store writes the message to the room's moderation feed. Caller holds the publisher's mu.
 func (j *queuedPublish) store() *protocol.Error {
-	f := j.srv.modFeed
+	f := j.srv.moderationFeed
 	out := upstream.Publish{Room: protocol.FeedRoom(j.out.Room), Deadline: j.out.Deadline, Owner: j}
 	return j.srv.core.Publish(out, f.item(j.out.Room, &j.message, &j.verdict))
 }
@@ -200,11 +200,11 @@ func (j *queuedPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
 	err := held()
 	switch {
 	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
-		j.srv.met.fed.WithLabelValues(protocol.KindHeld).Inc()
+		j.srv.met.items.WithLabelValues(protocol.KindHeld).Inc()
 	case code.Temporary() || code >= firstInternalCode || code == protocol.Expired:
 		err = publishError(code, r)
 	default: // no moderator will see it, so it is not "held"
-		j.srv.modFeed.lost(code)
+		j.srv.moderationFeed.lost(code)
 		err = blocked()
 	}
 	q := j.from.queues()

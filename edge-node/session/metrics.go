@@ -3,24 +3,24 @@ package session
 import "github.com/prometheus/client_golang/prometheus"
 
 type metrics struct {
-	sessions   *prometheus.GaugeVec
-	connects   prometheus.Counter
-	published  prometheus.Counter
-	reactions  prometheus.Counter
-	publishing prometheus.Histogram
-	heartbeats prometheus.Counter
-	saved      prometheus.Counter
-	intervals  *prometheus.HistogramVec
-	losses     *prometheus.CounterVec
-	moved      prometheus.Counter
-	panics     prometheus.Counter
-	outbox     prometheus.Counter
-	held       prometheus.Counter
-	refused    *prometheus.CounterVec
-	closed     *prometheus.CounterVec
-	fed        *prometheus.CounterVec
-	unfed      *prometheus.CounterVec
-	moderated  *prometheus.CounterVec
+	sessions     *prometheus.GaugeVec
+	connects     prometheus.Counter
+	published    prometheus.Counter
+	reactions    prometheus.Counter
+	publishing   prometheus.Histogram
+	heartbeats   prometheus.Counter
+	saved        prometheus.Counter
+	intervals    *prometheus.HistogramVec
+	losses       *prometheus.CounterVec
+	moved        prometheus.Counter
+	panics       prometheus.Counter
+	outbox       prometheus.Counter
+	held         prometheus.Counter
+	refused      *prometheus.CounterVec
+	closed       *prometheus.CounterVec
+	items        *prometheus.CounterVec
+	itemsDropped *prometheus.CounterVec
+	moderated    *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
@@ -45,21 +45,21 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		losses: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_edge_heartbeat_losses_total", Help: "Heartbeats that did not reach their client, and silent connections that broke, by the probable cause.",
 		}, []string{"verdict"}),
-		moved:     counter("moved_total", "Clients asked to reconnect elsewhere."),
-		panics:    counter("session_panics_total", "Panics that ended a session."),
-		outbox:    counter("outbox_overflows_total", "Sessions closed because they did not read their replies."),
-		held:      counter("held_total", "Times that reading from a connection was paused, because it sent frames faster than the limit."),
-		refused:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_refused_total", Help: "Commands that were refused, by reason."}, []string{"reason"}),
-		fed:       prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_feed_total", Help: "Items for moderation feeds, by kind."}, []string{"kind"}),
-		unfed:     prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_feed_dropped_total", Help: "Items that did not reach moderation feeds, by reason."}, []string{"reason"}),
-		closed:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_closed_total", Help: "Connections that ended or were refused, by reason."}, []string{"reason"}),
-		moderated: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_moderated_total", Help: "Commands of moderators that were carried out, by action."}, []string{"action"}),
+		moved:        counter("moved_total", "Clients asked to reconnect elsewhere."),
+		panics:       counter("session_panics_total", "Panics that ended a session."),
+		outbox:       counter("outbox_overflows_total", "Sessions closed because they did not read their replies."),
+		held:         counter("held_total", "Times that reading from a connection was paused, because it sent frames faster than the limit."),
+		refused:      prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_refused_total", Help: "Commands that were refused, by reason."}, []string{"reason"}),
+		items:        prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_feed_total", Help: "Items for moderation feeds, by kind."}, []string{"kind"}),
+		itemsDropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_feed_dropped_total", Help: "Items that did not reach moderation feeds, by reason."}, []string{"reason"}),
+		closed:       prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_closed_total", Help: "Connections that ended or were refused, by reason."}, []string{"reason"}),
+		moderated:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_moderated_total", Help: "Commands of moderators that were carried out, by action."}, []string{"action"}),
 	}
 	if reg == nil {
 		return m, nil
 	}
 	all := []prometheus.Collector{
-		m.sessions, m.connects, m.published, m.reactions, m.publishing, m.heartbeats, m.saved, m.intervals, m.losses, m.moved, m.panics, m.outbox, m.held, m.refused, m.closed, m.moderated, m.fed, m.unfed,
+		m.sessions, m.connects, m.published, m.reactions, m.publishing, m.heartbeats, m.saved, m.intervals, m.losses, m.moved, m.panics, m.outbox, m.held, m.refused, m.closed, m.moderated, m.items, m.itemsDropped,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_filter_waiting", Help: "Messages that wait for the external check or for a moderation feed, and the messages queued behind them."}, func() float64 { return float64(s.waitingPublishes.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_region_left", Help: "1 while clients are sent to other regions, because this one is not active."}, func() float64 {
 			if s.RedirectsClients() {

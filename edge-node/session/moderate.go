@@ -134,9 +134,9 @@ func (s *Session) approve(id uint64, m *wire.Moderate) {
 }
 
 // held reads a message that waits for approval from a room's moderation feed.
-func (s *Session) held(ctx context.Context, room string, seq uint64) (*wire.Message, *feedItem, *protocol.Error) {
-	feed := protocol.FeedRoom(room)
-	page, err := s.srv.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: feed, From: seq, Limit: 1, MaxBytes: pageBytes})
+func (s *Session) held(ctx context.Context, room string, seq uint64) (*wire.Message, *moderationItem, *protocol.Error) {
+	moderationFeed := protocol.FeedRoom(room)
+	page, err := s.srv.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: moderationFeed, From: seq, Limit: 1, MaxBytes: pageBytes})
 	if err != nil {
 		return nil, nil, asError(err)
 	}
@@ -144,21 +144,21 @@ func (s *Session) held(ctx context.Context, room string, seq uint64) (*wire.Mess
 		return nil, nil, pageError(code, page)
 	}
 	_, b, _, ok := protocol.NextRecord(page.GetRecords())
-	held, about := &wire.Message{}, &feedItem{}
+	held, about := &wire.Message{}, &moderationItem{}
 	if !ok || proto.Unmarshal(b, held) != nil || held.GetSeq() != seq {
 		return nil, nil, damagedPage()
 	}
 	if held.GetKind() != protocol.KindHeld {
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was not held", seq, feed)
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was not held", seq, moderationFeed)
 	}
 	if err := json.Unmarshal(held.GetData(), about); err != nil || protocol.CheckKey(about.Key) != nil || protocol.CheckKind(about.Kind) != nil {
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "the data that %s has about message %d cannot be read", feed, seq)
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "the data that %s has about message %d cannot be read", moderationFeed, seq)
 	}
 	switch {
 	case about.Room != room:
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was sent to another room", seq, feed)
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was sent to another room", seq, moderationFeed)
 	case about.Cut:
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was too large to be stored completely; ask its sender to send it again", seq, feed)
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was too large to be stored completely; ask its sender to send it again", seq, moderationFeed)
 	}
 	return held, about, nil
 }

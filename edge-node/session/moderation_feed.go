@@ -14,16 +14,16 @@ import (
 
 // Limits of a moderation feed.
 const (
-	// feedRate and feedBurst bound the items that one room's feed receives about messages
-	// that need no decision: blocked ones, and reports of rules in report mode. A user
-	// who floods a room must not flood its moderators.
-	feedRate  = 1 // items per second
-	feedBurst = 20
+	// itemRate and itemBurst bound the items that one moderation feed receives about
+	// messages that need no decision: blocked ones, and reports of rules in report mode. A
+	// user who floods a room must not flood its moderators.
+	itemRate  = 1 // items per second
+	itemBurst = 20
 	// minText is the length, in bytes, below which a text is not cut.
 	minText = 64
 )
 
-// Kinds of feed items, in addition to protocol.KindHeld.
+// Kinds of items in a moderation feed, in addition to protocol.KindHeld.
 const (
 	kindFlagged  = "flagged"
 	kindShadowed = "shadowed"
@@ -31,9 +31,9 @@ const (
 	kindReported = "reported" // rules in report mode matched; nothing was done
 )
 
-// A feedItem is the data of a feed item: what happened to a message, and the parts of the
-// message other than its text.
-type feedItem struct {
+// A moderationItem is the data of an item in a moderation feed: what happened to a
+// message, and the parts of the message other than its text.
+type moderationItem struct {
 	Room       string   `json:"room"`
 	Key        string   `json:"key"`
 	Kind       string   `json:"kind,omitempty"`
@@ -54,12 +54,12 @@ type moderationFeed struct {
 	rates *limit.Table
 }
 
-func newFeed(s *Server) *moderationFeed {
-	return &moderationFeed{srv: s, rates: limit.NewTable(feedRate, feedBurst, maxRateKeys)}
+func newModerationFeed(s *Server) *moderationFeed {
+	return &moderationFeed{srv: s, rates: limit.NewTable(itemRate, itemBurst, maxRateKeys)}
 }
 
-// item returns the feed item for a message, or nil if moderators need not see it. It
-// reports the action that was taken or, if there was none, what rules in report mode
+// item returns a message's item for the moderation feed, or nil if moderators need not see
+// it. It reports the action that was taken or, if there was none, what rules in report mode
 // would have done.
 func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict) *upstream.Message {
 	kind, finding := "", &v.Finding
@@ -80,11 +80,11 @@ func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict) *ups
 	}
 	if kind == kindBlocked || kind == kindReported {
 		if ok, _ := f.rates.Allow(room, time.Now()); !ok {
-			f.srv.met.unfed.WithLabelValues("flood").Inc()
+			f.srv.met.itemsDropped.WithLabelValues("flood").Inc()
 			return nil
 		}
 	}
-	n := &feedItem{
+	n := &moderationItem{
 		Room: room, Key: string(m.Key), Kind: string(m.Kind), Action: finding.Action.String(), Severity: finding.Severity,
 		Categories: finding.Categories, Set: finding.Set, Rules: finding.Rules, Reason: v.reason, Data: m.Data,
 	}
@@ -94,14 +94,14 @@ func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict) *ups
 	return &upstream.Message{User: m.User, Name: m.Name, Key: []byte(n.Key), Kind: []byte(kind), Text: []byte(text), Data: data}
 }
 
-// size returns the largest message that a room's feed accepts, in bytes.
+// size returns the largest message that a room's moderation feed accepts, in bytes.
 func (f *moderationFeed) size(room string) int {
 	return messageSize(f.srv.policy(protocol.FeedRoom(room)))
 }
 
 // fit shortens the item to the size of one message. It drops the data first, because
 // people cannot read it, then the reason, and then cuts the text.
-func (n *feedItem) fit(text string, limit int) (_ string, data []byte) {
+func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
 	encode := func() int {
 		data, _ = json.Marshal(n) // strings and numbers always encode
 		return len(text) + len(data) - limit
@@ -123,7 +123,7 @@ func (n *feedItem) fit(text string, limit int) (_ string, data []byte) {
 	return text, data
 }
 
-// report writes an item to a room's feed, without waiting for the outcome.
+// report writes an item to a room's moderation feed, without waiting for the outcome.
 func (f *moderationFeed) report(room string, item *upstream.Message) {
 	if item == nil {
 		return
@@ -135,7 +135,7 @@ func (f *moderationFeed) report(room string, item *upstream.Message) {
 		f.lost(err.Code)
 		return
 	}
-	f.srv.met.fed.WithLabelValues(string(item.Kind)).Inc()
+	f.srv.met.items.WithLabelValues(string(item.Kind)).Inc()
 }
 
 // Answered implements upstream.Owner.
@@ -148,4 +148,6 @@ func (f *moderationFeed) Answered(_ *upstream.Publish, r *rpc.Result) {
 // Flush implements upstream.Owner.
 func (f *moderationFeed) Flush() {}
 
-func (f *moderationFeed) lost(code protocol.Code) { f.srv.met.unfed.WithLabelValues(code.Name()).Inc() }
+func (f *moderationFeed) lost(code protocol.Code) {
+	f.srv.met.itemsDropped.WithLabelValues(code.Name()).Inc()
+}

@@ -141,7 +141,7 @@ func (s *Server) permits(claims *auth.Claims, verb, room string) (permission, *p
 	if !known {
 		return permission{}, protocol.Errorf(protocol.Forbidden, "the moderation feed of a room with such a long name is only for connections that have joined the room")
 	}
-	return s.allowedInFeed(claims, verb, room, of)
+	return s.allowedInModerationFeed(claims, verb, room, of)
 }
 
 // send judges a message and sends it to core, or to the external check.

@@ -100,7 +100,7 @@ func (s *Session) submit(p *protocol.Publish) *protocol.Error {
 func (s *Server) judge(room string, policy *rpc.Policy, m *upstream.Message) (verdict, *protocol.Error) {
 	v := verdict{Outcome: s.cfg.Rules.Judge(room, policy, m.Text)}
 	if v.Action == filter.Block {
-		s.modFeed.report(room, s.modFeed.item(room, m, &v))
+		s.moderationFeed.report(room, s.moderationFeed.item(room, m, &v))
 		return v, blocked()
 	}
 	return v, nil

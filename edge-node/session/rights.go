@@ -64,8 +64,8 @@ func (s *Session) refreshRoles(which func(*joinedRoom) bool) {
 // updateRights checks one room. seat is a copy.
 func (s *Session) updateRights(seat *joinedRoom) {
 	may, err := s.allowed(token.Join, seat.room)
-	if seat.feedOf != "" {
-		may, err = s.allowedInFeed(token.Join, seat.room, seat.feedOf)
+	if seat.moderatedRoom != "" {
+		may, err = s.allowedInModerationFeed(token.Join, seat.room, seat.moderatedRoom)
 	}
 	seat.member.SetRank(may.rank)
 	if err != nil {

@@ -62,7 +62,7 @@ func (s *Session) authorise(verb, room string) (permission, *protocol.Error) {
 // allowed checks whether the client may use verb in a room whose name is valid.
 func (s *Session) allowed(verb, room string) (permission, *protocol.Error) {
 	if protocol.IsFeed(room) {
-		return s.allowedInFeed(verb, room, s.feedOf(room))
+		return s.allowedInModerationFeed(verb, room, s.moderatedRoom(room))
 	}
 	return s.srv.allowed(s.who(), verb, room)
 }
@@ -81,17 +81,17 @@ func (s *Server) allowed(claims *auth.Claims, verb, room string) (permission, *p
 	return p, protocol.Errorf(protocol.Forbidden, "the token does not allow %s in this room", verb)
 }
 
-// allowedInFeed is the variant of allowed for a moderation feed: only the moderators of its
+// allowedInModerationFeed is the variant of allowed for a moderation feed: only the moderators of its
 // room may read it, and no client may publish to it.
-func (s *Session) allowedInFeed(verb, feed, room string) (permission, *protocol.Error) {
+func (s *Session) allowedInModerationFeed(verb, moderationFeed, room string) (permission, *protocol.Error) {
 	if room == "" {
 		return permission{}, protocol.Errorf(protocol.Forbidden, "join the room first; its moderation feed is for its moderators")
 	}
-	return s.srv.allowedInFeed(s.who(), verb, feed, room)
+	return s.srv.allowedInModerationFeed(s.who(), verb, moderationFeed, room)
 }
 
-func (s *Server) allowedInFeed(claims *auth.Claims, verb, feed, room string) (permission, *protocol.Error) {
-	p := permission{roleIn(claims, s.policy(room), room), s.policy(feed)}
+func (s *Server) allowedInModerationFeed(claims *auth.Claims, verb, moderationFeed, room string) (permission, *protocol.Error) {
+	p := permission{roleIn(claims, s.policy(room), room), s.policy(moderationFeed)}
 	switch {
 	case !p.moderates():
 		return p, protocol.Errorf(protocol.Forbidden, "this is the moderation feed of a room; it is for the room's moderators")
@@ -103,17 +103,17 @@ func (s *Server) allowedInFeed(claims *auth.Claims, verb, feed, room string) (pe
 	return p, nil
 }
 
-// feedOf returns the room that a moderation feed belongs to. A short name contains the
+// moderatedRoom returns the room that a moderation feed belongs to. A short name contains the
 // room's name. For a long one, the rooms of this connection are searched. "" means
 // unknown.
-func (s *Session) feedOf(feed string) string {
-	if room, ok := protocol.FeedOf(feed); ok {
+func (s *Session) moderatedRoom(moderationFeed string) string {
+	if room, ok := protocol.FeedOf(moderationFeed); ok {
 		return room
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.rooms {
-		if seat := &s.rooms[i]; seat.joined && protocol.FeedRoom(seat.room) == feed {
+		if seat := &s.rooms[i]; seat.joined && protocol.FeedRoom(seat.room) == moderationFeed {
 			return seat.room
 		}
 	}

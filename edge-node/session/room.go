@@ -38,9 +38,9 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		}
 		req.Epoch = epoch
 	}
-	feedOf := ""
+	moderatedRoom := ""
 	if protocol.IsFeed(room) {
-		feedOf = s.feedOf(room)
+		moderatedRoom = s.moderatedRoom(room)
 	}
 	m := hub.NewMember(s, s.conn, &s.sent, req)
 	if s.srv.samples(j) {
@@ -56,7 +56,7 @@ func (s *Session) join(id uint64, j *wire.Join) {
 	} else if len(s.rooms) >= s.srv.cfg.Rooms {
 		err = protocol.Errorf(protocol.TooManyRooms, "a connection may be in %d rooms; leave one first", s.srv.cfg.Rooms)
 	} else {
-		s.rooms = append(s.rooms, joinedRoom{room: room, feedOf: feedOf, member: m, current: may.roomRole})
+		s.rooms = append(s.rooms, joinedRoom{room: room, moderatedRoom: moderatedRoom, member: m, current: may.roomRole})
 	}
 	s.mu.Unlock()
 	if err != nil {

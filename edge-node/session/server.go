@@ -53,16 +53,16 @@ type Server struct {
 	log    *slog.Logger
 	met    *metrics
 
-	addresses *limit.Counter
-	users     *users
-	pages     *limit.Table
-	services  *limit.Table // calls of applications' servers
-	reactions *limit.Table // by user and room
-	rates     rates
-	slow      slowRooms
-	reading   chan struct{} // holds one element for each page being read
-	modFeed   *moderationFeed
-	revoked   revocations
+	addresses      *limit.Counter
+	users          *users
+	pages          *limit.Table
+	services       *limit.Table // calls of applications' servers
+	reactions      *limit.Table // by user and room
+	rates          rates
+	slow           slowRooms
+	reading        chan struct{} // holds one element for each page being read
+	moderationFeed *moderationFeed
+	revoked        revocations
 
 	waitingPublishes atomic.Int64 // publishes in the check queues of all sessions
 	waitingBytes     atomic.Int64
@@ -111,7 +111,7 @@ func New(cfg Config, core *upstream.Client, rooms *hub.Hub, verify Verifier, log
 	}
 	s.browserRules = heartbeat.RulesFor(idle.WebTransport, true, cfg.Pace.Floor, cfg.Pace.Cap)
 	s.rates.init()
-	s.modFeed = newFeed(s)
+	s.moderationFeed = newModerationFeed(s)
 	met, err := newMetrics(reg, s)
 	if err != nil {
 		return nil, fmt.Errorf("register session metrics: %w", err)

@@ -73,7 +73,7 @@ type Session struct {
 // A joinedRoom is a room that the session has joined or is joining.
 type joinedRoom struct {
 	room             string
-	feedOf           string // if this is a moderation feed, the room that it belongs to
+	moderatedRoom    string // if this is a moderation feed, the room that it belongs to
 	member           *hub.Member
 	current          roomRole // the client's role in the room
 	joined           bool

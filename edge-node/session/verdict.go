@@ -35,7 +35,7 @@ func (s *Server) sendToCore(from publisher, out *upstream.Publish, m *upstream.M
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
 		return s.core.Publish(*out, m)
 	}
-	item := s.modFeed.item(out.Room, m, v) // made before the text is masked
+	item := s.moderationFeed.item(out.Room, m, v) // made before the text is masked
 	switch v.Action {
 	case filter.Flag:
 		m.Verdict = relayedFlag
@@ -49,7 +49,7 @@ func (s *Server) sendToCore(from publisher, out *upstream.Publish, m *upstream.M
 	case filter.Pass, filter.Hold, filter.Block: // a passed message is unchanged; held and blocked ones are not sent from here
 	}
 	if item != nil {
-		out.Owner = &reportedPublish{publisher: from, modFeed: s.modFeed, room: out.Room, item: item}
+		out.Owner = &reportedPublish{publisher: from, moderationFeed: s.moderationFeed, room: out.Room, item: item}
 	}
 	return s.core.Publish(*out, m)
 }
@@ -91,9 +91,9 @@ func (v *verdict) apply(a rules.Answer, room int) bool {
 // once it is committed.
 type reportedPublish struct {
 	publisher
-	modFeed *moderationFeed
-	room    string
-	item    *upstream.Message
+	moderationFeed *moderationFeed
+	room           string
+	item           *upstream.Message
 }
 
 // Answered implements upstream.Owner.
@@ -101,7 +101,7 @@ func (w *reportedPublish) Answered(p *upstream.Publish, r *rpc.Result) {
 	w.publisher.Answered(p, r)
 	if protocol.Code(r.GetCode()) == protocol.OK {
 		defer w.guard()
-		w.modFeed.report(w.room, w.item)
+		w.moderationFeed.report(w.room, w.item)
 	}
 }
 
