@@ -60,27 +60,27 @@ type acceptor interface {
 }
 
 func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listeners, err error) {
-	d := &listeners{failed: make(chan error, 1), cancel: func() {}}
-	d.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
+	l := &listeners{failed: make(chan error, 1), cancel: func() {}}
+	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "barrage_edge_handshakes_refused_total", Help: "Connections that ended during the transport's handshake, by reason.",
 	}, []string{"reason"})
-	d.options = transport.Options{
+	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
-		Refused: func(reason string) { d.refused.WithLabelValues(reason).Inc() },
-		Close:   func(f transport.Format, err *protocol.Error) []byte { return d.edge.sessions.CloseImage(f, err) },
+		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
+		Close:   func(f transport.Format, err *protocol.Error) []byte { return l.edge.sessions.CloseImage(f, err) },
 	}
 	defer func() {
 		if err != nil {
-			d.close()
+			l.close()
 		}
 	}()
 	if cfg.Listen.Cert != "" {
-		if d.cert, err = pki.OpenServing(cfg.Listen.Cert, cfg.Listen.Key, log); err != nil {
+		if l.cert, err = pki.OpenServing(cfg.Listen.Cert, cfg.Listen.Key, log); err != nil {
 			return nil, fmt.Errorf("certificate for clients: %w", err)
 		}
 	}
-	secure := d.cert.Config()
-	for scheme, address := range where("ws", cfg.Listen.HTTP, "wss", cfg.Listen.HTTPS) {
+	secure := l.cert.Config()
+	for scheme, address := range configured("ws", cfg.Listen.HTTP, "wss", cfg.Listen.HTTPS) {
 		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 		if err != nil {
 			return nil, fmt.Errorf("listen: %w", err)
@@ -91,26 +91,26 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 			web.NextProtos = []string{"http/1.1"}
 			at.web = transport.NewTLSListener(ln, web)
 		}
-		d.web = append(d.web, at)
+		l.web = append(l.web, at)
 	}
 	if cfg.Listen.API != "" {
-		if d.api, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen.API); err != nil {
+		if l.api, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen.API); err != nil {
 			return nil, fmt.Errorf("listen for the API: %w", err)
 		}
-		if d.cert != nil {
+		if l.cert != nil {
 			web := secure.Clone()
 			web.NextProtos = []string{"http/1.1"}
-			d.api = tls.NewListener(d.api, web)
+			l.api = tls.NewListener(l.api, web)
 		}
 	}
-	for scheme, address := range where("tcp", cfg.Listen.TCP, "tcps", cfg.Listen.TCPS, "quic", cfg.Listen.QUIC) {
-		ln, err := listen(scheme, address, secure, d.options)
+	for scheme, address := range configured("tcp", cfg.Listen.TCP, "tcps", cfg.Listen.TCPS, "quic", cfg.Listen.QUIC) {
+		ln, err := listen(scheme, address, secure, l.options)
 		if err != nil {
 			return nil, err
 		}
-		d.raw = append(d.raw, clientListener{scheme: scheme, address: ln.Addr().String(), stream: ln})
+		l.raw = append(l.raw, clientListener{scheme: scheme, address: ln.Addr().String(), stream: ln})
 	}
-	return d, nil
+	return l, nil
 }
 
 func listen(scheme, address string, secure *tls.Config, o transport.Options) (acceptor, error) {
@@ -124,8 +124,8 @@ func listen(scheme, address string, secure *tls.Config, o transport.Options) (ac
 	}
 }
 
-// where iterates over pairs of scheme and address, and skips empty addresses.
-func where(pairs ...string) iter.Seq2[string, string] {
+// configured iterates over pairs of scheme and address, and skips empty addresses.
+func configured(pairs ...string) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for i := 0; i < len(pairs); i += 2 {
 			if pairs[i+1] != "" && !yield(pairs[i], pairs[i+1]) {
@@ -136,43 +136,43 @@ func where(pairs ...string) iter.Seq2[string, string] {
 }
 
 // open starts to serve clients.
-func (d *listeners) open(e *Edge, opts Options) error {
-	d.edge = e
-	if err := opts.Registry.Register(d.refused); err != nil {
+func (l *listeners) open(e *Edge, opts Options) error {
+	l.edge = e
+	if err := opts.Registry.Register(l.refused); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	d.cancel = cancel
-	d.ws = transport.NewWebSocket(d.options, e.sessions.Accept)
+	l.cancel = cancel
+	l.ws = transport.NewWebSocket(l.options, e.sessions.Accept)
 	mux := http.NewServeMux()
-	mux.Handle(transport.WebSocketPath, d.ws)
+	mux.Handle(transport.WebSocketPath, l.ws)
 	mux.Handle(sdkPath, serveSDK(js.Bundle))
-	mux.Handle("GET "+eventsPath, serveEvents(d.options, e.sessions.Accept))
+	mux.Handle("GET "+eventsPath, serveEvents(l.options, e.sessions.Accept))
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
 	}
-	d.server = transport.NewHTTPServer(mux)
+	l.server = transport.NewHTTPServer(mux)
 	if opts.PageAPI {
-		d.server.Handler = besidePage(d.server.Handler, e.api)
+		l.server.Handler = besidePage(l.server.Handler, e.api)
 	}
-	transport.CountRefused(d.server, d.options.Refused)
-	for _, at := range d.web {
-		d.serveHTTP(d.server, d.ws.Listener(at.web))
+	transport.CountRefused(l.server, l.options.Refused)
+	for _, at := range l.web {
+		l.serveHTTP(l.server, l.ws.Listener(at.web))
 	}
-	if d.api != nil {
-		d.apiServer = api.NewServer(e.api)
-		d.serveHTTP(d.apiServer, d.api)
+	if l.api != nil {
+		l.apiServer = api.NewServer(e.api)
+		l.serveHTTP(l.apiServer, l.api)
 	}
-	for _, at := range d.raw {
-		d.serving.Go(func() { d.fail(at.stream.Serve(ctx, e.sessions.Accept)) })
+	for _, at := range l.raw {
+		l.serving.Go(func() { l.fail(at.stream.Serve(ctx, e.sessions.Accept)) })
 	}
 	return nil
 }
 
-func (d *listeners) serveHTTP(server *http.Server, ln net.Listener) {
-	d.serving.Go(func() {
+func (l *listeners) serveHTTP(server *http.Server, ln net.Listener) {
+	l.serving.Go(func() {
 		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-			d.fail(err)
+			l.fail(err)
 		}
 	})
 }
@@ -188,22 +188,22 @@ func besidePage(clients, api http.Handler) http.Handler {
 	return mux
 }
 
-func (d *listeners) fail(err error) {
+func (l *listeners) fail(err error) {
 	if err == nil {
 		return
 	}
 	select {
-	case d.failed <- fmt.Errorf("a listener stopped: %w", err):
+	case l.failed <- fmt.Errorf("a listener stopped: %w", err):
 	default:
 	}
 }
 
 // urls returns the URLs of the listeners.
-func (d *listeners) urls() (urls []string) {
-	for _, at := range d.web {
+func (l *listeners) urls() (urls []string) {
+	for _, at := range l.web {
 		urls = append(urls, at.scheme+"://"+at.address+transport.WebSocketPath)
 	}
-	for _, at := range d.raw {
+	for _, at := range l.raw {
 		urls = append(urls, at.scheme+"://"+at.address)
 		if at.scheme == "quic" { // WebTransport is on the same port
 			urls = append(urls, "https://"+at.address+transport.WebTransportPath)
@@ -213,16 +213,16 @@ func (d *listeners) urls() (urls []string) {
 }
 
 // shut stops accepting connections; the existing ones stay open.
-func (d *listeners) shut() {
-	d.shutOnce.Do(func() {
-		d.cancel()
-		for _, at := range d.web {
+func (l *listeners) shut() {
+	l.shutOnce.Do(func() {
+		l.cancel()
+		for _, at := range l.web {
 			_ = at.web.Close()
 		}
-		if d.api != nil {
-			_ = d.api.Close()
+		if l.api != nil {
+			_ = l.api.Close()
 		}
-		for _, s := range []*http.Server{d.server, d.apiServer} {
+		for _, s := range []*http.Server{l.server, l.apiServer} {
 			if s != nil {
 				s.SetKeepAlivesEnabled(false)
 			}
@@ -231,23 +231,23 @@ func (d *listeners) shut() {
 }
 
 // close ends every connection and waits until the listeners' goroutines have returned.
-func (d *listeners) close() {
-	d.shut()
-	if d.apiServer != nil { // answers that are known already may still be on their way
+func (l *listeners) close() {
+	l.shut()
+	if l.apiServer != nil { // requests that have their result may still be writing it
 		ctx, cancel := context.WithTimeout(context.Background(), answerGrace)
-		_ = d.apiServer.Shutdown(ctx)
+		_ = l.apiServer.Shutdown(ctx)
 		cancel()
 	}
-	for _, s := range []*http.Server{d.server, d.apiServer} {
+	for _, s := range []*http.Server{l.server, l.apiServer} {
 		if s != nil {
 			_ = s.Close()
 		}
 	}
-	if d.ws != nil {
-		_ = d.ws.Close()
+	if l.ws != nil {
+		_ = l.ws.Close()
 	}
-	for _, at := range d.raw {
+	for _, at := range l.raw {
 		_ = at.stream.Close()
 	}
-	d.serving.Wait()
+	l.serving.Wait()
 }

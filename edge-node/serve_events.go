@@ -157,7 +157,7 @@ func (s *eventStream) run(r *http.Request, token string) {
 	var end error
 	if s.session != nil {
 		defer func() { s.session.OnClose(end) }()
-		s.say("connect", 1, map[string]string{"token": token, "client": "events"})
+		s.sendCommand("connect", 1, map[string]string{"token": token, "client": "events"})
 	}
 	beat := time.NewTicker(eventsBeat)
 	defer beat.Stop()
@@ -191,8 +191,8 @@ func (s *eventStream) run(r *http.Request, token string) {
 	}
 }
 
-// say sends a command of the client to the session.
-func (s *eventStream) say(command string, id uint64, content any) {
+// sendCommand sends a command of the client to the session.
+func (s *eventStream) sendCommand(command string, id uint64, content any) {
 	frame := map[string]any{command: content}
 	if id != 0 {
 		frame["id"] = id
@@ -248,7 +248,7 @@ func (s *eventStream) frame(b []byte) error {
 	}
 	switch {
 	case f.Connected != nil:
-		s.say("join", 2, s.join)
+		s.sendCommand("join", 2, s.join)
 	case f.Joined != nil:
 		j := f.Joined
 		messages, gap := j.Messages, j.Gap
@@ -262,14 +262,14 @@ func (s *eventStream) frame(b []byte) error {
 		}
 		if gap == nil {
 			s.event(j.Epoch, position, "joined", j)
-		} else { // only the gap moves the position, in case the stream breaks between the two
+		} else { // joined has no id: if the stream breaks before the gap, the client must not resume after it
 			s.event("", 0, "joined", j)
 			s.gap(j.Epoch, position, gap)
 		}
 		s.messages(j.Epoch, messages)
 		s.join.Epoch = j.Epoch
 		if s.join.reactions {
-			s.say("watch_reactions", 3, map[string]string{"room": j.Room})
+			s.sendCommand("watch_reactions", 3, map[string]string{"room": j.Room})
 		}
 	case f.Reactions != nil:
 		s.event("", 0, "reactions", f.Reactions)
@@ -289,7 +289,7 @@ func (s *eventStream) frame(b []byte) error {
 		if err := s.flush(); err != nil {
 			return err
 		}
-		s.say("heartbeat_ack", 0, f.Heartbeat)
+		s.sendCommand("heartbeat_ack", 0, f.Heartbeat)
 	case f.Sanction != nil && f.Sanction.Action == protocol.Ban: // the session has left the room
 		s.refuse(&protocol.Error{Code: cmp.Or(f.Sanction.Code, protocol.Banned), Message: f.Sanction.Reason})
 	case f.Reconnect != nil: // the stream ends, and the client comes back with its last id

@@ -166,7 +166,7 @@ func everything() []filter.Entry {
 // contains. If it grew with the square, it would take a hundred times the limit below.
 func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
 	size := 64 << 10
-	if raced {
+	if raceDetector {
 		size = 8 << 10
 	}
 	const (
@@ -198,10 +198,10 @@ func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
 	var out []byte
 	for _, c := range filters {
 		most := time.Duration(c.nanos * size)
-		if raced {
+		if raceDetector {
 			most *= 20
 		}
-		dearest := ""
+		slowest := ""
 		worst := time.Duration(0)
 		for what, text := range texts {
 			least := time.Duration(1 << 62)
@@ -218,10 +218,10 @@ func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
 				t.Errorf("%s: %s: %v for Scan, Judge and AppendMasked of %d KB, want at most %v", c.name, what, least, len(text)>>10, most)
 			}
 			if least > worst {
-				worst, dearest = least, what
+				worst, slowest = least, what
 			}
 		}
-		t.Logf("%s: %v at most, for %s", c.name, worst, dearest)
+		t.Logf("%s: %v at most, for %s", c.name, worst, slowest)
 	}
 }
 

@@ -199,7 +199,7 @@ func TestEnginesFindWhatTheReferenceFinds(t *testing.T) { compareEngines(t, 1, 2
 
 // The same test with a million messages.
 func TestLongEnginesFindWhatTheReferenceFinds(t *testing.T) {
-	if raced || testing.Short() {
+	if raceDetector || testing.Short() {
 		t.Skip("a million messages take a minute, and ten under the race detector")
 	}
 	compareEngines(t, 2, 1_000_000)

@@ -2,4 +2,4 @@
 
 package filter_test
 
-const raced = false
+const raceDetector = false

@@ -2,6 +2,6 @@
 
 package filter_test
 
-// raced says that the race detector is on. It makes everything slower, so tests must not
+// raceDetector says that the race detector is on. It makes everything slower, so tests must not
 // check times or allocations.
-const raced = true
+const raceDetector = true

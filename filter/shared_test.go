@@ -51,7 +51,7 @@ func TestAFilterIsSharedByGoroutines(t *testing.T) {
 }
 
 func TestMessagesCostNoAllocation(t *testing.T) {
-	if raced {
+	if raceDetector {
 		t.Skip("the race detector allocates")
 	}
 	words := corpus.Words(500)
@@ -126,7 +126,7 @@ func preempted() int64 {
 
 // While a list of 100,000 words is compiled, the current filter scans as fast as before.
 func TestScanGoesOnDuringAReload(t *testing.T) {
-	if raced || testing.Short() {
+	if raceDetector || testing.Short() {
 		t.Skip("times are measured without the race detector")
 	}
 	const (
@@ -184,7 +184,7 @@ func median(of []float64) float64 {
 
 // A large filter adds little time to a garbage collection.
 func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
-	if raced {
+	if raceDetector {
 		t.Skip("times are measured without the race detector")
 	}
 	const most = 5 * time.Millisecond

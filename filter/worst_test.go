@@ -22,9 +22,9 @@ type family struct {
 	hits bool
 }
 
-// dearest makes the slowest texts that we could think of for a filter of these words.
+// slowest makes the slowest texts that we could think of for a filter of these words.
 // They are as long as one long chat message, or as many.
-func dearest(words []string, r *rand.Rand) []family {
+func slowest(words []string, r *rand.Rand) []family {
 	const size, texts = 600, 60
 	fill := func(piece func() string) [][]byte {
 		var all [][]byte
@@ -139,7 +139,7 @@ func (c *costs) pass(dst []filter.Span) []filter.Span {
 }
 
 func TestNoTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
-	if raced || testing.Short() {
+	if raceDetector || testing.Short() {
 		t.Skip("costs are measured without the race detector")
 	}
 	const (
@@ -155,7 +155,7 @@ func TestNoTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			words := corpus.Words(n)
 			f := compile(t, listed(t, words), "folded")
-			families := dearest(words, rand.New(rand.NewPCG(1, 2)))
+			families := slowest(words, rand.New(rand.NewPCG(1, 2)))
 			clean := &costs{f: f, texts: corpus.Clean(4000, 5), rounds: 1}
 			all := []*costs{clean}
 			for _, h := range families {

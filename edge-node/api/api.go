@@ -27,9 +27,9 @@ import (
 const (
 	maxBody     = 1 << 20   // bytes of a request
 	maxMessages = 1000      // per request; a message to several rooms counts once for each
-	maxLooked   = 500       // rooms whose heads are asked for at once
+	maxRooms    = 500       // rooms whose heads are asked for at once
 	maxRequests = 1024      // at the same time; each may wait for core for seconds
-	maxHeader   = 256 << 10 // bytes, with a query of maxLooked names, each of them encoded
+	maxHeader   = 256 << 10 // bytes, with a query of maxRooms names, each of them encoded
 )
 
 // Verifier turns a token into claims. An error is a *protocol.Error with a close code.

@@ -102,8 +102,8 @@ type roomState struct {
 }
 
 func (a *API) rooms(ctx context.Context, in *roomsIn) (*roomsOut, error) {
-	if n := len(in.Names); n == 0 || n > maxLooked {
-		return nil, protocol.Errorf(protocol.BadArgument, "name 1 to %d rooms, as in ?name=a&name=b, not %d", maxLooked, n)
+	if n := len(in.Names); n == 0 || n > maxRooms {
+		return nil, protocol.Errorf(protocol.BadArgument, "name 1 to %d rooms, as in ?name=a&name=b, not %d", maxRooms, n)
 	}
 	list, err := a.sessions.LookAtRooms(ctx, claimsOf(ctx), in.Names)
 	if err != nil {

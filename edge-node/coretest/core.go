@@ -21,29 +21,29 @@ import (
 type Core struct {
 	rpc.UnimplementedCoreServer
 
-	mu       sync.Mutex // guards everything below
-	changed  chan struct{}
-	state    *rpc.ControlState
-	policy   *rpc.Policy
-	edition  int // counts the changes of policy
-	rooms    map[string]*room
-	lanes    map[laneKey]*lane
-	epochs   uint64
-	attach   []*attachment
-	refuse   func(*rpc.Publish) protocol.Code
-	silent   bool
-	headless bool
-	reset    map[laneKey]uint64 // generations that were reset because there was no leader
-	gone     bool
-	lagging  bool
-	edges    map[uint64]*rpc.Edge
-	bundles  map[string][]byte // by digest
-	cut      []*rpc.Disconnect
-	reads    int
-	reading  func()
-	heads    int
-	crossed  []string
-	broken   int
+	mu            sync.Mutex // guards everything below
+	changed       chan struct{}
+	state         *rpc.ControlState
+	policy        *rpc.Policy
+	policyVersion int // counts the changes of policy
+	rooms         map[string]*room
+	lanes         map[laneKey]*lane
+	epochs        uint64
+	attach        []*attachment
+	refuse        func(*rpc.Publish) protocol.Code
+	silent        bool
+	headless      bool
+	reset         map[laneKey]uint64 // generations that were reset because there was no leader
+	gone          bool               // see Vanish
+	lagging       bool
+	edges         map[uint64]*rpc.Edge
+	bundles       map[string][]byte // by digest
+	disconnects   []*rpc.Disconnect
+	reads         int
+	reading       func()
+	heads         int
+	faults        []string
+	broken        int // streams that ended with an error
 
 	moderations    map[string]*rpc.Moderation // by room's name
 	moderated      []*rpc.Moderate
@@ -153,7 +153,7 @@ func (c *Core) Policy(change func(*rpc.Policy)) {
 	c.editState(func(s *rpc.ControlState) {
 		c.policy = proto.CloneOf(c.policy)
 		change(c.policy)
-		c.edition++
+		c.policyVersion++
 		s.Policies = &rpc.Policies{Version: s.GetPolicies().GetVersion() + 1, Policies: []*rpc.Policy{c.policy}}
 	})
 }
@@ -291,7 +291,7 @@ func (c *Core) Reads() (history, heads int) {
 func (c *Core) Faults() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Clone(c.crossed)
+	return slices.Clone(c.faults)
 }
 
 // PutEdge adds an edge to the cluster's state, or replaces it.

@@ -25,8 +25,8 @@ func (c *Core) Disconnect(_ context.Context, req *rpc.DisconnectUser) (*rpc.Cont
 func (c *Core) Cut(d *rpc.Disconnect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	d.Version = uint64(len(c.cut) + 1)
-	c.cut = append(c.cut, d)
+	d.Version = uint64(len(c.disconnects) + 1)
+	c.disconnects = append(c.disconnects, d)
 	for _, a := range c.attach {
 		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: []*rpc.Disconnect{d}}}})
 	}

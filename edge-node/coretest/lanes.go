@@ -55,7 +55,7 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	c.edges[a.edge] = first.GetHello()
 	c.attach = append(c.attach, a)
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: "fake", Region: "eu", State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})
-	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: c.cut}}})
+	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: c.disconnects}}})
 	c.mu.Unlock()
 	c.PutEdge(first.GetHello())
 	defer func() {
@@ -129,7 +129,7 @@ func (c *Core) apply(a *attachment, p *rpc.Proposal) {
 		b, after, ok := rpc.NextCommand(rest)
 		command := &rpc.Command{}
 		if !ok || proto.Unmarshal(b, command) != nil {
-			c.crossed = append(c.crossed, "a command cannot be decoded")
+			c.faults = append(c.faults, "a command cannot be decoded")
 			return
 		}
 		commands, rest = append(commands, command), after
@@ -142,14 +142,14 @@ func (c *Core) apply(a *attachment, p *rpc.Proposal) {
 	case p.GetGeneration() > l.generation:
 		l.generation, l.next = p.GetGeneration(), 1
 		if commands[0].GetLease() == nil {
-			c.crossed = append(c.crossed, fmt.Sprintf("generation %d does not start with a lease", l.generation))
+			c.faults = append(c.faults, fmt.Sprintf("generation %d does not start with a lease", l.generation))
 		}
 		clear(l.held)
 	case p.GetGeneration() < l.generation:
 		return // an old generation is ignored
 	}
 	if p.GetFirst() != l.next {
-		c.crossed = append(c.crossed, fmt.Sprintf("got ordinal %d, expected %d", p.GetFirst(), l.next))
+		c.faults = append(c.faults, fmt.Sprintf("got ordinal %d, expected %d", p.GetFirst(), l.next))
 		return
 	}
 	l.next += uint64(len(commands))

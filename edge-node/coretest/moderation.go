@@ -66,7 +66,7 @@ func (c *Core) moderate(m *rpc.Moderate, res *rpc.Result) {
 		return
 	case protocol.Slow:
 		now.SlowModeMs = uint32(m.GetDurationMs())
-		c.edition++
+		c.policyVersion++
 	case protocol.Mute, protocol.Ban:
 		s := &rpc.Sanction{User: m.GetUser(), Action: m.GetAction(), Rank: m.GetRank(), Actor: m.GetActor(), Reason: m.GetReason()}
 		if m.GetDurationMs() > 0 {

@@ -19,14 +19,14 @@ const blockRecords = 64
 
 // A subscription is one room's cursor in a feed.
 type subscription struct {
-	told      bool
-	epoch     uint64
-	at        uint64
-	ask       *rpc.Subscribe
-	members   uint64
-	edition   int
-	decided   *rpc.Moderation
-	reactions []*rpc.ReactionCount
+	started       bool
+	epoch         uint64
+	at            uint64
+	ask           *rpc.Subscribe
+	members       uint64
+	policyVersion int
+	moderation    *rpc.Moderation
+	reactions     []*rpc.ReactionCount
 }
 
 // Feed implements rpc.CoreServer.
@@ -90,18 +90,18 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 
 // feed returns the events that a subscription has not been sent yet. Caller holds mu.
 func (c *Core) feed(name string, r *room, s *subscription) (out []*rpc.FeedResponse) {
-	if !s.told || s.epoch != r.epoch {
-		again := !s.told && s.ask.GetEpoch() == r.epoch
-		s.told, s.epoch = true, r.epoch
+	if !s.started || s.epoch != r.epoch {
+		again := !s.started && s.ask.GetEpoch() == r.epoch
+		s.started, s.epoch = true, r.epoch
 		s.at = r.head - min(r.head, uint64(s.ask.GetRecent()))
 		if again {
 			s.at = s.ask.GetAfter()
 		}
 		s.at = max(s.at, r.first-1)
-		s.members, s.edition, s.decided = uint64(r.sessions), c.edition, c.moderations[name]
+		s.members, s.policyVersion, s.moderation = uint64(r.sessions), c.policyVersion, c.moderations[name]
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: &rpc.Subscribed{
 			Room: name, Epoch: r.epoch, First: r.first, Head: r.head, Members: s.members, Policy: c.policyOf(name), Survive: "zone", Start: s.at,
-			Moderation: s.decided, Reactions: r.reactions,
+			Moderation: s.moderation, Reactions: r.reactions,
 		}}})
 	}
 	if s.at+1 < r.first {
@@ -121,16 +121,16 @@ func (c *Core) feed(name string, r *room, s *subscription) (out []*rpc.FeedRespo
 		update := &rpc.RoomUpdate{Room: name, Epoch: r.epoch, Members: s.members, Reactions: r.reactions}
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: update}})
 	}
-	if s.members != uint64(r.sessions) || s.edition != c.edition || s.decided != c.moderations[name] {
+	if s.members != uint64(r.sessions) || s.policyVersion != c.policyVersion || s.moderation != c.moderations[name] {
 		update := &rpc.RoomUpdate{Room: name, Epoch: r.epoch, Members: uint64(r.sessions)}
-		if s.edition != c.edition {
+		if s.policyVersion != c.policyVersion {
 			update.Policy = c.policyOf(name)
 		}
-		if s.decided != c.moderations[name] {
-			s.decided = c.moderations[name]
-			update.Moderation = s.decided
+		if s.moderation != c.moderations[name] {
+			s.moderation = c.moderations[name]
+			update.Moderation = s.moderation
 		}
-		s.members, s.edition = uint64(r.sessions), c.edition
+		s.members, s.policyVersion = uint64(r.sessions), c.policyVersion
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: update}})
 	}
 	return out

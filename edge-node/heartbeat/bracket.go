@@ -10,7 +10,7 @@ const (
 	near = 1.07
 )
 
-// doubt says how uncertain proven has become. After a lost connection, a quarter of
+// doubt says how uncertain Tracker.proven has become. After a lost connection, a quarter of
 // proven is tested, then half of it, and then proven itself.
 type doubt uint8
 

@@ -21,8 +21,8 @@ type class struct {
 	elected uint32 // when a prober was last chosen
 
 	recent window // how many members kept and lost their connections
-	fallen voices
-	voted  voices
+	fallen recentUsers
+	voted  recentUsers
 }
 
 // How probers are chosen.
@@ -59,9 +59,9 @@ func (k *class) vote(o Observation, now time.Time) {
 	k.update(now)
 }
 
-// unsure is the part of an estimate that is used while there are few observations,
+// unsureShare is the part of an estimate that is used while there are few observations,
 // because the networks of a class differ a little.
-const unsure = 0.95
+const unsureShare = 0.95
 
 // estimate returns what members are told. The caller sets Probe.
 func (k *class) estimate(now time.Time) Estimate {
@@ -80,7 +80,7 @@ func (k *class) update(now time.Time) {
 	k.sum.Add(k.own, now)
 	known := k.sum.Known()
 	if !k.sure() {
-		known = time.Duration(float64(known) * unsure)
+		known = time.Duration(float64(known) * unsureShare)
 	}
 	if known != k.interval || k.sum.Epoch != epoch {
 		k.interval = known
@@ -148,13 +148,13 @@ const (
 	fallEvery = 10 * time.Minute
 )
 
-// voices remembers which users have counted recently, so that one user cannot outvote the
+// recentUsers remembers which users have counted recently, so that one user cannot outvote the
 // others.
-type voices [16]struct{ source, at uint32 }
+type recentUsers [16]struct{ source, at uint32 }
 
-// speaks reports whether an observation of this source counts: the source must not have
+// counts reports whether an observation of this source counts: the source must not have
 // counted within the last period of length every.
-func (v *voices) speaks(source uint64, now time.Time, every time.Duration) bool {
+func (v *recentUsers) counts(source uint64, now time.Time, every time.Duration) bool {
 	who, at := uint32(source^source>>32), unix(now)
 	oldest := 0
 	for i := range v {

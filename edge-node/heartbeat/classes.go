@@ -157,7 +157,7 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 	if k == nil || k.alarmed(now) {
 		return false
 	}
-	if o.Held || o.Fell && k.fallen.speaks(source, now, fallEvery) {
+	if o.Held || o.Fell && k.fallen.counts(source, now, fallEvery) {
 		k.recent.count(o.Fell, now)
 		t.all.count(o.Fell, now)
 	}
@@ -169,7 +169,7 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 		k.restart(now)
 		return true
 	}
-	if o.Survived > 0 && unix(now) >= t.frozen && k.voted.speaks(source, now, voteEvery) {
+	if o.Survived > 0 && unix(now) >= t.frozen && k.voted.counts(source, now, voteEvery) {
 		k.vote(o, now)
 	}
 	return false

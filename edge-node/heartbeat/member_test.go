@@ -38,7 +38,7 @@ func TestAMemberThatIsNotLikeItsClassLeavesIt(t *testing.T) {
 			continue
 		}
 		if o := w.lives(); deaths > 1 && o != (heartbeat.Observation{}) {
-			t.Fatalf("it speaks for its class: %+v", o)
+			t.Fatalf("it counts for its class: %+v", o)
 		}
 	}
 	w.is("at home", home*85/100, home)

@@ -20,7 +20,7 @@ type Rush struct {
 const (
 	rushWindow = 10 * time.Second
 	rushLeast  = 100 // with fewer connections in two windows, nothing is spread
-	rushShare  = 100 // the same if fewer than one in this many connections are new
+	rushShare  = 100 // nothing is spread either if fewer than one in this many connections are new
 )
 
 // Phase returns after which part of the first interval a new connection has its first

@@ -53,7 +53,7 @@ const (
 type Member struct {
 	conn   transport.Conn
 	format transport.Format
-	wish   tier          // never changed after the join
+	wish   tier          // which messages the client has asked for; never changed after the join
 	sent   *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
 
 	owner Owner

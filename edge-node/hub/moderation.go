@@ -82,11 +82,11 @@ func (r *Room) wireSanction(s *rpc.Sanction, action string) *wire.Sanction {
 	if action != s.GetAction() {
 		return &wire.Sanction{Room: r.name, Action: action}
 	}
-	return Told(r.name, s)
+	return WireSanction(r.name, s)
 }
 
-// Told converts a sanction to the form that its user is sent.
-func Told(room string, s *rpc.Sanction) *wire.Sanction {
+// WireSanction converts a sanction to the frame that its user gets.
+func WireSanction(room string, s *rpc.Sanction) *wire.Sanction {
 	return &wire.Sanction{Room: room, Action: s.GetAction(), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
 }
 

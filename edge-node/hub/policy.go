@@ -53,7 +53,7 @@ func (h *Hub) SetPolicies(p *rpc.Policies) {
 	// to read a moderation feed depends on the policy of another room.
 	for r, was := range before {
 		r.announcePolicy(was)
-		r.crowd()
+		r.reportCrowded()
 		if protocol.IsFeed(r.name) {
 			r.refreshRoles()
 		}

@@ -2,10 +2,10 @@ package hub
 
 import "github.com/barrage-im/barrage/protocol"
 
-// A purge retracts a user's messages with a seq lower than the field by.
+// A purge retracts a user's messages that are older than the purge itself.
 type purge struct {
 	user string
-	by   uint64
+	by   uint64 // seq of the purge
 }
 
 // purge replaces a user's messages by their tombstones, as history does, for members that

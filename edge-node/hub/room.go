@@ -121,7 +121,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	}
 	r.mu.Unlock()
 	r.announcePolicy(before)
-	r.crowd()
+	r.reportCrowded()
 	r.sanction(was, is)
 	r.hub.answerJoins(waiters)
 	r.pushPresence(r.hub.now())
@@ -258,7 +258,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	r.scheduleReactions()
 	r.mu.Unlock()
 	r.announcePolicy(before)
-	r.crowd()
+	r.reportCrowded()
 	r.sanction(was, is)
 	r.pushPresence(r.hub.now())
 }
@@ -282,8 +282,8 @@ func withoutUsers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member
 	})
 }
 
-// crowd reports to upstream whether the room has more members than its roster limit.
-func (r *Room) crowd() {
+// reportCrowded reports to upstream whether the room has more members than its roster limit.
+func (r *Room) reportCrowded() {
 	limit := uint64(r.policy.Load().GetRosterLimit())
 	r.mu.Lock()
 	members := r.members

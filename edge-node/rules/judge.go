@@ -67,7 +67,7 @@ func (s *Enforcer) Judge(room string, policy *rpc.Policy, text []byte) (o Outcom
 		case v.Action > to.Action:
 			entry := set.filter.Entry(v.Entry)
 			*to = Finding{Action: v.Action, Severity: v.Severity, Set: set.name, Categories: entry.Categories, Rules: set.version()}
-		case to.Action == filter.Pass: // the versions of several sets cannot be compared; report the highest
+		case to.Action == filter.Pass: // no set has matched so far, and there is room for only one version: report the highest
 			to.Rules = max(to.Rules, set.version())
 		}
 	}

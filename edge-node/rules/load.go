@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A loading is the load that is running; there is at most one.
+// A loading is the fetching and compiling of one set. At most one runs at a time.
 type loading struct {
 	name   string
 	cancel context.CancelFunc

@@ -20,7 +20,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 	if ack {
 		s.answered(f.GetHeartbeatAck())
 	}
-	if !s.listens() || ack || !s.reads(id) {
+	if !s.acceptsCommands() || ack || !s.readsReplies(id) {
 		return
 	}
 	switch c := f.GetCommand().(type) {
@@ -49,7 +49,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 	case *wire.ClientFrame_HeartbeatMode:
 		s.switchMode(id, c.HeartbeatMode)
 	case *wire.ClientFrame_HeartbeatTrial:
-		s.tried(id, c.HeartbeatTrial)
+		s.trialEnded(id, c.HeartbeatTrial)
 	case *wire.ClientFrame_Ping:
 		s.pinged()
 		s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Pong{Pong: &wire.Pong{TimeMs: time.Now().UnixMilli()}}})
@@ -58,9 +58,9 @@ func (s *Session) command(f *wire.ClientFrame) {
 	}
 }
 
-// listens reports whether commands are accepted. A client that has not sent connect is
+// acceptsCommands reports whether commands are accepted. A client that has not sent connect is
 // disconnected.
-func (s *Session) listens() bool {
+func (s *Session) acceptsCommands() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.phase == handshaking {
@@ -69,8 +69,8 @@ func (s *Session) listens() bool {
 	return s.phase == connected
 }
 
-// reads refuses a command if the client does not read its replies.
-func (s *Session) reads(id uint64) bool {
+// readsReplies reports whether the client reads its replies. If not, it refuses the command.
+func (s *Session) readsReplies(id uint64) bool {
 	if s.full() {
 		s.refuse(id, &protocol.Error{Code: protocol.Overloaded, Message: "this connection does not read its replies; read them first", RetryAfter: 200})
 		return false

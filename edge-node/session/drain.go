@@ -64,7 +64,7 @@ func (s *Server) askToMove(ctx context.Context, all []*Session, window time.Dura
 
 // move asks one client to reconnect elsewhere. The client waits a random time of up to a
 // second, so that clients asked together do not reconnect together.
-func (s *Session) move() { s.ask("draining", 0, minHintWait) }
+func (s *Session) move() { s.askToReconnect("draining", 0, minHintWait) }
 
 // until waits until done returns true, for at most limit.
 func until(ctx context.Context, limit time.Duration, done func() bool) {

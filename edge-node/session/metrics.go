@@ -15,7 +15,7 @@ type metrics struct {
 	moved        prometheus.Counter
 	panics       prometheus.Counter
 	outbox       prometheus.Counter
-	held         prometheus.Counter
+	paused       prometheus.Counter
 	refused      *prometheus.CounterVec
 	closed       *prometheus.CounterVec
 	items        *prometheus.CounterVec
@@ -48,7 +48,7 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		moved:        counter("moved_total", "Clients asked to reconnect elsewhere."),
 		panics:       counter("session_panics_total", "Panics that ended a session."),
 		outbox:       counter("outbox_overflows_total", "Sessions closed because they did not read their replies."),
-		held:         counter("held_total", "Times that reading from a connection was paused, because it sent frames faster than the limit."),
+		paused:       counter("held_total", "Times that reading from a connection was paused, because it sent frames faster than the limit."),
 		refused:      prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_refused_total", Help: "Commands that were refused, by reason."}, []string{"reason"}),
 		items:        prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_feed_total", Help: "Items for moderation feeds, by kind."}, []string{"kind"}),
 		itemsDropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_feed_dropped_total", Help: "Items that did not reach moderation feeds, by reason."}, []string{"reason"}),
@@ -59,7 +59,7 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		return m, nil
 	}
 	all := []prometheus.Collector{
-		m.sessions, m.connects, m.published, m.reactions, m.publishing, m.heartbeats, m.saved, m.intervals, m.losses, m.moved, m.panics, m.outbox, m.held, m.refused, m.closed, m.moderated, m.items, m.itemsDropped,
+		m.sessions, m.connects, m.published, m.reactions, m.publishing, m.heartbeats, m.saved, m.intervals, m.losses, m.moved, m.panics, m.outbox, m.paused, m.refused, m.closed, m.moderated, m.items, m.itemsDropped,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_filter_waiting", Help: "Messages that wait for the external check or for a moderation feed, and the messages queued behind them."}, func() float64 { return float64(s.waitingPublishes.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_region_left", Help: "1 while clients are sent to other regions, because this one is not active."}, func() float64 {
 			if s.RedirectsClients() {

@@ -112,8 +112,8 @@ func moderatedReply(room, action string, durationMS uint64, r *rpc.Result) *wire
 // original key, so a second approval does not publish it twice while core remembers the
 // key.
 func (s *Session) approve(id uint64, m *wire.Moderate) {
-	s.budgeted(id, func(ctx context.Context) {
-		held, about, err := s.held(ctx, m.GetRoom(), m.GetSeq())
+	s.goRead(id, func(ctx context.Context) {
+		held, about, err := s.readHeld(ctx, m.GetRoom(), m.GetSeq())
 		if err == nil {
 			err = s.countCommand()
 		}
@@ -133,8 +133,8 @@ func (s *Session) approve(id uint64, m *wire.Moderate) {
 	})
 }
 
-// held reads a message that waits for approval from a room's moderation feed.
-func (s *Session) held(ctx context.Context, room string, seq uint64) (*wire.Message, *moderationItem, *protocol.Error) {
+// readHeld reads a message that waits for approval from a room's moderation feed.
+func (s *Session) readHeld(ctx context.Context, room string, seq uint64) (*wire.Message, *moderationItem, *protocol.Error) {
 	moderationFeed := protocol.FeedRoom(room)
 	page, err := s.srv.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: moderationFeed, From: seq, Limit: 1, MaxBytes: pageBytes})
 	if err != nil {

@@ -21,15 +21,15 @@ import (
 type pace struct {
 	// The fields that every visit needs come first, in 64 bytes (one cache line): with a
 	// million sessions, most of the time is spent on loading them.
-	tracker  heartbeat.Tracker
-	rules    *heartbeat.Rules
-	early    time.Duration  // silence before the first heartbeat; 0: that one was sent
-	repeat   time.Duration  // time after which an unanswered heartbeat is sent again
-	version  uint32         // version of the class's estimate that the last plan used
-	mode     heartbeat.Mode // the mode that tracker was given last
-	shown    bool           // the application is in the foreground
-	measures bool           // the silence before the last heartbeat was as long as planned, so its answer is a measurement
-	rests    bool           // the last heartbeat was answered, and nothing has changed since
+	tracker    heartbeat.Tracker
+	rules      *heartbeat.Rules
+	early      time.Duration  // silence before the first heartbeat; 0: that one was sent
+	repeat     time.Duration  // time after which an unanswered heartbeat is sent again
+	version    uint32         // version of the class's estimate that the last plan used
+	mode       heartbeat.Mode // the mode that tracker was given last
+	foreground bool           // the application is in the foreground
+	measures   bool           // the silence before the last heartbeat was as long as planned, so its answer is a measurement
+	rests      bool           // the last heartbeat was answered, and nothing has changed since
 
 	trials  bool // the client can test longer silences on separate connections
 	class   idle.Class
@@ -54,7 +54,7 @@ const rideTime = 2 * time.Second
 // holds mu.
 func (s *Session) beat(now time.Time) (next time.Time) {
 	p, cfg := s.pace, &s.srv.cfg
-	if s.asks { // the heartbeat is not sent yet; the transport closes connections that accept no bytes
+	if s.beatQueued { // the heartbeat is not sent yet; the transport closes connections that accept no bytes
 		return now.Add(cfg.HeartbeatTimeout)
 	}
 	if s.asked != 0 {
@@ -123,7 +123,7 @@ func (s *Session) pushBeat() {
 // sendHeartbeat sends a heartbeat of any kind: fixed, adaptive or that of a trial. Caller
 // holds mu.
 func (s *Session) sendHeartbeat(h *wire.Heartbeat) {
-	s.asks = true
+	s.beatQueued = true
 	s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: h}})
 	s.flush()
 	s.srv.met.heartbeats.Inc()

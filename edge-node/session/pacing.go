@@ -24,7 +24,7 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user string) *wire.HeartbeatPo
 		return s.heartbeatPolicy()
 	}
 	if hello.GetLost() != nil {
-		s.srv.users.succeed(user, c.GetResume())
+		s.srv.users.closeLost(user, c.GetResume())
 	}
 	if path := s.path(); path != nil {
 		path.LetIdle()
@@ -37,7 +37,7 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user string) *wire.HeartbeatPo
 		s.srv.wheel.add(s, now.Add(s.trial))
 		return s.heartbeatPolicy()
 	}
-	p := &pace{shown: !hello.GetBackground(), trials: hello.GetTrials(), source: s.source(user), at: addressOf(s.remote())}
+	p := &pace{foreground: !hello.GetBackground(), trials: hello.GetTrials(), source: s.source(user), at: addressOf(s.remote())}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pace = p
@@ -88,7 +88,7 @@ func (s *Session) switchMode(id uint64, m *wire.HeartbeatMode) {
 	if s.pace != nil {
 		s.pace.rests = false
 		now := steady.Time(s.srv.clock.Load())
-		if s.pace.shown = !m.GetBackground(); s.setMode() {
+		if s.pace.foreground = !m.GetBackground(); s.setMode() {
 			s.plan(s.srv.classes.Estimate(s.pace.class, now), now)
 		}
 		s.srv.wheel.add(s, now.Add(s.srv.cfg.Heartbeat))
@@ -101,7 +101,7 @@ func (s *Session) switchMode(id uint64, m *wire.HeartbeatMode) {
 // they have changed. Caller holds mu.
 func (s *Session) setMode() bool {
 	var mode heartbeat.Mode
-	if s.pace.shown {
+	if s.pace.foreground {
 		mode |= heartbeat.Foreground
 	}
 	if s.pace.trials {
@@ -309,10 +309,10 @@ func accessOf(hint string) idle.Access {
 
 func fromMS(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// succeed closes a user's old connection when the client reports that it has lost it and
+// closeLost closes a user's old connection when the client reports that it has lost it and
 // continues on a new one. Otherwise the old session would stay in its rooms until its
 // next heartbeat.
-func (u *users) succeed(user, resume string) {
+func (u *users) closeLost(user, resume string) {
 	id, _, _ := strings.Cut(resume, resumeUser)
 	u.mu.Lock()
 	list := slices.Clone(u.of[user])

@@ -109,7 +109,7 @@ func (r *posts) admit(p *post) *protocol.Error {
 	if speaks {
 		verb = token.Speak
 	}
-	may, err := r.srv.permits(r.claims, verb, p.Room)
+	may, err := r.srv.allowedWithoutSession(r.claims, verb, p.Room)
 	if err != nil {
 		return err
 	}
@@ -126,14 +126,14 @@ func (r *posts) admit(p *post) *protocol.Error {
 		m.User, m.Name = p.As, protocol.CleanName(p.Name)
 		m.Rank = uint32(roleIn(&auth.Claims{User: p.As}, may.policy, p.Room).rank)
 	}
-	if err := check(&protocol.Publish{Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data}, may.policy); err != nil {
+	if err := checkFields(&protocol.Publish{Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data}, may.policy); err != nil {
 		return err
 	}
-	return r.srv.silenced(m.User, p.Room, rpc.Rank(m.Rank))
+	return r.srv.checkSanctions(m.User, p.Room, rpc.Rank(m.Rank))
 }
 
-// permits is Session.allowed for a caller without a connection.
-func (s *Server) permits(claims *auth.Claims, verb, room string) (permission, *protocol.Error) {
+// allowedWithoutSession is Session.allowed for a caller without a connection.
+func (s *Server) allowedWithoutSession(claims *auth.Claims, verb, room string) (permission, *protocol.Error) {
 	if !protocol.IsFeed(room) {
 		return s.allowed(claims, verb, room)
 	}
@@ -154,8 +154,8 @@ func (r *posts) send(id int, p *post) *protocol.Error {
 		return err
 	}
 	out := upstream.Publish{Room: p.Room, Deadline: r.now.Add(r.srv.cfg.PublishTimeout), Line: r, Owner: r, ID: uint64(id), Taken: r.now}
-	if parent, chosen := r.srv.follows(r.claims, p.Room, p.Traceparent, r.now); chosen {
-		out.Trace = begin(parent, &out, p.policy)
+	if parent, chosen := r.srv.chooseTrace(r.claims, p.Room, p.Traceparent, r.now); chosen {
+		out.Trace = beginTrace(parent, &out, p.policy)
 		out.Trace.Set(trace.AttrSize, len(p.Text)+len(p.Data))
 	}
 	r.mu.Lock()
@@ -218,7 +218,7 @@ func (r *posts) answeredLocked() {
 func (r *posts) Answered(p *upstream.Publish, res *rpc.Result) {
 	defer r.guard()
 	code := protocol.Code(res.GetCode())
-	r.srv.slowed(p.Room, res.GetSlowModeMs())
+	r.srv.noteSlowMode(p.Room, res.GetSlowModeMs())
 	if code != protocol.OK {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -227,7 +227,7 @@ func (r *posts) Answered(p *upstream.Publish, res *rpc.Result) {
 	}
 	r.srv.met.published.Inc()
 	took := time.Since(p.Taken)
-	trace.Observe(r.srv.met.publishing, took.Seconds(), r.srv.followed(p, res, code, took))
+	trace.Observe(r.srv.met.publishing, took.Seconds(), r.srv.endTrace(p, res, code, took))
 	outcome := Posted{
 		Seq: res.GetSeq(), TimeMS: res.GetTimeMs(), Epoch: res.GetEpoch(), Survive: r.srv.survive(p.Room), Duplicate: res.GetDuplicate(), Masked: p.Masked,
 	}
@@ -245,7 +245,7 @@ func (r *posts) refusePublishLocked(p *upstream.Publish, err *protocol.Error) {
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "the message could not be stored in time; send it again", RetryAfter: 1000}
 	}
 	r.srv.met.refused.WithLabelValues(err.Code.Name()).Inc()
-	r.srv.followed(p, nil, err.Code, time.Since(p.Taken))
+	r.srv.endTrace(p, nil, err.Code, time.Since(p.Taken))
 	r.settleLocked(&r.list[p.ID], &Posted{Err: err})
 	r.answeredLocked()
 }

@@ -50,7 +50,7 @@ func (s *Session) submit(p *protocol.Publish) *protocol.Error {
 		s.to = recipient{room: room, rate: rateKey(claims.User, room)}
 	}
 	room := s.to.room
-	err := s.expected(room, p.Order)
+	err := s.checkOrder(room, p.Order)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *Session) submit(p *protocol.Publish) *protocol.Error {
 	// Answered has returned for a refused one, so no publish can overtake it.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.orderIs(room, p.Order); err != nil {
+	if err := s.checkOrderLocked(room, p.Order); err != nil {
 		return err
 	}
 	if s.open >= int32(s.srv.cfg.Outstanding) {
@@ -82,8 +82,8 @@ func (s *Session) submit(p *protocol.Publish) *protocol.Error {
 	if p.Order != 0 {
 		out.Line = s
 	}
-	if parent, chosen := s.srv.follows(claims, room, p.Traceparent, now); chosen {
-		out.Trace = begin(parent, &out, may.policy)
+	if parent, chosen := s.srv.chooseTrace(claims, room, p.Traceparent, now); chosen {
+		out.Trace = beginTrace(parent, &out, may.policy)
 		out.Trace.Set(trace.AttrSize, len(p.Text)+len(p.Data))
 	}
 	if err := s.srv.forward(s, &out, &message, may.policy, &v); err != nil {
@@ -110,10 +110,10 @@ func (s *Server) judge(room string, policy *rpc.Policy, m *upstream.Message) (ve
 func (s *Session) permit(p *protocol.Publish, now time.Time) (permission, *protocol.Error) {
 	may, err := s.allowed(token.Publish, s.to.room)
 	if err == nil {
-		err = check(p, may.policy)
+		err = checkFields(p, may.policy)
 	}
 	if err == nil {
-		err = s.srv.silenced(s.who().User, s.to.room, may.rank)
+		err = s.srv.checkSanctions(s.who().User, s.to.room, may.rank)
 	}
 	if err == nil {
 		err = s.srv.allowPublish(s.to.rate, s.to.room, may.rank, may.policy, now)
@@ -121,13 +121,13 @@ func (s *Session) permit(p *protocol.Publish, now time.Time) (permission, *proto
 	return may, err
 }
 
-// unreadable skips a publish of which only the room and the order could be read, so that
+// skipUnreadable skips a publish of which only the room and the order could be read, so that
 // the later ones are not blocked.
-func (s *Session) unreadable(p *wire.Publish, err *protocol.Error) *protocol.Error {
+func (s *Session) skipUnreadable(p *wire.Publish, err *protocol.Error) *protocol.Error {
 	if _, bad := protocol.CanonicalRoom(p.GetRoom()); bad != nil {
 		return err
 	}
-	if late := s.expected(p.GetRoom(), p.GetOrder()); late != nil {
+	if late := s.checkOrder(p.GetRoom(), p.GetOrder()); late != nil {
 		return late
 	}
 	return s.skip(p.GetRoom(), p.GetOrder(), err)
@@ -147,8 +147,8 @@ func (s *Session) skip(room string, order uint64, err *protocol.Error) *protocol
 	return err
 }
 
-// check validates the fields of a publish.
-func check(p *protocol.Publish, policy *rpc.Policy) *protocol.Error {
+// checkFields validates the fields of a publish.
+func checkFields(p *protocol.Publish, policy *rpc.Policy) *protocol.Error {
 	if err := protocol.CheckKey(p.Key); err != nil {
 		return asError(err)
 	}
@@ -172,15 +172,15 @@ func messageSize(policy *rpc.Policy) int {
 	return min(cmp.Or(int(policy.GetMessageBytes()), defaultSize), protocol.MaxMessage)
 }
 
-// expected refuses a publish whose order number is not the next one of its room.
-func (s *Session) expected(room string, n uint64) *protocol.Error {
+// checkOrder refuses a publish whose order number is not the next one of its room.
+func (s *Session) checkOrder(room string, n uint64) *protocol.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.orderIs(room, n)
+	return s.checkOrderLocked(room, n)
 }
 
-// orderIs is the variant of expected for callers that hold mu.
-func (s *Session) orderIs(room string, n uint64) *protocol.Error {
+// checkOrderLocked is the variant of checkOrder for callers that hold mu.
+func (s *Session) checkOrderLocked(room string, n uint64) *protocol.Error {
 	if n == 0 {
 		return nil
 	}
@@ -214,7 +214,7 @@ func (s *Session) order(room string) *order {
 func (s *Session) Answered(p *upstream.Publish, r *rpc.Result) {
 	defer s.guard()
 	code := protocol.Code(r.GetCode())
-	s.srv.slowed(p.Room, r.GetSlowModeMs())
+	s.srv.noteSlowMode(p.Room, r.GetSlowModeMs())
 	if code != protocol.OK {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -223,7 +223,7 @@ func (s *Session) Answered(p *upstream.Publish, r *rpc.Result) {
 	}
 	s.srv.met.published.Inc()
 	took := time.Since(p.Taken)
-	trace.Observe(s.srv.met.publishing, took.Seconds(), s.srv.followed(p, r, code, took))
+	trace.Observe(s.srv.met.publishing, took.Seconds(), s.srv.endTrace(p, r, code, took))
 	survive := s.srv.survive(p.Room)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -245,7 +245,7 @@ func masked(p *upstream.Publish) string {
 // holds mu.
 func (s *Session) refusePublishLocked(p *upstream.Publish, err *protocol.Error) {
 	s.srv.met.refused.WithLabelValues(err.Code.Name()).Inc()
-	s.srv.followed(p, nil, err.Code, time.Since(p.Taken))
+	s.srv.endTrace(p, nil, err.Code, time.Since(p.Taken))
 	s.open--
 	// After a temporary refusal the same number is expected again. After a permanent
 	// refusal the number is used up.

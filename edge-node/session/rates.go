@@ -95,9 +95,9 @@ func (l *slowRooms) of(room string, policy *rpc.Policy) uint32 {
 	return cmp.Or(l.set[room], policy.GetSlowModeMs())
 }
 
-// slowed stores the slow mode from core's answer. A room with members here gets it from
+// noteSlowMode stores the slow mode from core's answer. A room with members here gets it from
 // its feed instead.
-func (s *Server) slowed(room string, ms uint32) {
+func (s *Server) noteSlowMode(room string, ms uint32) {
 	if ms == 0 && !s.slow.some.Load() {
 		return
 	}

@@ -37,7 +37,7 @@ func (s *Session) countReaction(room, kind string, n uint32) *protocol.Error {
 		return err
 	}
 	user := s.who().User
-	if err := s.srv.silenced(user, room, may.rank); err != nil {
+	if err := s.srv.checkSanctions(user, room, may.rank); err != nil {
 		return err
 	}
 	switch kinds := rpc.ReactionKinds(may.policy); {

@@ -16,9 +16,9 @@ import (
 // the page must stay smaller than protocol.MaxServerFrame.
 const pageBytes = 128 << 10
 
-// budgeted runs a read from core in a new goroutine, if the user's limit and the edge's
+// goRead runs a read from core in a new goroutine, if the user's limit and the edge's
 // limit allow it.
-func (s *Session) budgeted(id uint64, read func(ctx context.Context)) {
+func (s *Session) goRead(id uint64, read func(ctx context.Context)) {
 	if ok, wait := s.srv.pages.Allow(s.who().User, time.Now()); !ok {
 		s.refuse(id, &protocol.Error{Code: protocol.RateLimited, Message: "too many pages requested; slow down", RetryAfter: ceilMS(wait)})
 		return
@@ -47,7 +47,7 @@ func (s *Session) history(id uint64, h *wire.History) {
 		s.refuse(id, err)
 		return
 	}
-	s.budgeted(id, func(ctx context.Context) {
+	s.goRead(id, func(ctx context.Context) {
 		page, records, err := s.srv.readHistory(ctx, req, s.allowed)
 		if err != nil {
 			s.refuse(id, err)
@@ -124,7 +124,7 @@ func (s *Session) members(id uint64, m *wire.Members) {
 		s.refuse(id, err)
 		return
 	}
-	s.budgeted(id, func(ctx context.Context) {
+	s.goRead(id, func(ctx context.Context) {
 		reply, err := s.srv.readMembers(ctx, req, s.allowed)
 		if err != nil {
 			s.refuse(id, err)

@@ -61,7 +61,7 @@ func (s *Session) refreshRoles(which func(*joinedRoom) bool) {
 	}
 }
 
-// updateRights checks one room. seat is a copy.
+// updateRights checks one room. seat is a copy of its entry in rooms.
 func (s *Session) updateRights(seat *joinedRoom) {
 	may, err := s.allowed(token.Join, seat.room)
 	if seat.moderatedRoom != "" {
@@ -78,7 +78,7 @@ func (s *Session) updateRights(seat *joinedRoom) {
 	}
 	user := s.who().User
 	if ban := hub.Sanction(moderation, protocol.Ban, user, may.rank); ban != nil { // bans apply only to lower ranks, and the rank may have changed
-		s.Sanctioned(seat.member, hub.Told(seat.room, ban))
+		s.Sanctioned(seat.member, hub.WireSanction(seat.room, ban))
 		return
 	}
 	was, is := seat.current, may.roomRole
@@ -90,7 +90,7 @@ func (s *Session) updateRights(seat *joinedRoom) {
 			return &wire.Sanction{Room: seat.room, Action: protocol.Mute, Reason: noRole, Code: uint32(protocol.Forbidden)}
 		}
 		if mute := hub.Sanction(moderation, protocol.Mute, user, as.rank); mute != nil {
-			return hub.Told(seat.room, mute)
+			return hub.WireSanction(seat.room, mute)
 		}
 		return nil
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// silenced returns the refusal that core would give to a muted or banned user, if this
+// checkSanctions returns the refusal that core would give to a muted or banned user, if this
 // edge knows of the sanction. The message is then neither filtered nor sent to core.
-func (s *Server) silenced(user, room string, rank rpc.Rank) *protocol.Error {
+func (s *Server) checkSanctions(user, room string, rank rpc.Rank) *protocol.Error {
 	r := s.hub.Room(room)
 	if r == nil {
 		return nil

@@ -121,7 +121,7 @@ func New(cfg Config, core *upstream.Client, rooms *hub.Hub, verify Verifier, log
 	now := time.Now()
 	s.clock.Store(steady.Nano(now))
 	s.wheel.init(now)
-	s.done.Go(s.turn)
+	s.done.Go(s.runWheel)
 	s.done.Go(s.watchRegion)
 	s.done.Go(s.watchPolicies)
 	s.done.Go(s.watchCore)
@@ -183,7 +183,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 }
 
 // countedAddress returns the key by which connections are counted. It is empty for
-// loopback, where a proxy or a trial of the operator connects.
+// loopback, where all clients of a local proxy, or an operator's tests, have one address.
 func countedAddress(addr net.Addr) string {
 	switch a := addr.(type) {
 	case *net.TCPAddr:

@@ -22,7 +22,7 @@ const outFor = 10 * time.Second
 
 // History returns a page of a room's messages.
 func (s *Server) History(ctx context.Context, claims *auth.Claims, h *wire.History) (*wire.Messages, *protocol.Error) {
-	may, err := s.ask(claims, token.History, h.GetRoom())
+	may, err := s.authorise(claims, token.History, h.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (s *Server) History(ctx context.Context, claims *auth.Claims, h *wire.Histo
 
 // Members returns a page of a room's members.
 func (s *Server) Members(ctx context.Context, claims *auth.Claims, m *wire.Members) (*wire.MembersPage, *protocol.Error) {
-	may, err := s.ask(claims, token.Members, m.GetRoom())
+	may, err := s.authorise(claims, token.Members, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (s *Server) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 	var at []int // indexes in list of the rooms that core is asked for
 	req := &rpc.LookAtRoomsRequest{}
 	for i, name := range names {
-		if _, err := s.ask(claims, token.Members, name); err != nil {
+		if _, err := s.authorise(claims, token.Members, name); err != nil {
 			list[i] = &rpc.RoomGlance{Code: uint32(err.Code)}
 			continue
 		}
@@ -101,7 +101,7 @@ func (s *Server) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 
 // Moderate carries out a moderator's command, except approve.
 func (s *Server) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Moderate) (*wire.Moderated, *protocol.Error) {
-	may, err := s.ask(claims, token.Moderate, m.GetRoom())
+	may, err := s.authorise(claims, token.Moderate, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (s *Server) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Mode
 
 // TakeOut removes a user from a room, on all edges. The user may come back after outFor.
 func (s *Server) TakeOut(ctx context.Context, claims *auth.Claims, room, user, reason string) (*wire.Moderated, *protocol.Error) {
-	if _, err := s.ask(claims, token.Manage, room); err != nil {
+	if _, err := s.authorise(claims, token.Manage, room); err != nil {
 		return nil, err
 	}
 	// The short ban below would replace a longer one, which has taken the user out already.
@@ -162,23 +162,25 @@ func (s *Server) command(ctx context.Context, claims *auth.Claims, rank rpc.Rank
 // Allowed checks whether a user may call an operation on a room. The operations themselves
 // check again, with the user's rank.
 func (s *Server) Allowed(claims *auth.Claims, verb, room string) *protocol.Error {
-	_, err := s.ask(claims, verb, room)
+	_, err := s.authorise(claims, verb, room)
 	return err
 }
 
 // anyRoom is not a valid room name: only the pattern * matches it.
 const anyRoom = "\x00"
 
-// ask checks a room's name, and whether the user may use verb there.
-func (s *Server) ask(claims *auth.Claims, verb, room string) (permission, *protocol.Error) {
+// authorise checks a room's name, and whether the user may use verb there.
+func (s *Server) authorise(claims *auth.Claims, verb, room string) (permission, *protocol.Error) {
 	if _, err := protocol.CanonicalRoom(room); err != nil {
 		return permission{}, asError(err)
 	}
-	return s.permits(claims, verb, room)
+	return s.allowedWithoutSession(claims, verb, room)
 }
 
 func (s *Server) permitted(claims *auth.Claims) func(verb, room string) (permission, *protocol.Error) {
-	return func(verb, room string) (permission, *protocol.Error) { return s.permits(claims, verb, room) }
+	return func(verb, room string) (permission, *protocol.Error) {
+		return s.allowedWithoutSession(claims, verb, room)
+	}
 }
 
 // affordCall counts a call. A user without a token for servers has the same limit as for

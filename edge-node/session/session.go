@@ -64,7 +64,7 @@ type Session struct {
 	rooms       []joinedRoom  // rooms joined or being joined
 	orders      []order       // rooms in which the client uses order numbers
 	open        int32         // publishes not answered
-	asks        bool          // a heartbeat is in out
+	beatQueued  bool          // a heartbeat is in out
 	asked       int64         // when the unanswered heartbeat was sent; 0: there is none
 	pace        *pace         // nil: heartbeats have the fixed interval
 	trial       time.Duration // the silence that this connection tests; 0: an ordinary connection
@@ -92,7 +92,7 @@ func (s *Session) OnFrame(frame []byte) {
 	s.spend(now)
 	var p protocol.Publish
 	if s.format.Encoding() == protocol.Proto && p.Decode(frame) {
-		if s.listens() && s.reads(p.ID) {
+		if s.acceptsCommands() && s.readsReplies(p.ID) {
 			s.publish(&p)
 		}
 		return
@@ -119,7 +119,7 @@ func (s *Session) spend(now int64) {
 	}
 	s.budget--
 	if debt := -int(s.budget); debt > s.srv.cfg.FrameRate/holdEvery {
-		s.srv.met.held.Inc()
+		s.srv.met.paused.Inc()
 		s.conn.Hold(time.Duration(debt) * time.Second / time.Duration(s.srv.cfg.FrameRate))
 	}
 }
@@ -141,7 +141,7 @@ func (s *Session) malformed(f *wire.ClientFrame, err error) {
 	}
 	if f.GetId() != 0 && s.is(connected) { // only this command is refused
 		if p := f.GetPublish(); p != nil {
-			e = s.unreadable(p, e)
+			e = s.skipUnreadable(p, e)
 		}
 		s.refuse(f.GetId(), e)
 		return
@@ -268,8 +268,8 @@ func (s *Session) flush() {
 		s.out = nil // the connection now owns the buffer
 		now := s.srv.clock.Load()
 		s.sent.Store(now)
-		if s.asks {
-			s.asks, s.asked = false, now
+		if s.beatQueued {
+			s.beatQueued, s.asked = false, now
 		}
 		admit := s.admit
 		s.admit = nil
@@ -338,14 +338,14 @@ func (s *Session) beatFixed(now time.Time) (next time.Time) {
 	switch {
 	case s.asked != 0 && now.Sub(steady.Time(s.asked)) >= cfg.HeartbeatTimeout:
 		s.endLocked(protocol.Errorf(protocol.CloseHeartbeat, "no answer to the heartbeat within %v", cfg.HeartbeatTimeout))
-	case s.asked == 0 && !s.asks && quiet >= cfg.Heartbeat:
+	case s.asked == 0 && !s.beatQueued && quiet >= cfg.Heartbeat:
 		s.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(cfg.Heartbeat)})
 		quiet = 0
 	}
 	switch {
 	case s.asked != 0:
 		return steady.Time(s.asked).Add(cfg.HeartbeatTimeout)
-	case s.asks: // the heartbeat is not sent yet; the transport closes connections that accept no bytes
+	case s.beatQueued: // the heartbeat is not sent yet; the transport closes connections that accept no bytes
 		return now.Add(cfg.HeartbeatTimeout)
 	}
 	return now.Add(cfg.Heartbeat - quiet)

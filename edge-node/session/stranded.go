@@ -40,7 +40,7 @@ func (s *Server) watchCore() {
 		if lost && !asked && len(s.OtherEndpoints(true)) > 0 {
 			for _, c := range s.wheel.all() {
 				if c.overUDP() {
-					c.ask("unavailable", lostWaitMin, lostWaitMax)
+					c.askToReconnect("unavailable", lostWaitMin, lostWaitMax)
 				}
 			}
 		}
@@ -50,8 +50,8 @@ func (s *Server) watchCore() {
 
 func (s *Session) overUDP() bool { return transportOf(s.transport).OverUDP() }
 
-// ask asks the client to reconnect elsewhere, after a random time between least and most.
-func (s *Session) ask(reason string, least, most time.Duration) {
+// askToReconnect asks the client to reconnect elsewhere, after a random time between least and most.
+func (s *Session) askToReconnect(reason string, least, most time.Duration) {
 	if !s.is(connected) {
 		return
 	}

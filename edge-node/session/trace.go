@@ -12,10 +12,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/trace"
 )
 
-// follows decides whether a message is traced, and in which trace. A sender whose token
+// chooseTrace decides whether a message is traced, and in which trace. A sender whose token
 // allows it can provide its own trace, and then the sender decides whether the trace is
 // recorded. chosen is true if the message is traced.
-func (s *Server) follows(claims *auth.Claims, room string, traceparent []byte, now time.Time) (parent trace.Context, chosen bool) {
+func (s *Server) chooseTrace(claims *auth.Claims, room string, traceparent []byte, now time.Time) (parent trace.Context, chosen bool) {
 	if len(traceparent) > 0 && claims.May(token.Trace, room) {
 		if parent, ok := trace.Parse(traceparent); ok {
 			return parent, s.cfg.Trace.Follow(parent, now)
@@ -24,8 +24,8 @@ func (s *Server) follows(claims *auth.Claims, room string, traceparent []byte, n
 	return trace.Context{}, s.cfg.Trace.Choose(now)
 }
 
-// begin creates the span of a publish. It starts when the frame arrived.
-func begin(parent trace.Context, out *upstream.Publish, policy *rpc.Policy) *trace.Span {
+// beginTrace creates the span of a publish. It starts when the frame arrived.
+func beginTrace(parent trace.Context, out *upstream.Publish, policy *rpc.Policy) *trace.Span {
 	span := trace.About(parent, trace.SpanPublish, policy.GetPattern(), out.Taken)
 	span.Room = out.Room
 	return span
@@ -38,16 +38,16 @@ func traceChecked(span *trace.Span, v *verdict, now time.Time) {
 	span.Event(trace.EventChecked, now)
 }
 
-// followed ends the span of a publish when its outcome is known. It returns the trace's
+// endTrace ends the span of a publish when its outcome is known. It returns the trace's
 // id, or "" if the message is not traced. A message that was slow is traced now even if
 // it was not chosen; its trace has only this span.
-func (s *Server) followed(p *upstream.Publish, r *rpc.Result, code protocol.Code, took time.Duration) string {
+func (s *Server) endTrace(p *upstream.Publish, r *rpc.Result, code protocol.Code, took time.Duration) string {
 	span, t := p.Trace, s.cfg.Trace
 	if span == nil {
 		if took < trace.SlowAfter || !t.Slow(took, time.Now()) {
 			return ""
 		}
-		span = begin(trace.Context{}, p, rpc.MatchPolicy(s.core.State().GetPolicies().GetPolicies(), p.Room))
+		span = beginTrace(trace.Context{}, p, rpc.MatchPolicy(s.core.State().GetPolicies().GetPolicies(), p.Room))
 		span.Set(trace.AttrSlow, true)
 	}
 	span.Seq = r.GetSeq()

@@ -30,10 +30,10 @@ func tracingSession(t testing.TB, share float64) *Session {
 
 // untraced does the tracing work for a message that is not traced.
 func (s *Session) untraced(p *protocol.Publish, out *upstream.Publish, r *rpc.Result, now time.Time) (traced bool) {
-	if parent, chosen := s.srv.follows(s.claims, s.to.room, p.Traceparent, now); chosen {
-		out.Trace = begin(parent, out, nil)
+	if parent, chosen := s.srv.chooseTrace(s.claims, s.to.room, p.Traceparent, now); chosen {
+		out.Trace = beginTrace(parent, out, nil)
 	}
-	return s.srv.followed(out, r, protocol.OK, time.Millisecond) != ""
+	return s.srv.endTrace(out, r, protocol.OK, time.Millisecond) != ""
 }
 
 func TestAMessageThatIsNotTracedCostsNoMemory(t *testing.T) {
@@ -60,15 +60,15 @@ func TestAClientsTraceCountsWhereItsTokenAllowsIt(t *testing.T) {
 	const theirs = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 	s, now := tracingSession(t, 1e-12), time.Now()
 	p := &protocol.Publish{Traceparent: []byte(theirs)}
-	if _, chosen := s.srv.follows(s.claims, s.to.room, p.Traceparent, now); chosen {
+	if _, chosen := s.srv.chooseTrace(s.claims, s.to.room, p.Traceparent, now); chosen {
 		t.Error("a message was traced for an owner without the grant")
 	}
 	s.claims.Rooms = append(s.claims.Rooms, token.Grant{Pattern: "lobby", Verbs: []string{token.Trace}})
-	if parent, chosen := s.srv.follows(s.claims, s.to.room, p.Traceparent, now); !chosen || parent.ID() != theirs[3:35] {
+	if parent, chosen := s.srv.chooseTrace(s.claims, s.to.room, p.Traceparent, now); !chosen || parent.ID() != theirs[3:35] {
 		t.Errorf("with the grant: %v, %v", parent.ID(), chosen)
 	}
 	s.to.room = "elsewhere"
-	if _, chosen := s.srv.follows(s.claims, s.to.room, p.Traceparent, now); chosen {
+	if _, chosen := s.srv.chooseTrace(s.claims, s.to.room, p.Traceparent, now); chosen {
 		t.Error("a message was traced in a room without the grant")
 	}
 }

@@ -17,7 +17,7 @@ func (s *Session) beatTrial(now time.Time) (next time.Time) {
 	timeout := s.srv.cfg.HeartbeatTimeout
 	silence := now.Sub(steady.Time(max(s.seen.Load(), s.sent.Load())))
 	switch {
-	case s.asks:
+	case s.beatQueued:
 	case s.asked != 0 && now.Sub(steady.Time(s.asked)) >= timeout:
 		s.endLocked(protocol.Errorf(protocol.CloseHeartbeat, "the trial connection has served its purpose"))
 	case s.asked == 0 && silence < s.trial:
@@ -28,8 +28,8 @@ func (s *Session) beatTrial(now time.Time) (next time.Time) {
 	return now.Add(timeout)
 }
 
-// tried handles the result of a trial, which the client reports on its main connection.
-func (s *Session) tried(id uint64, t *wire.HeartbeatTrial) {
+// trialEnded handles the result of a trial, which the client reports on its main connection.
+func (s *Session) trialEnded(id uint64, t *wire.HeartbeatTrial) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.phase != connected {

@@ -39,20 +39,20 @@ func (u *users) enter(user string, s *Session, before time.Time) (gone *Session,
 	}
 	at := 0
 	for i, other := range list {
-		if other.patience() < list[at].patience() {
+		if other.heardUntil() < list[at].heardUntil() {
 			at = i
 		}
 	}
-	if gone = list[at]; gone.patience() >= steady.Nano(before) {
+	if gone = list[at]; gone.heardUntil() >= steady.Nano(before) {
 		return nil, false
 	}
 	list[at] = s
 	return gone, true
 }
 
-// patience returns the time of the client's last frame, plus the extra silence that this
+// heardUntil returns the time of the client's last frame, plus the extra silence that this
 // client is allowed. The connection with the lowest value is replaced first.
-func (s *Session) patience() int64 { return s.seen.Load() + s.longer.Load() }
+func (s *Session) heardUntil() int64 { return s.seen.Load() + s.longer.Load() }
 
 // leave removes a connection, unless enter has replaced it already.
 func (u *users) leave(user string, s *Session) {

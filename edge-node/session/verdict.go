@@ -65,13 +65,13 @@ func (v *verdict) masked(text []byte) []byte {
 
 // apply applies the hook's answer if it is stricter than the rules' verdict. It returns
 // false if the answer cannot be applied: it asks to mask, but has no text or one longer
-// than room bytes.
-func (v *verdict) apply(a rules.Answer, room int) bool {
+// than limit bytes.
+func (v *verdict) apply(a rules.Answer, limit int) bool {
 	own := &v.Finding
 	if v.Report {
 		own = &v.Reported
 	}
-	if a.Action == filter.Mask && (len(a.Text) > room || len(a.Text) == 0 && own.Action < filter.Mask) {
+	if a.Action == filter.Mask && (len(a.Text) > limit || len(a.Text) == 0 && own.Action < filter.Mask) {
 		return false
 	}
 	if a.Action == filter.Pass {

@@ -76,8 +76,8 @@ func (w *wheel) all() []*Session {
 // clockEvery is the precision of heartbeats and of the timeouts for idle sessions.
 const clockEvery = 100 * time.Millisecond
 
-// turn runs the wheel, in its own goroutine.
-func (s *Server) turn() {
+// runWheel runs the wheel, in its own goroutine.
+func (s *Server) runWheel() {
 	tick := time.NewTicker(clockEvery)
 	defer tick.Stop()
 	for {

@@ -184,7 +184,7 @@ func (c *Client) runTimers(ctx context.Context) {
 			return
 		case <-tick.C:
 			c.expire()
-			c.statePresence()
+			c.queuePresence()
 		case <-react.C:
 			c.sendReactions()
 		case <-c.roster.hurry:
@@ -193,7 +193,7 @@ func (c *Client) runTimers(ctx context.Context) {
 			}
 		case <-gathered:
 			gathered = nil
-			c.statePresence()
+			c.queuePresence()
 			c.roster.hurryUnsent()
 		case <-renew.C:
 			c.renewLeases()

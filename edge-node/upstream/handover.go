@@ -45,7 +45,7 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 		}
 		c.log.Warn("could not open a new connection to core; keeping the old one", "node", target, "err", err)
 		if c.cfg.Age > 0 {
-			age.Reset(min(againAfter, c.age()))
+			age.Reset(min(handoverRetry, c.age()))
 		}
 	}
 }

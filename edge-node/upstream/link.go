@@ -28,8 +28,8 @@ const (
 	minPause       = 50 * time.Millisecond  // between two attempts to connect
 	maxPause       = time.Second            // the same, after many
 	homeEvery      = 30 * time.Second       // how often an edge that is connected to another region tries its own
-	againAfter     = 10 * time.Second       // until the next attempt, if the next link could not be opened
-	tellEvery      = 10 * time.Second       // how often the log repeats that core cannot be reached
+	handoverRetry  = 10 * time.Second       // until the next attempt, if the next link could not be opened
+	logEvery       = 10 * time.Second       // how often the log repeats that core cannot be reached
 	namesEvery     = 30 * time.Second       // how often the names of core nodes are resolved
 	timerEvery     = 100 * time.Millisecond // interval of runTimers
 	// goodbyeTime is how long a link may take to end its streams cleanly. When this edge
@@ -71,12 +71,12 @@ func (c *Client) sendHello() {
 // broken, its node is tried last: if the machine has no power, each attempt takes
 // connectTimeout.
 func (c *Client) run(ctx context.Context) {
-	pause, at, left := minPause, 0, ""
-	var told time.Time
+	pause, at, lost := minPause, 0, ""
+	var logged time.Time
 	for ctx.Err() == nil {
 		nodes := c.nodes()
-		if i := slices.Index(nodes, left); i >= 0 {
-			nodes = append(slices.Delete(nodes, i, i+1), left)
+		if i := slices.Index(nodes, lost); i >= 0 {
+			nodes = append(slices.Delete(nodes, i, i+1), lost)
 		}
 		address := nodes[at%len(nodes)]
 		l, err := c.open(ctx, address)
@@ -92,12 +92,12 @@ func (c *Client) run(ctx context.Context) {
 			return
 		}
 		c.met.reconnects.Inc()
-		if up || time.Since(told) > tellEvery {
-			told = time.Now()
+		if up || time.Since(logged) > logEvery {
+			logged = time.Now()
 			c.log.Warn("no connection to core; retrying", "node", address, "err", err)
 		}
 		if up {
-			at, pause, left = 0, minPause, address // start again with the nearest node
+			at, pause, lost = 0, minPause, address // start again with the nearest node
 		} else {
 			at++
 			if at%len(nodes) == 0 { // all nodes have been tried

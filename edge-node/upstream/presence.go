@@ -88,7 +88,7 @@ func (c *Client) Enter(room, user, name string) {
 	}
 	r.mu.Unlock()
 	if alone {
-		c.statePresence()
+		c.queuePresence()
 	}
 	if first {
 		r.hurryUnsent()
@@ -165,7 +165,7 @@ func (c *Client) markAllRooms() {
 		}
 	}
 	r.mu.Unlock()
-	c.statePresence()
+	c.queuePresence()
 }
 
 // markShardRooms marks all rooms of a shard that does not know this edge, so that all
@@ -180,12 +180,12 @@ func (c *Client) markShardRooms(shard uint32) {
 		}
 	}
 	r.mu.Unlock()
-	c.statePresence()
+	c.queuePresence()
 }
 
-// statePresence queues presence commands for the changes. It skips lanes that are not
+// queuePresence queues presence commands for the changes. It skips lanes that are not
 // open or have an unsent presence command: a later command will include the changes.
-func (c *Client) statePresence() {
+func (c *Client) queuePresence() {
 	if c.link.Load() == nil {
 		return
 	}

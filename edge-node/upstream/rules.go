@@ -50,7 +50,7 @@ func (c *Client) FetchFilter(ctx context.Context, digest []byte, size int) ([]by
 		return data, nil
 	}
 	first := fmt.Errorf("fetch filter rules from core node %s: %w", l.node, err)
-	if !elsewhere(err) {
+	if !mayBeElsewhere(err) {
 		return nil, first
 	}
 	for _, address := range c.nodes() {
@@ -64,8 +64,8 @@ func (c *Client) FetchFilter(ctx context.Context, digest []byte, size int) ([]by
 	return nil, first
 }
 
-// elsewhere reports whether another node may have the bundle.
-func elsewhere(err error) bool {
+// mayBeElsewhere reports whether another node may have the bundle.
+func mayBeElsewhere(err error) bool {
 	code := status.Code(err)
 	return errors.Is(err, errDamaged) || code == codes.NotFound || code == codes.DataLoss
 }

@@ -136,7 +136,7 @@ func benchLists(s streams, o benchOptions, paths []string) ([]benchList, error) 
 	var lists []benchList
 	if len(paths) == 0 {
 		for _, n := range o.sizes {
-			entries, err := drawn(n)
+			entries, err := builtinList(n)
 			if err != nil {
 				return nil, err
 			}
@@ -157,8 +157,8 @@ func benchLists(s streams, o benchOptions, paths []string) ([]benchList, error) 
 	return []benchList{{listName(paths[0]), all.entries}}, nil
 }
 
-// drawn returns a list of n built-in words without options.
-func drawn(n int) ([]filter.Entry, error) {
+// builtinList returns a list of n built-in words without options.
+func builtinList(n int) ([]filter.Entry, error) {
 	source := []byte("%list 1\n")
 	for _, w := range corpus.Words(n) {
 		source = append(append(source, w...), '\n')
@@ -208,7 +208,7 @@ func measureList(ctx context.Context, s streams, o benchOptions, l benchList, r 
 	}
 	large := l.entries
 	if len(large) < benchReload {
-		if large, err = drawn(o.reload()); err != nil {
+		if large, err = builtinList(o.reload()); err != nil {
 			return out, err
 		}
 	}
@@ -242,7 +242,7 @@ func (l *listResult) engine(name string) *contestant {
 func measureFinds(ctx context.Context, s streams, o benchOptions, lists []benchList, paths []string, r *benchResult) error {
 	remark(s, "evasions and false hits")
 	name, entries := "evaluation list", corpus.List()
-	more, err := drawn(benchEvaded)
+	more, err := builtinList(benchEvaded)
 	if err != nil {
 		return err
 	}

@@ -91,8 +91,8 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 	return c
 }
 
-// quickest returns the shortest build time. It builds the engine for large lists several
-// times, and the others only once, because they are slow.
+// quickest returns the shortest build time. It builds the engine folded several times, and
+// the others only once, because they are slow.
 func quickest(engine string, once func() error) (ms float64, err error) {
 	const builds = 5
 	for i := range builds {

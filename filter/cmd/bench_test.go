@@ -170,7 +170,7 @@ func TestTimesAreSummedUp(t *testing.T) {
 func BenchmarkFoldedAgainstReference(b *testing.B) {
 	for _, n := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			entries, err := drawn(n)
+			entries, err := builtinList(n)
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -19,7 +19,7 @@ import (
 // before is the state before the push: an edge that refused the bundle earlier may accept
 // it this time, so an old refusal does not count.
 func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []edgeView, stdout io.Writer) error {
-	open := func(v edgeView) bool {
+	pending := func(v edgeView) bool {
 		return v.State == waiting || v.State == refused && slices.ContainsFunc(before, func(b edgeView) bool {
 			return b.Edge == v.Edge && b.Region == v.Region && b.Refused == v.Refused && b.Problem == v.Problem
 		})
@@ -33,7 +33,7 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 			return err
 		}
 		views, known := concerned(state, put)
-		if known && !slices.ContainsFunc(views, open) || !time.Now().Before(deadline) {
+		if known && !slices.ContainsFunc(views, pending) || !time.Now().Before(deadline) {
 			return o.conclude(stdout, put, views, known)
 		}
 		select {

@@ -55,7 +55,7 @@ func (s *set) compileSet(maxHits float64) *report {
 		s.uncompilable(err)
 		return nil
 	}
-	s.findThemselves(f)
+	s.checkOwnMatches(f)
 	r.canary()
 	s.tooMany(r, maxHits)
 	return r
@@ -105,9 +105,9 @@ func (s *set) uncompilable(whole error) {
 	s.fatal += max(1, reported)
 }
 
-// findThemselves scans every word with the filter and warns if it does not match its own
+// checkOwnMatches scans every word with the filter and warns if it does not match its own
 // entry: another entry counts as the same word, or an allowed word covers it.
-func (s *set) findThemselves(f *filter.Filter) {
+func (s *set) checkOwnMatches(f *filter.Filter) {
 	reported := 0
 	var spans []filter.Span
 	finds := func(word string, i int) bool {
@@ -121,7 +121,7 @@ func (s *set) findThemselves(f *filter.Filter) {
 			continue
 		}
 		if finds(e.Word, i) {
-			if inner := loose(e.Word); inner != "" && !finds(inner, i) && len(spans) == 0 {
+			if inner := withoutPlainEnds(e.Word); inner != "" && !finds(inner, i) && len(spans) == 0 {
 				if reported++; reported <= maxReported {
 					s.problems = append(s.problems, fmt.Sprintf("%s: warning: %q: %q alone is not found; write only the word itself", s.where(uint32(i)), clip(e.Word, 40), clip(inner, 40)))
 				}

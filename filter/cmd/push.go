@@ -66,9 +66,9 @@ func push(ctx context.Context, s streams, args []string) error {
 	}
 	var p *parcel
 	if slices.ContainsFunc(inputs, func(in input) bool { return bundle.Is(in.data) }) {
-		p, err = o.finished(inputs)
+		p, err = o.fromBundle(inputs)
 	} else {
-		p, err = o.lists(inputs, s.err)
+		p, err = o.fromLists(inputs, s.err)
 	}
 	if err != nil {
 		return &ops.UsageError{Err: err}
@@ -112,8 +112,8 @@ func readInputs(paths []string) ([]input, error) {
 	return all, nil
 }
 
-// finished returns the parcel for a bundle that "barrage filter compile" made.
-func (o pushOptions) finished(inputs []input) (*parcel, error) {
+// fromBundle returns the parcel for a bundle that "barrage filter compile" made.
+func (o pushOptions) fromBundle(inputs []input) (*parcel, error) {
 	if len(inputs) != 1 {
 		return nil, errors.New("push either one bundle or lists, not both")
 	}
@@ -130,8 +130,8 @@ func (o pushOptions) finished(inputs []input) (*parcel, error) {
 	return &parcel{set: b.Name, mode: cmp.Or(o.Mode, b.Mode, bundle.Enforce), version: b.Version, data: inputs[0].data}, nil
 }
 
-// lists reads word lists and the key to sign them with. It writes warnings to remarks.
-func (o pushOptions) lists(inputs []input, remarks io.Writer) (*parcel, error) {
+// fromLists reads word lists and the key to sign them with. It writes warnings to remarks.
+func (o pushOptions) fromLists(inputs []input, remarks io.Writer) (*parcel, error) {
 	var read set
 	for _, in := range inputs {
 		if err := read.addList(in.path, in.data); err != nil {

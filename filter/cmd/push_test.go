@@ -175,7 +175,7 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := o.lists(sources, io.Discard)
+	p, err := o.fromLists(sources, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +291,7 @@ func mustOpenLists(t *testing.T, key ed25519.PrivateKey) []byte {
 		t.Fatal(err)
 	}
 	o := pushOptions{Key: keepFile(t, filepath.Join(t.TempDir(), "key"), text)}
-	p, err := o.lists([]input{{"rude.txt", []byte(twoWords)}}, io.Discard)
+	p, err := o.fromLists([]input{{"rude.txt", []byte(twoWords)}}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}

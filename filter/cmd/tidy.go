@@ -186,7 +186,7 @@ func columned(lines []string, words []int) string {
 		}
 		delete(counts, 0)
 		for marks, n := range counts {
-			if !nearly(n, len(words)) || !alike(lines, words, separator) {
+			if !nearly(n, len(words)) || !lastColumnRepeats(lines, words, separator) {
 				continue
 			}
 			for _, i := range words {
@@ -199,9 +199,9 @@ func columned(lines []string, words []int) string {
 	return ""
 }
 
-// alike says whether the texts in the last column are repeated or numbers. That is
+// lastColumnRepeats says whether the texts in the last column are repeated or numbers. That is
 // typical of columns with severities and categories, but not of phrases with a comma.
-func alike(lines []string, words []int, separator rune) bool {
+func lastColumnRepeats(lines []string, words []int, separator rune) bool {
 	seen, numbers := map[string]bool{}, 0
 	for _, i := range words {
 		cell := strings.TrimSpace(lines[i][strings.LastIndex(lines[i], string(separator))+utf8.RuneLen(separator):])
@@ -216,8 +216,8 @@ func alike(lines []string, words []int, separator rune) bool {
 // plainEnds are characters that are probably not part of a word if they are at its ends.
 const plainEnds = separators + `"'“”„‘’«»` + "`()[]{}:"
 
-// loose returns a word without such characters at its ends, or "" if it has none.
-func loose(word string) string {
+// withoutPlainEnds returns a word without such characters at its ends, or "" if it has none.
+func withoutPlainEnds(word string) string {
 	if inner := strings.Trim(word, plainEnds); inner != word && strings.ContainsFunc(inner, unicode.IsLetter) {
 		return inner
 	}

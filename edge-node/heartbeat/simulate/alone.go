@@ -114,7 +114,7 @@ func (o *Options) Alone(t idle.Transport, nat NAT, rule Rule) Alone {
 	for i := range o.Clients {
 		r := o.random(i)
 		n := &network{nat: nat, quic: t == idle.QUIC, loss: o.Loss, timeout: o.timeouts(t).draw(r), rand: r}
-		y := &tally{patient: min(n.timeout, rule.longest())}
+		y := &tally{longest: min(n.timeout, rule.longest())}
 		var q queue
 		main, side := rule.connections(n, t)
 		q.begin(&actor{rule: main, tally: y})

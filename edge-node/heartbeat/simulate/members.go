@@ -16,8 +16,8 @@ const (
 	newcomers   = 5 // the first members of a class, which are not counted in the results
 	joinEvery   = 20 * time.Minute
 	memberStays = 8 * time.Hour
-	alike       = 0.03
-	secondNAT   = 0.1
+	alike       = 0.03 // a member's timeout differs from that of its class by up to this part
+	secondNAT   = 0.1  // share of the members
 )
 
 // memberTimeout returns the timeout of a member's network.
@@ -53,7 +53,7 @@ func (o *Options) Members(t idle.Transport, rules heartbeat.Rules) (m Members) {
 			joins := time.Duration(float64(joinEvery) * (float64(i) + own.Float64()))
 			a := &actor{
 				rule:  &learnt{net: net, rand: own, rules: rules, classes: classes, user: own.Uint64(), joins: joins, leaves: joins + memberStays},
-				tally: &tally{began: joins, patient: min(net.timeout, rules.Cap)},
+				tally: &tally{began: joins, longest: min(net.timeout, rules.Cap)},
 			}
 			q.begin(a)
 			if i >= newcomers {

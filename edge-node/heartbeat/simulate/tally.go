@@ -8,7 +8,7 @@ import (
 // tally has the results of one client.
 type tally struct {
 	began   time.Duration
-	patient time.Duration // the longest interval that works: the network's timeout, or the cap if that is shorter
+	longest time.Duration // the longest interval that works: the network's timeout, or the cap if that is shorter
 
 	beats   int
 	dark    time.Duration // how long the server could not reach the client
@@ -17,15 +17,15 @@ type tally struct {
 	wrong   int           // connections that were given up although the network still had them
 
 	first      time.Duration // the silence before the first heartbeat
-	right      int           // heartbeats until a silence within 10 % of patient was survived; 0: not yet
+	right      int           // heartbeats until a silence within 10 % of the longest was survived; 0: not yet
 	rightAfter time.Duration
 
 	failures []time.Duration // when the client was connected again after the network had dropped a connection
 }
 
-// near reports whether a silence is as long as patient, or up to 10 % shorter.
+// near reports whether a silence is as long as the longest that works, or up to 10 % shorter.
 func (t *tally) near(silence time.Duration) bool {
-	return silence <= t.patient && silence >= t.patient*9/10
+	return silence <= t.longest && silence >= t.longest*9/10
 }
 
 func (t *tally) count(a *actor, now time.Duration) {
