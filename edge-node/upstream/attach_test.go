@@ -54,3 +54,27 @@ func TestThePauseAfterAHelloDelaysOnlyTheNextHello(t *testing.T) {
 		sent(2, 1)
 	})
 }
+
+// A draining edge closes its connections when nothing is unanswered. So a command must count
+// until its owner has the answer, or the client would lose the reply.
+func TestACommandIsUnansweredUntilItsOwnerHasTheAnswer(t *testing.T) {
+	met, err := newMetrics(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := opened(t)
+	c := &Client{cfg: Config{}.withDefaults(), met: met, lanes: map[uint32]*lane{1: l}}
+	for name, answer := range map[string]func(){
+		"by core": func() {
+			p, _ := l.take(t0)
+			c.results(&rpc.ProposalResults{Shard: 1, Generation: 1, First: p.GetFirst(), Results: make([]*rpc.Result, len(unpack(p)))})
+		},
+		"by its deadline": c.expire,
+	} {
+		during := 0
+		_ = l.push(&op{kind: opModerate, deadline: t0, done: func(*rpc.Result) { during = c.Unanswered() }})
+		if answer(); during != 1 || c.Unanswered() != 0 {
+			t.Errorf("answered %s: %d unanswered during the delivery and %d after it, want 1 and 0", name, during, c.Unanswered())
+		}
+	}
+}

@@ -109,6 +109,9 @@ type lane struct {
 	// notified yet. New publishes are refused until then.
 	dropping bool
 	late     []answer // answers for the commands that restart gave up; expire returns them
+	// undelivered counts the answers that results and expire have returned, until their
+	// owners have received them.
+	undelivered int
 }
 
 func newLane(shard uint32, now time.Time) *lane {
@@ -252,6 +255,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 			l.answered(o.room, res, done[i+1:])
 		}
 	}
+	l.undelivered += len(answers)
 	return answers, fresh
 }
 
@@ -283,7 +287,7 @@ func (l *lane) answered(room string, res *rpc.Result, rest []*op) {
 // whose refusals have all arrived accept publishes again: a Release command is queued for
 // each.
 func (l *lane) answersDelivered() {
-	l.dropping = len(l.late) > 0
+	l.dropping, l.undelivered = len(l.late) > 0, 0
 	for room, left := range l.held {
 		if left > 0 {
 			continue
@@ -328,6 +332,7 @@ func (l *lane) expire(now time.Time, hold time.Duration) []answer {
 	}
 	clear(l.queue[l.sent+len(kept):])
 	l.queue = l.queue[:l.sent+len(kept)]
+	l.undelivered += len(answers)
 	return answers
 }
 

@@ -236,13 +236,13 @@ func (c *Client) Lost() time.Duration {
 }
 
 // Unanswered returns the number of publishes, moderators' commands and sums of reactions
-// without an answer.
+// without an answer. An answer counts only after its owner has received it.
 func (c *Client) Unanswered() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := 0
 	for _, l := range c.lanes {
-		n += len(l.reactions.rooms) + l.reactions.queued
+		n += len(l.reactions.rooms) + l.reactions.queued + len(l.late) + l.undelivered
 		for _, o := range l.queue {
 			if o.owned() {
 				n++
