@@ -19,21 +19,22 @@ func within(key string, order uint64, timeout time.Duration) *wire.ClientFrame {
 // Without a leader, the outcome of a publish is unknown. The sender gets a timeout, and
 // can retry in order until the outcome is known.
 func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
+	t.Parallel()
 	core := moderated(t)
-	e := startEdge(t, core, func(c *Config) { c.Limits.PublishTimeout = 300 * time.Millisecond })
+	e := startEdge(t, core, func(c *Config) { c.Limits.PublishTimeout = stall })
 	ann, mia := enter(t, e, "ws-json", "ann"), enter(t, e, "tcp", "mia")
 	if f := ann.call(within("first", 1, time.Minute)); f.GetPublished() == nil {
 		t.Fatalf("published: %v", f)
 	}
 	core.Headless(true)
 	began := time.Now()
-	second := ann.send(within("second", 2, 300*time.Millisecond))
+	second := ann.send(within("second", 2, stall))
 	third := ann.send(within("third", 3, time.Minute))
 	mute := mia.send(moderate(protocol.Mute, user("eve")))
 	refused(t, ann.reply(second), protocol.Timeout)
 	refused(t, ann.reply(third), protocol.Timeout) // otherwise it would overtake the second
 	refused(t, mia.reply(mute), protocol.Timeout)
-	if took := time.Since(began); took < 300*time.Millisecond || took > 5*time.Second {
+	if took := time.Since(began); took < stall || took > prompt {
 		t.Errorf("answered after %v", took)
 	}
 	refused(t, ann.call(within("third", 3, time.Minute)), protocol.OutOfOrder)
@@ -50,10 +51,11 @@ func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
 }
 
 func TestARetryFindsOutWhatHappened(t *testing.T) {
+	t.Parallel()
 	core := startCore(t)
 	ann := enter(t, startEdge(t, core), "tcp", "ann")
 	core.Silence(true) // core applies the publish, but does not answer
-	refused(t, ann.call(within("k", 1, 100*time.Millisecond)), protocol.Timeout)
+	refused(t, ann.call(within("k", 1, stall)), protocol.Timeout)
 	core.Silence(false)
 	core.Reset()
 	var published *wire.Published
@@ -72,7 +74,7 @@ func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
 	core.Append("lobby", texts(3000)...)
-	e := startEdge(t, core, func(c *Config) { c.Tails.Readers, c.Tails.JoinTimeout = 1, time.Second })
+	e := startEdge(t, core, func(c *Config) { c.Tails.Readers, c.Tails.JoinTimeout = 1, stall })
 	epoch := enter(t, e, "tcp", "first").join("lobby").GetEpoch()
 	broken := make(chan struct{})
 	defer close(broken)
@@ -87,7 +89,7 @@ func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
 	for i, c := range all {
 		refused(t, c.reply(joins[i]), protocol.Unavailable)
 	}
-	if took := time.Since(began); took > patience {
+	if took := time.Since(began); took > prompt+stall { // one after the other, they would take 20 s
 		t.Errorf("the last join was answered after %v", took)
 	}
 }

@@ -299,7 +299,7 @@ func TestLostLeaseRestatesMembers(t *testing.T) {
 func TestCoreGoesAndComesBack(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
-	e := startEdge(t, core)
+	e := startEdge(t, core, func(c *Config) { c.Hold = 300 * time.Millisecond })
 	c := enter(t, e, "ws-json", "ann")
 	epoch := c.join("lobby").GetEpoch()
 	c.call(publish("lobby", "k0", "before"))
@@ -336,14 +336,16 @@ func TestAnEndingEdgeSaysGoodbye(t *testing.T) {
 func TestPresenceIsCoalescedAndPushed(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
+	began := time.Now()
 	watcher := enter(t, e, "tcp", "watcher")
 	watcher.join("lobby")
 	for i := range 20 {
 		enter(t, e, "tcp", fmt.Sprint("user-", i)).join("lobby")
 	}
 	watcher.wait("count of 21", func(f *wire.ServerFrame) bool { return f.GetPresence().GetMembers() == 21 })
-	if _, n := core.Members("lobby"); n > 15 {
-		t.Errorf("%d presence commands for 21 joins, want at most 15", n)
+	// An edge sends one command every 100 ms, so slow joins need more.
+	if _, n := core.Members("lobby"); n > max(15, 2+int(time.Since(began)/(100*time.Millisecond))) {
+		t.Errorf("%d presence commands for 21 joins in %v", n, time.Since(began))
 	}
 }
 

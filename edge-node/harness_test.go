@@ -22,8 +22,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// patience is how long a test waits for an expected event.
-const patience = 10 * time.Second
+const (
+	// patience is how long a test waits for an expected event. It is less than the default
+	// heartbeat interval, which would end a silent connection anyway.
+	patience = 20 * time.Second
+	// prompt is the limit of promptly. It is less than the default lease.
+	prompt = 10 * time.Second
+	// stall is how long a busy machine may keep a goroutine waiting. A timeout that must
+	// not pass between two steps of a test has to be this long.
+	stall = 3 * time.Second
+)
 
 func startCore(t testing.TB) *coretest.Core {
 	t.Helper()
@@ -53,7 +61,7 @@ func startEdgeWith(t testing.TB, core *coretest.Core, reg *prometheus.Registry, 
 	cfg := Default()
 	cfg.Name, cfg.Region, cfg.Core, cfg.Anonymous = "edge-1", "eu", []string{core.Address()}, true
 	cfg.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0"}
-	cfg.Drain, cfg.Hold = 200*time.Millisecond, 300*time.Millisecond
+	cfg.Drain, cfg.Hold = 200*time.Millisecond, patience
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -89,13 +97,24 @@ func tempFile(t testing.TB, content []byte) string {
 }
 
 // promptly is await.True for events that a slower timer, such as a lease or a default
-// timeout, would also cause in the end. It fails if the wait took longer than patience.
+// timeout, would also cause in the end. It fails if the wait took longer than prompt.
 func promptly(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	began := time.Now()
 	await.True(t, what, ok)
-	if took := time.Since(began); took > patience {
+	if took := time.Since(began); took > prompt {
 		t.Fatalf("%s: only after %v", what, took)
+	}
+}
+
+// overRate repeats a command whose burst was used up after began, and returns the first
+// refusal. The rate is one per second, so a command may pass for each second that a slow
+// machine has taken. If more pass, overRate returns that reply.
+func overRate(began time.Time, try func(n int) *wire.ServerFrame) *wire.ServerFrame {
+	for n := 1; ; n++ {
+		if f := try(n); f.GetError() != nil || time.Since(began) < time.Duration(n)*time.Second {
+			return f
+		}
 	}
 }
 
@@ -257,12 +276,16 @@ func (c *peer) wait(what string, match func(*wire.ServerFrame) bool) *wire.Serve
 func (c *peer) closed() *wire.Close {
 	c.t.Helper()
 	var err error
-	promptly(c.t, "connection ends", func() bool {
+	began := time.Now()
+	await.True(c.t, "connection ends", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		err = c.err
 		return err != nil
 	})
+	if took := time.Since(began); took > patience {
+		c.t.Fatalf("the connection ended only after %v", took)
+	}
 	_ = c.conn.Close()
 	if list := c.received(func(f *wire.ServerFrame) bool { return f.GetClose() != nil }); len(list) > 0 {
 		return list[0].GetClose()

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -238,7 +239,12 @@ func TestARefusalByCoreReachesWhatWaits(t *testing.T) {
 	}
 	close(release)
 	for n, text := range []string{"first", "slow"} {
-		if f := ann.call(ordered("lobby", fmt.Sprint("k", n+1), text, uint64(n+1))); f.GetPublished() == nil {
+		var f *wire.ServerFrame
+		await.True(t, "the lane releases the room", func() bool { // that may be after the client has the refusal
+			f = ann.call(ordered("lobby", fmt.Sprint("k", n+1), text, uint64(n+1)))
+			return code(f) != protocol.RateLimited
+		})
+		if f.GetPublished() == nil {
 			t.Errorf("%s: %v", text, f)
 		}
 	}
@@ -255,17 +261,20 @@ func TestADeadHookOpenAndClosed(t *testing.T) {
 		return nil, ctx.Err()
 	}
 	t.Run("open", func(t *testing.T) {
-		core, e := checked(t, "open", never, dead)
+		var calls atomic.Int32
+		core, e := checked(t, "open", func(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
+			calls.Add(1)
+			return never(ctx, req)
+		}, dead)
 		ann := enter(t, e, "tcp", "ann")
-		began := time.Now()
 		const many = 200
 		for n := range many {
 			if f := ann.call(ordered("lobby", fmt.Sprint("k", n), fmt.Sprint(n), uint64(n+1))); f.GetPublished() == nil {
 				t.Fatal(f)
 			}
 		}
-		if took := time.Since(began); took > many*20*time.Millisecond/2 {
-			t.Errorf("%d messages took %v, so each has waited for the hook's deadline", many, took)
+		if n := calls.Load(); n > many/2 {
+			t.Errorf("%d of %d messages have waited for the hook's deadline", n, many)
 		}
 		if f := ann.call(publish("lobby", "b", "blockword")); code(f) != protocol.Blocked {
 			t.Errorf("message that the rules block: %v", f)

@@ -105,7 +105,7 @@ func TestTokenEndsUnlessRefreshed(t *testing.T) {
 	e := startEdge(t, startCore(t), trust, func(c *Config) { c.Limits.ExpiryGrace = time.Millisecond })
 	kept, lost := dial(t, e, "tcp"), dial(t, e, "tcp")
 	for _, c := range []*peer{kept, lost} {
-		if f := c.call(connect(sign("ann", 2*time.Second))); f.GetConnected().GetExpiresMs() == 0 {
+		if f := c.call(connect(sign("ann", stall+time.Second))); f.GetConnected().GetExpiresMs() == 0 { // the expiry is rounded down to a second
 			t.Fatalf("connect: %v", f)
 		}
 	}
@@ -173,10 +173,11 @@ func TestRatesSlowDown(t *testing.T) {
 	core.Append("lobby", "first")
 	c := enter(t, startEdge(t, core), "tcp", "ann")
 	c.join("lobby")
+	began := time.Now()
 	for i := range 2 {
 		c.call(publish("lobby", fmt.Sprint("k", i), "text"))
 	}
-	f := c.call(publish("lobby", "k2", "text"))
+	f := overRate(began, func(n int) *wire.ServerFrame { return c.call(publish("lobby", fmt.Sprint("over", n), "text")) })
 	refused(t, f, protocol.RateLimited)
 	if wait := f.GetError().GetRetryAfterMs(); wait == 0 || wait > 1000 {
 		t.Errorf("retry after %d ms", wait)
@@ -200,16 +201,19 @@ func TestFramesAboveTheRateWait(t *testing.T) {
 		if l := c.call(connect("anonymous:ann")).GetConnected().GetLimits(); l.GetFrameRate() != 500 || l.GetFrameBurst() != 50 {
 			t.Errorf("%s: limits in the reply: %v", format, l)
 		}
+		flood := func(frames int) (last uint64) {
+			for range frames {
+				last = c.send(ping())
+			}
+			return last
+		}
 		began := time.Now()
-		var last uint64
-		for range 550 {
-			last = c.send(ping())
-		}
-		if other.call(ping()); time.Since(began) > 500*time.Millisecond {
-			t.Errorf("%s: another client was answered after %v", format, time.Since(began))
-		}
-		if c.reply(last).GetPong() == nil || time.Since(began) < 700*time.Millisecond {
+		if c.reply(flood(550)).GetPong() == nil || time.Since(began) < 700*time.Millisecond {
 			t.Errorf("%s: 500 frames above the burst took %v at 500 per second", format, time.Since(began))
+		}
+		last := flood(5000) // for ten seconds
+		if other.call(ping()); len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == last })) > 0 {
+			t.Errorf("%s: another client was answered only after the flood", format)
 		}
 	}
 }
@@ -256,7 +260,7 @@ func TestUserConnectionsAreLimited(t *testing.T) {
 
 func TestSilentClientIsAskedThenClosed(t *testing.T) {
 	t.Parallel()
-	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.Heartbeat, c.Limits.HeartbeatTimeout = time.Second, time.Second })
+	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.Heartbeat, c.Limits.HeartbeatTimeout = time.Second, stall })
 	answers, mute := enter(t, e, "tcp", "answers"), enter(t, e, "ws-json", "mute")
 	mute.ignore()
 	answers.wait("heartbeat", func(f *wire.ServerFrame) bool { return f.GetHeartbeat() != nil })
@@ -276,13 +280,20 @@ func TestDrainAsksThenCloses(t *testing.T) {
 	for i := range 10 {
 		all = append(all, enter(t, e, "ws-proto", fmt.Sprint("user-", i)))
 	}
+	core.Silence(true) // the drain waits for an unanswered publish, so it cannot end too early
+	before := all[0].send(publish("lobby", "k1", "in flight"))
+	await.True(t, "the edge has the publish", func() bool { return e.core.Unanswered() == 1 })
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		e.Drain(t.Context())
 	}()
-	id := all[0].send(publish("lobby", "k", "in flight"))
-	if all[0].reply(id).GetPublished() == nil {
+	all[0].wait("reconnect", asked)
+	during := all[0].send(publish("lobby", "k2", "during the drain"))
+	await.True(t, "core has both publishes", func() bool { return len(core.Texts("lobby")) == 2 })
+	core.Silence(false)
+	core.Reset()
+	if all[0].reply(before).GetPublished() == nil || all[0].reply(during).GetPublished() == nil {
 		t.Error("a publish during the drain was not answered")
 	}
 	for _, c := range all {

@@ -75,7 +75,7 @@ func TestJoinWithoutCoreIsRefusedForNow(t *testing.T) {
 	}
 	serveCore(t, core)
 	await.True(t, "the edge is ready again", func() bool { return e.Ready() == nil })
-	c.join("lobby")
+	await.True(t, "a join is answered within its 50 ms", func() bool { return c.call(joining("lobby")).GetJoined() != nil })
 }
 
 func TestHistoryAndMembersPages(t *testing.T) {
@@ -88,6 +88,7 @@ func TestHistoryAndMembersPages(t *testing.T) {
 		h.Room = "lobby"
 		return c.call(&wire.ClientFrame{Command: &wire.ClientFrame_History{History: h}})
 	}
+	began := time.Now()
 	m := history(&wire.History{From: 11, Limit: 5, Epoch: epoch}).GetMessages()
 	if len(m.GetMessages()) != 5 || m.GetMessages()[0].GetSeq() != 11 || !m.GetMore() || m.GetHead() != 30 {
 		t.Errorf("page %v", m)
@@ -104,5 +105,5 @@ func TestHistoryAndMembersPages(t *testing.T) {
 	if members.GetTotal() != 1 || members.GetMembers()[0].GetUser() != "ann" || members.GetMembers()[0].GetName() != "ann" {
 		t.Errorf("members %v", members)
 	}
-	refused(t, history(&wire.History{From: 20}), protocol.RateLimited)
+	refused(t, overRate(began, func(int) *wire.ServerFrame { return history(&wire.History{From: 20}) }), protocol.RateLimited)
 }

@@ -139,7 +139,7 @@ func TestSecondSignalDoesNotWaitForClients(t *testing.T) {
 	if err := e.leave(t.Context(), hurry); err == nil {
 		t.Error("stopping without draining must return an error")
 	}
-	if took := time.Since(began); took > 2*time.Second {
+	if took := time.Since(began); took > prompt {
 		t.Errorf("stopping took %v", took)
 	}
 }

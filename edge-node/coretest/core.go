@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -31,6 +32,7 @@ type Core struct {
 	epochs        uint64
 	attach        []*attachment
 	refuse        func(*rpc.Publish) protocol.Code
+	beat          time.Duration
 	silent        bool
 	headless      bool
 	reset         map[laneKey]uint64 // generations that were reset because there was no leader
@@ -88,7 +90,7 @@ func New() *Core {
 			Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1, 2}}},
 			Policies:   &rpc.Policies{Version: 1, Policies: []*rpc.Policy{policy}},
 		},
-		policy: policy,
+		policy: policy, beat: 10 * time.Second,
 	}
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// beat is the heartbeat interval. Tests that wait for missed heartbeats need it short,
-// and busy machines need it long.
-const beat = 300 * time.Millisecond
+// Beat sets the interval of heartbeats for edges that attach later. An edge leaves a core
+// that misses three, so the default is long enough for a machine that stalls.
+func (c *Core) Beat(every time.Duration) { c.change(func() { c.beat = every }) }
 
 type attachment struct {
 	edge   uint64
@@ -52,6 +52,7 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 			older.fenced()
 		}
 	}
+	beat := c.beat
 	c.edges[a.edge] = first.GetHello()
 	c.attach = append(c.attach, a)
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: "fake", Region: "eu", State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})

@@ -142,20 +142,21 @@ func TestUnreadRepliesAreBounded(t *testing.T) {
 func TestFasterFramesAreHeldBack(t *testing.T) {
 	cfg := Default()
 	cfg.FrameRate, cfg.FrameBurst = 100, 50
-	s := newServer(t, cfg, anybody)
-	c, session := enter(t, s, "ann")
-	for id := uint64(2); id <= 50; id++ {
-		session.OnFrame(ping(id))
-	}
-	if c.held != 0 {
-		t.Errorf("held for %v within the burst", c.held)
-	}
-	for id := uint64(51); id <= 60; id++ {
-		session.OnFrame(ping(id))
-	}
-	if c.held < 100*time.Millisecond || c.code != 0 {
-		t.Errorf("held for %v after 10 frames above 100 per second, closed with %v", c.held, c.code)
-	}
+	bubble(t, cfg, func(t *testing.T, s *Server) { // no time passes, so the budget does not grow
+		c, session := enter(t, s, "ann")
+		for id := uint64(2); id <= 50; id++ {
+			session.OnFrame(ping(id))
+		}
+		if c.held != 0 {
+			t.Errorf("held for %v within the burst", c.held)
+		}
+		for id := uint64(51); id <= 60; id++ {
+			session.OnFrame(ping(id))
+		}
+		if c.held < 100*time.Millisecond || c.code != 0 {
+			t.Errorf("held for %v after 10 frames above 100 per second, closed with %v", c.held, c.code)
+		}
+	})
 }
 
 // The budget must refill on any date, and after any silence.
