@@ -19,6 +19,7 @@ func within(key string, order uint64, timeout time.Duration) *wire.ClientFrame {
 // Without a leader, the outcome of a publish is unknown. The sender gets a timeout, and
 // can retry in order until the outcome is known.
 func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := moderated(t)
 	e := startEdge(t, core, func(c *Config) { c.Limits.PublishTimeout = stall })
@@ -51,6 +52,7 @@ func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
 }
 
 func TestARetryFindsOutWhatHappened(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	ann := enter(t, startEdge(t, core), "tcp", "ann")
@@ -71,6 +73,7 @@ func TestARetryFindsOutWhatHappened(t *testing.T) {
 // When core sends no history pages, each join that needs one occupies a reader. All joins
 // must be refused in time, not one after the other.
 func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	core.Append("lobby", texts(3000)...)

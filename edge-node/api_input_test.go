@@ -16,6 +16,7 @@ import (
 )
 
 func TestEveryOperationRefusesBadInput(t *testing.T) {
+	skipIfShort(t, "sends megabytes")
 	b, sign := startAPI(t, startCore(t))
 	foreign, _ := signer(t)
 	all := token.Grant{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()}
@@ -64,6 +65,7 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 
 // Python's urllib and PHP send the whole request before they read the answer.
 func TestARefusalArrivesAfterALargeBody(t *testing.T) {
+	skipIfShort(t, "sends megabytes")
 	b, sign := startAPI(t, startCore(t))
 	const lobby, size = "/v1/rooms/lobby/messages", 7 << 20 // more than the buffers of the sockets hold
 	for _, c := range []struct {

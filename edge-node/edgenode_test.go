@@ -159,6 +159,7 @@ func TestNewEpochUnderMembers(t *testing.T) {
 }
 
 func TestSlowReaderIsBroughtOnWithoutGapAndSlowsNobody(t *testing.T) {
+	skipIfShort(t, "sends megabytes")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Tails.TailBytes, c.WriteStall = 64<<10, time.Minute })
@@ -180,6 +181,7 @@ func TestSlowReaderIsBroughtOnWithoutGapAndSlowsNobody(t *testing.T) {
 }
 
 func TestStuckReaderIsClosed(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.WriteStall = 200 * time.Millisecond })
@@ -297,6 +299,7 @@ func TestLostLeaseRestatesMembers(t *testing.T) {
 }
 
 func TestCoreGoesAndComesBack(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Hold = 300 * time.Millisecond })
@@ -334,6 +337,7 @@ func TestAnEndingEdgeSaysGoodbye(t *testing.T) {
 }
 
 func TestPresenceIsCoalescedAndPushed(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	core := startCore(t)
 	e := startEdge(t, core)
 	began := time.Now()

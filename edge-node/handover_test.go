@@ -24,6 +24,7 @@ import (
 // load. A client that never retries gets an answer to every publish and every read.
 // Members receive all messages in order, and no member leaves a room.
 func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	const publishers, rooms, handovers = 4, 3, 20
 	core := startCore(t)
@@ -107,6 +108,7 @@ func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 // The core node that an edge has just lost is tried last. If its machine has failed, each
 // attempt would take until the timeout, and the clients would wait.
 func TestALostCoreNodeIsTriedLast(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	var mu sync.Mutex
@@ -146,6 +148,7 @@ func TestALostCoreNodeIsTriedLast(t *testing.T) {
 // An edge notices that its core node has lost power even if it has sent no commands, so
 // that clients that connect later find a working edge.
 func TestAnIdleEdgeNoticesThatItsCoreNodeIsGone(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	first, second := startCore(t), startCore(t)
 	first.Beat(300 * time.Millisecond)

@@ -383,3 +383,11 @@ func texts(n int) []string {
 
 // Sessions is how many clients are connected.
 func (e *Edge) Sessions() int { return e.sessions.Count() }
+
+// skipIfShort skips a test under -short, and says why.
+func skipIfShort(t *testing.T, why string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(why)
+	}
+}

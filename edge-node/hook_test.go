@@ -255,6 +255,7 @@ func TestARefusalByCoreReachesWhatWaits(t *testing.T) {
 }
 
 func TestADeadHookOpenAndClosed(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	dead := func(c *Config) { c.Filter.Hook.Deadline = 20 * time.Millisecond }
 	never := func(ctx context.Context, _ *rpc.CheckRequest) (*rpc.CheckResponse, error) {
 		<-ctx.Done()
@@ -346,6 +347,7 @@ func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
 // The external check answers late, wrongly or not at all, at random. Publishers that use
 // the SDK must lose no message, and their messages must stay in order.
 func TestAnUnreliableHookKeepsPublishersInOrder(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	var mu sync.Mutex
 	random := rand.New(rand.NewPCG(1, 2))

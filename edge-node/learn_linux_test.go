@@ -173,9 +173,7 @@ func edgeBehind(t *testing.T, n *nat, change func(*Config)) (e *Edge, raw string
 // Four kinds of NAT drop a connection after a silence of 8 s. Silent clients behind them
 // must find out how long they may be silent.
 func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute, with real NATs")
-	}
+	skipIfShort(t, "takes a minute, with real NATs")
 	t.Parallel()
 	const forgets = 8 * time.Second
 	// The NAT counts from the last packet. That is an acknowledgement, a little later
@@ -218,9 +216,7 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 // The NAT drops the connection during each silence, and then assigns another port. A QUIC
 // connection must continue through that without an error.
 func TestAQUICConnectionOutlivesItsNATsMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes most of a minute, with a real NAT")
-	}
+	skipIfShort(t, "takes most of a minute, with a real NAT")
 	t.Parallel()
 	const forgets, times = 2 * time.Second, 10
 	n := newNAT(t, "rebinding", forgets)

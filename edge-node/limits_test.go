@@ -100,6 +100,7 @@ func TestBadTokensAreClosedWithTheirCode(t *testing.T) {
 }
 
 func TestTokenEndsUnlessRefreshed(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	sign, trust := signer(t)
 	e := startEdge(t, startCore(t), trust, func(c *Config) { c.Limits.ExpiryGrace = time.Millisecond })
@@ -194,6 +195,7 @@ func TestRatesSlowDown(t *testing.T) {
 // Frames above the rate wait at the client, and all are answered. Other clients do not
 // wait for them.
 func TestFramesAboveTheRateWait(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.FrameRate, c.Limits.FrameBurst = 500, 50 })
 	for _, format := range []string{"tcp", "ws-json"} {
@@ -259,6 +261,7 @@ func TestUserConnectionsAreLimited(t *testing.T) {
 }
 
 func TestSilentClientIsAskedThenClosed(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.Heartbeat, c.Limits.HeartbeatTimeout = time.Second, stall })
 	answers, mute := enter(t, e, "tcp", "answers"), enter(t, e, "ws-json", "mute")
@@ -271,6 +274,7 @@ func TestSilentClientIsAskedThenClosed(t *testing.T) {
 }
 
 func TestDrainAsksThenCloses(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Drain = 300 * time.Millisecond })

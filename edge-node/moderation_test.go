@@ -487,6 +487,7 @@ func TestShadowBehindTheTail(t *testing.T) {
 // Shadow messages count with their full size, so that batches for those who can see them
 // do not exceed the largest frame.
 func TestManyShadowsStayBelowTheLargestFrame(t *testing.T) {
+	skipIfShort(t, "sends megabytes")
 	core := moderated(t)
 	e := startEdge(t, core)
 	ann, mia := enter(t, e, "ws-json", "ann"), enter(t, e, "ws-json", "mia")

@@ -13,6 +13,7 @@ import (
 // not even that it is isolated. After the drill, all clients that were connected must
 // reconnect.
 func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core)

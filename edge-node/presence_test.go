@@ -28,6 +28,7 @@ func watchPresence(t *testing.T) (room *hub.Room, epoch uint64, told func(member
 }
 
 func TestMembersHearOfACountThatChangedWhileCoreWasAway(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	room, epoch, told := watchPresence(t)
 	room.Subscribed(&rpc.Subscribed{Room: "lobby", Epoch: epoch, Members: 7, Policy: room.Policy()})
 	told(7)
@@ -35,6 +36,7 @@ func TestMembersHearOfACountThatChangedWhileCoreWasAway(t *testing.T) {
 
 // A push does not say whether joined or left came first.
 func TestAPushNamesOnlyTheLastChangeOfAUser(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	room, epoch, told := watchPresence(t)
 	ann, bob := []*rpc.UserPresence{{User: "ann"}}, []*rpc.UserPresence{{User: "bob"}}
 	room.Update(&rpc.RoomUpdate{Epoch: epoch, Members: 3, Joined: ann, Left: bob})

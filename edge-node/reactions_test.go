@@ -34,6 +34,7 @@ func (c *peer) waitTotal(kind string, total uint64) {
 }
 
 func TestReactionsReachOnlyThoseWhoWatch(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	core := startCore(t)
 	e := startEdge(t, core)
 	ann, bob := enter(t, e, "ws-json", "ann"), enter(t, e, "tcp", "bob")

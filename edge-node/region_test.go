@@ -17,6 +17,7 @@ func inState(name, state string) *rpc.Region { return &rpc.Region{Name: name, St
 func asked(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }
 
 func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core)
@@ -71,6 +72,7 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 }
 
 func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Drain = time.Hour })

@@ -47,6 +47,7 @@ func TestWhatHistoryLostWhileCoreWasAwayIsAGap(t *testing.T) {
 }
 
 func TestEmptyRoomIsLetGoAfterItsLinger(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Tails.Linger = time.Millisecond })
@@ -62,6 +63,7 @@ func TestEmptyRoomIsLetGoAfterItsLinger(t *testing.T) {
 }
 
 func TestJoinWithoutCoreIsRefusedForNow(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Tails.JoinTimeout = 50 * time.Millisecond })

@@ -64,6 +64,7 @@ func sdk(t *testing.T, name, scheme string, roots *x509.CertPool, edges ...*Edge
 // Lost answers, a restart of core and the drain of an edge must not lose, duplicate or
 // reorder messages.
 func TestNothingIsLostWhileEverythingMoves(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	for _, scheme := range []string{"ws", "quic", "https"} {
 		t.Run(scheme, func(t *testing.T) { t.Parallel(); nothingIsLost(t, scheme) })
 	}
@@ -130,6 +131,7 @@ func nothingIsLost(t *testing.T, scheme string) {
 }
 
 func TestSecondSignalDoesNotWaitForClients(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	e := startEdge(t, startCore(t), func(c *Config) { c.Drain = time.Hour })
 	enter(t, e, "tcp", "ann") // a client that does not move when it is asked to

@@ -19,6 +19,7 @@ import (
 // sent to other edges. So it asks these clients to move before that. Clients over TCP
 // keep their connections.
 func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	cert, key, roots := writeCertificate(t, t.TempDir(), 1)
@@ -55,6 +56,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 // While an edge drains, Kubernetes must still send it the packets of its QUIC clients.
 // Other load balancers must send it no new clients.
 func TestADrainingEdgeIsReadyForKubernetes(t *testing.T) {
+	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
 	status, err := ops.Start(ops.Config{Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler))

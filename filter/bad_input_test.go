@@ -165,6 +165,9 @@ func everything() []filter.Entry {
 // The time for a text of 64 KB grows linearly with its length, whatever the text
 // contains. If it grew with the square, it would take a hundred times the limit below.
 func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
+	if testing.Short() {
+		t.Skip("measures time, with large inputs")
+	}
 	size := 64 << 10
 	if raceDetector {
 		size = 8 << 10

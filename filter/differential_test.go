@@ -195,7 +195,13 @@ func (c *compared) String() string {
 
 // Each engine finds the same matches as a search that tries every word at every place,
 // and its verdicts follow the rules.
-func TestEnginesFindWhatTheReferenceFinds(t *testing.T) { compareEngines(t, 1, 20_000) }
+func TestEnginesFindWhatTheReferenceFinds(t *testing.T) {
+	messages := 20_000
+	if testing.Short() {
+		messages = 2000
+	}
+	compareEngines(t, 1, messages)
+}
 
 // The same test with a million messages.
 func TestLongEnginesFindWhatTheReferenceFinds(t *testing.T) {

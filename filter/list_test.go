@@ -257,6 +257,9 @@ func bigList() []byte {
 }
 
 func TestATenMegabyteListIsReadAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("measures time, with large inputs")
+	}
 	source := bigList()
 	best := time.Hour
 	var l *List

@@ -184,7 +184,7 @@ func median(of []float64) float64 {
 
 // A large filter adds little time to a garbage collection.
 func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
-	if raceDetector {
+	if raceDetector || testing.Short() {
 		t.Skip("times are measured without the race detector")
 	}
 	const most = 5 * time.Millisecond

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ type pair struct {
 
 func newPair(t testing.TB, algorithm string) pair {
 	t.Helper()
-	private, public, err := token.NewKey(algorithm)
+	private, public, err := newKey(algorithm)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,6 +48,21 @@ func newPair(t testing.TB, algorithm string) pair {
 		public = private
 	}
 	return pair{algorithm, key, public, file(t, public)}
+}
+
+// rsaKey is made only once, because that takes up to a second. No test needs two.
+var rsaKey struct {
+	once            sync.Once
+	private, public []byte
+	err             error
+}
+
+func newKey(algorithm string) (private, public []byte, err error) {
+	if algorithm != token.RS256 {
+		return token.NewKey(algorithm)
+	}
+	rsaKey.once.Do(func() { rsaKey.private, rsaKey.public, rsaKey.err = token.NewKey(algorithm) })
+	return rsaKey.private, rsaKey.public, rsaKey.err
 }
 
 func file(t testing.TB, content []byte) string {

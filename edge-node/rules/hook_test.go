@@ -224,7 +224,12 @@ func callsInFlightAreBounded(t *testing.T, k kind) {
 	}
 }
 
-func TestADeadHookComesBack(t *testing.T) { forEachKind(t, aDeadHookComesBack) }
+func TestADeadHookComesBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the pause of the breaker")
+	}
+	forEachKind(t, aDeadHookComesBack)
+}
 
 func aDeadHookComesBack(t *testing.T, k kind) {
 	ln := listen(t, "127.0.0.1:0")

@@ -127,6 +127,7 @@ var background = &wire.HeartbeatHello{Background: true}
 const patient = 100 * time.Hour // a network that never drops a connection
 
 func TestHeartbeatsGetAsSeldomAsTheNetworkAllows(t *testing.T) {
+	skipIfShort(t, "simulates hours")
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		z := sleep(t, s, "ann", background, patient)
 		if z.interval > s.cfg.Pace.Floor*5 {
@@ -154,6 +155,7 @@ func TestHeartbeatsGetAsSeldomAsTheNetworkAllows(t *testing.T) {
 }
 
 func TestAConnectionThatWasForgottenGoesOn(t *testing.T) {
+	skipIfShort(t, "simulates hours")
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		const forgets = 5 * time.Minute
 		z := sleep(t, s, "ann", background, forgets)
@@ -183,6 +185,7 @@ func TestAConnectionThatWasForgottenGoesOn(t *testing.T) {
 // A frame that the client happens to send opens a path for a heartbeat that would have
 // been lost. So the answer does not prove that the network had kept the connection.
 func TestAFrameOfTheClientProvesNothing(t *testing.T) {
+	skipIfShort(t, "simulates hours")
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		z := sleep(t, s, "ann", background, patient)
 		for range 20 {
@@ -269,6 +272,7 @@ func (z *sleeper) hears(t *testing.T, every, d time.Duration) {
 // When a message arrives, the phone's radio is awake. A heartbeat then costs nothing, and
 // shows early whether the client is still there.
 func TestHeartbeatsComeWithMessages(t *testing.T) {
+	skipIfShort(t, "simulates hours")
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		known := knows(20 * time.Minute)
 		z := sleep(t, s, "ann", known, patient)

@@ -71,6 +71,7 @@ func TestRoomsThatShowWhoIsThereHaveMoreHeartbeats(t *testing.T) {
 // clients of the network lose their connections at once, the others get heartbeats
 // immediately.
 func TestNeighboursKnowOfEachOther(t *testing.T) {
+	skipIfShort(t, "simulates hours")
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		first := sleep(t, s, "ann", background, patient)
 		first.live(t, 70*time.Minute)

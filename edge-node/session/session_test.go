@@ -199,3 +199,11 @@ func TestRepliesLeaveInOrderWhenTheConnectionIsFree(t *testing.T) {
 		}
 	}
 }
+
+// skipIfShort skips a test under -short, and says why.
+func skipIfShort(t *testing.T, why string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(why)
+	}
+}

@@ -37,6 +37,7 @@ func testTrial(t *testing.T, silence time.Duration) {
 // With trials, the connection that carries messages is never silent for longer than the
 // proven silence.
 func TestTrialsSpareTheConnection(t *testing.T) {
+	skipIfShort(t, "simulates hours")
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		const forgets = 5 * time.Minute
 		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Trials: true}, forgets)

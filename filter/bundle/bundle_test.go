@@ -264,18 +264,7 @@ func TestContentsAreExact(t *testing.T) {
 func TestMakeRefusesWhatEdgesWould(t *testing.T) {
 	key := keyOf("k")
 	lists := twoLists(t)
-	random := []byte("%list 1\n") // random, so that the compressed size is above MaxBundle
-	for state := sha256.Sum256(nil); len(random) < 24<<20; {
-		for range 12 { // words of the maximum length
-			state = sha256.Sum256(state[:])
-			random = base64.RawURLEncoding.AppendEncode(random, state[:30])
-		}
-		random = append(random, '\n')
-	}
-	big, problems := filter.ParseList("big", random)
-	if filter.Fatal(problems) {
-		t.Fatal(problems)
-	}
+
 	for name, c := range map[string]struct {
 		change func(*bundle.Manifest)
 		lists  []*filter.List
@@ -291,7 +280,6 @@ func TestMakeRefusesWhatEdgesWould(t *testing.T) {
 		"many lists":   {nil, make65(t), "65 lists"},
 		"bad entry":    {nil, []*filter.List{{Name: "a", Entries: []filter.Entry{{Word: "a\nb", Severity: 2, Action: filter.Mask}, {Word: "a"}}}}, "list a, in its canonical form: line"},
 		"bad severity": {nil, []*filter.List{{Name: "a", Entries: []filter.Entry{{Word: "x", Severity: 9, Action: filter.Mask}}}}, "severity"},
-		"too large":    {nil, []*filter.List{big}, "the bundle is too large"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := manifest
@@ -305,6 +293,27 @@ func TestMakeRefusesWhatEdgesWould(t *testing.T) {
 	}
 	if _, err := bundle.Make(manifest, lists, key[:10]); err == nil || !strings.Contains(err.Error(), "10 bytes") {
 		t.Errorf("short key: %v", err)
+	}
+}
+
+func TestMakeRefusesABundleThatIsTooLarge(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compresses 24 MiB")
+	}
+	random := []byte("%list 1\n") // random, so that the compressed size is above MaxBundle
+	for state := sha256.Sum256(nil); len(random) < 24<<20; {
+		for range 12 { // words of the maximum length
+			state = sha256.Sum256(state[:])
+			random = base64.RawURLEncoding.AppendEncode(random, state[:30])
+		}
+		random = append(random, '\n')
+	}
+	big, problems := filter.ParseList("big", random)
+	if filter.Fatal(problems) {
+		t.Fatal(problems)
+	}
+	if _, err := bundle.Make(manifest, []*filter.List{big}, keyOf("k")); err == nil || !strings.Contains(err.Error(), "the bundle is too large") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -21,6 +21,9 @@ func quickly(t *testing.T, args ...string) string {
 }
 
 func TestBenchMeasuresEverything(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the benchmark")
+	}
 	var r benchResult
 	if err := json.Unmarshal([]byte(quickly(t, "--words", "300,3000", "-o", "json")), &r); err != nil {
 		t.Fatal(err)
@@ -68,6 +71,9 @@ func TestBenchMeasuresEverything(t *testing.T) {
 }
 
 func TestBenchTables(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the benchmark")
+	}
 	for format, want := range map[string]string{"table": "Speed on one processor\nwords  engine", "markdown": "### Speed on one processor\n\n| words | engine |"} {
 		out := quickly(t, "--words", "100", "--engines", "folded", "-o", format)
 		contains(t, out, want, "Memory and building", "The slowest texts", "leetspeak", "zero-width characters", "False hits: ", " of 500 ordinary messages")
@@ -78,6 +84,9 @@ func TestBenchTables(t *testing.T) {
 }
 
 func TestBenchOfAnOwnList(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the benchmark")
+	}
 	out := quickly(t, write(t, "old-words.txt", words), "--words", "100", "--engines", "folded,dfa", "-o", "markdown")
 	contains(t, out, "| 2 | folded |", "| 2 | dfa |", "Words: old-words, each in", "by the old-words.")
 }

@@ -13,6 +13,9 @@ import (
 )
 
 func TestCommand(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the whole simulation twice")
+	}
 	var drawn []simulate.Picture
 	plotter := simulate.Plotter{
 		Check: func(string) error { return nil },

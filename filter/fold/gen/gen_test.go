@@ -22,6 +22,7 @@ var built = sync.OnceValues(func() (*builder, error) {
 
 func build(t *testing.T) *builder {
 	t.Helper()
+	skipIfShort(t)
 	b, err := built()
 	if err != nil {
 		t.Fatal(err)
@@ -30,6 +31,7 @@ func build(t *testing.T) *builder {
 }
 
 func TestTheCommittedTablesAreFresh(t *testing.T) {
+	skipIfShort(t)
 	files, _, err := generate("data")
 	if err != nil {
 		t.Fatal(err)
@@ -110,6 +112,7 @@ func TestSyllablesHaveNoTone(t *testing.T) {
 }
 
 func TestABadSourceIsNamed(t *testing.T) {
+	skipIfShort(t)
 	for name, c := range map[string]struct{ file, content, says string }{
 		"missing":   {"", "", "UnicodeData.txt.bz2"},
 		"truncated": {"UnicodeData.txt.bz2", "BZh9 and no more", "read "},
@@ -129,5 +132,12 @@ func TestABadSourceIsNamed(t *testing.T) {
 				t.Errorf("the error is %v, without %q", err, c.says)
 			}
 		})
+	}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("reading the data of Unicode takes seconds")
 	}
 }
