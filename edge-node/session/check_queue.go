@@ -222,6 +222,9 @@ func (j *queuedPublish) Flush() { j.from.Flush() }
 // release marks a publish as ready, and sends or refuses the ready ones at the front of
 // its queue. Caller holds the publisher's mu.
 func (j *queuedPublish) release() {
+	// A draining edge must not seem idle while a publish moves from the queue to its lane.
+	j.srv.waitingPublishes.Add(1)
+	defer j.srv.waitingPublishes.Add(-1)
 	j.ready = true
 	l := j.queue
 	for len(l.publishes) > 0 && l.publishes[0].ready {
