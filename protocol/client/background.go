@@ -33,8 +33,8 @@ func (c *Client) SetBackground(on bool) {
 		return
 	}
 	c.background = on
-	for _, l := range []*connection{c.current, c.next} {
-		if l != nil && l.pace.watchdog > 0 {
+	for _, l := range c.connectionsLocked() {
+		if l.pace.watchdog > 0 {
 			c.sendModeLocked(l)
 		}
 	}

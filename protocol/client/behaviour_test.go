@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // A line is one line of protocol/testdata/behaviour. The README there explains the
@@ -129,7 +130,7 @@ func TestBehaviour(t *testing.T) {
 		}
 		for _, test := range tests {
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".jsonl")+"/"+test[0].Test, func(t *testing.T) {
-				bubble(t, func(t *testing.T) { play(t, test[0], unfold(t, test[1:], parts)) })
+				synctest.Test(t, func(t *testing.T) { play(t, test[0], unfold(t, test[1:], parts)) })
 			})
 		}
 	}

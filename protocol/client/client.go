@@ -6,18 +6,19 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Config configures a Client. Only Endpoints is required.
@@ -161,9 +162,7 @@ func (cfg *Config) complete() error {
 	if len(cfg.Endpoints) == 0 {
 		return errors.New("client: Config.Endpoints is empty; name at least one edge, such as ws://127.0.0.1:8080/v1/ws")
 	}
-	if cfg.PublishTimeout == 0 {
-		cfg.PublishTimeout = defaultPublishTimeout
-	}
+	cfg.PublishTimeout = cmp.Or(cfg.PublishTimeout, defaultPublishTimeout)
 	if cfg.PublishTimeout < 0 || cfg.PublishTimeout > protocol.MaxPublishTimeout {
 		return fmt.Errorf("client: Config.PublishTimeout is %v; it must be positive and at most %v, so that a retry is always recognised",
 			cfg.PublishTimeout, protocol.MaxPublishTimeout)
@@ -174,9 +173,7 @@ func (cfg *Config) complete() error {
 	if cfg.MaxPending <= 0 {
 		cfg.MaxPending = defaultMaxPending
 	}
-	if cfg.Client == "" {
-		cfg.Client = defaultClient
-	}
+	cfg.Client = cmp.Or(cfg.Client, defaultClient)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -230,7 +227,7 @@ func (c *Client) RateLimited() uint64 {
 // Ping sends a request to the server and returns how long the answer took.
 func (c *Client) Ping(ctx context.Context) (time.Duration, error) {
 	start := time.Now()
-	_, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
+	_, err := c.call(ctx, pingFrame())
 	if err != nil {
 		return 0, fmt.Errorf("ping: %w", err)
 	}
@@ -263,10 +260,8 @@ func (c *Client) failLocked(err error) {
 	}
 	c.err = err
 	c.dialAt = time.Time{}
-	for _, l := range []*connection{c.current, c.next} {
-		if l != nil {
-			c.dropLocked(l, err)
-		}
+	for _, l := range c.connectionsLocked() {
+		c.dropLocked(l, err)
 	}
 	for cl := range c.calls {
 		cl.finish(nil, err)
@@ -284,6 +279,11 @@ func (c *Client) failLocked(err error) {
 	close(c.closed)
 	c.queue.close()
 	c.wake()
+}
+
+// connectionsLocked returns those of current and next that exist.
+func (c *Client) connectionsLocked() []*connection {
+	return slices.DeleteFunc([]*connection{c.current, c.next}, func(l *connection) bool { return l == nil })
 }
 
 func (c *Client) setStateLocked(s State) {

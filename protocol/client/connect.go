@@ -80,11 +80,9 @@ func (c *Client) introduce(l *connection, token, resume string, trial time.Durat
 			l.accept(body.Connected)
 			return nil
 		case *wire.ServerFrame_Error:
-			return &closedError{Err: toError(body.Error)}
+			return &closedError{Err: protocol.FromWire(body.Error)}
 		case *wire.ServerFrame_Close:
-			return &closedError{hint: body.Close.GetReconnect(), Err: &protocol.Error{
-				Code: protocol.Code(body.Close.GetCode()), Message: body.Close.GetMessage(),
-			}}
+			return closedBy(body.Close)
 		case *wire.ServerFrame_Reconnect:
 			return &closedError{hint: body.Reconnect, Err: &protocol.Error{
 				Code: protocol.CloseDraining, Message: body.Reconnect.GetReason(),
@@ -102,10 +100,10 @@ func (l *connection) accept(m *wire.Connected) {
 		Limits: Limits{
 			FrameBytes: int(lim.GetFrameBytes()), MessageBytes: int(lim.GetMessageBytes()), Rooms: int(lim.GetRooms()),
 			Outstanding: int(lim.GetOutstanding()), History: int(lim.GetHistory()),
-			KeyWindow: time.Duration(lim.GetKeyWindowMs()) * time.Millisecond,
+			KeyWindow: milliseconds(lim.GetKeyWindowMs()),
 		},
-		Heartbeat:        time.Duration(hb.GetIntervalMs()) * time.Millisecond,
-		HeartbeatTimeout: time.Duration(hb.GetTimeoutMs()) * time.Millisecond,
+		Heartbeat:        milliseconds(hb.GetIntervalMs()),
+		HeartbeatTimeout: milliseconds(hb.GetTimeoutMs()),
 	}
 	if l.info.Limits.Outstanding <= 0 {
 		l.info.Limits.Outstanding = defaultOutstanding
@@ -125,6 +123,10 @@ func (l *connection) accept(m *wire.Connected) {
 type closedError struct {
 	Err  *protocol.Error
 	hint *wire.Reconnect
+}
+
+func closedBy(m *wire.Close) *closedError {
+	return &closedError{hint: m.GetReconnect(), Err: &protocol.Error{Code: protocol.Code(m.GetCode()), Message: m.GetMessage()}}
 }
 
 func (e *closedError) Error() string { return "refused: " + e.Err.Error() }

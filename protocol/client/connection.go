@@ -190,7 +190,7 @@ func (c *Client) askLocked(l *connection, now time.Time) {
 		return
 	}
 	l.asked, l.lookAt = now, now.Add(besideAfter)
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}, answer{})
+	c.sendLocked(l, pingFrame(), answer{})
 }
 
 // unresponsive reports whether a ping has not been answered yet.
@@ -284,9 +284,7 @@ func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
 	case *wire.ServerFrame_Reconnect:
 		c.moveLocked(l, body.Reconnect)
 	case *wire.ServerFrame_Close:
-		return &closedError{hint: body.Close.GetReconnect(), Err: &protocol.Error{
-			Code: protocol.Code(body.Close.GetCode()), Message: body.Close.GetMessage(),
-		}}
+		return closedBy(body.Close)
 	}
 	return nil // a push of a later version
 }
@@ -332,7 +330,7 @@ func (c *Client) replyLocked(l *connection, f *wire.ServerFrame, size int) error
 		c.pumpLocked()
 	case a.call != nil:
 		if e := f.GetError(); e != nil {
-			a.call.finish(nil, toError(e))
+			a.call.finish(nil, protocol.FromWire(e))
 		} else {
 			a.call.finish(f, nil)
 		}
@@ -348,8 +346,7 @@ func (c *Client) replyLocked(l *connection, f *wire.ServerFrame, size int) error
 // read a frame, after which it should reconnect. A server that finds the client's frames
 // malformed sends a close frame first.
 func readError(err error) error {
-	var closed *protocol.Error
-	if errors.As(err, &closed) && closed.Code >= 4000 && closed.Code != protocol.CloseMalformed {
+	if closed, ok := errors.AsType[*protocol.Error](err); ok && closed.Code >= 4000 && closed.Code != protocol.CloseMalformed {
 		return &closedError{Err: closed}
 	}
 	return fmt.Errorf("read: %w", err)

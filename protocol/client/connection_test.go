@@ -17,7 +17,7 @@ import (
 )
 
 func TestDialEndsWithTheTerminalError(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Connect = func(string, *wire.Connect) *wire.ServerFrame {
 			return clienttest.CloseFrame(protocol.CloseUnauthenticated, nil)
@@ -30,7 +30,7 @@ func TestDialEndsWithTheTerminalError(t *testing.T) {
 }
 
 func TestDialTriesUntilItsContextEnds(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Down(edgeA)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -54,15 +54,13 @@ func TestConfigThatCannotWork(t *testing.T) {
 }
 
 func TestDeadEdgeIsLeftForTheNextOneAtOnce(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Endpoints = []string{edgeB}
 		c := dial(t, s)
 		s.Down(edgeA)
 		settle(200 * time.Millisecond)
-		if got := s.Connections(); !slices.Equal(got, []string{edgeB}) {
-			t.Fatalf("connected to %v, want the endpoint learnt from the server", got)
-		}
+		wantConnected(t, s, edgeB)
 		if at := c.Session().Endpoint; at != edgeB {
 			t.Errorf("session at %s", at)
 		}
@@ -70,7 +68,7 @@ func TestDeadEdgeIsLeftForTheNextOneAtOnce(t *testing.T) {
 }
 
 func TestLearntEndpointsDoNotLoseEncryption(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Endpoints = []string{edgeB}
 		dial(t, s, func(cfg *client.Config) { cfg.Endpoints = []string{"wss://a"} })
@@ -94,7 +92,7 @@ func TestCloseCodesSayWhereToGo(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.code.Name(), func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := clienttest.New()
 				n := 0
 				c := dial(t, s, func(cfg *client.Config) {
@@ -117,9 +115,7 @@ func TestCloseCodesSayWhereToGo(t *testing.T) {
 					}
 					return
 				}
-				if at := s.Connections(); !slices.Equal(at, []string{test.then}) {
-					t.Errorf("connected to %v, want %s", at, test.then)
-				}
+				wantConnected(t, s, test.then)
 				if tokens := s.Tokens(); !slices.Equal(tokens, []string{"token1", "token2"}) {
 					t.Errorf("tokens %v", tokens)
 				}
@@ -129,7 +125,7 @@ func TestCloseCodesSayWhereToGo(t *testing.T) {
 }
 
 func TestServerSaysHowLongToWait(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s, func(cfg *client.Config) { cfg.Rand = func() float64 { return 0.5 } })
 		s.Push(edgeA, clienttest.CloseFrame(protocol.CloseOverloaded, &wire.Reconnect{WaitMinMs: 4000, WaitMaxMs: 6000, Endpoints: []string{edgeB}}))
@@ -142,14 +138,12 @@ func TestServerSaysHowLongToWait(t *testing.T) {
 			t.Fatal("connected before the wait was over")
 		}
 		settle(time.Millisecond)
-		if at := s.Connections(); !slices.Equal(at, []string{edgeB}) {
-			t.Fatalf("connected to %v", at)
-		}
+		wantConnected(t, s, edgeB)
 	})
 }
 
 func TestBackOffEndsOnlyWithAStableConnection(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s, func(cfg *client.Config) { cfg.Rand = func() float64 { return 1 } })
 		wait := func(stable time.Duration, want time.Duration) {
@@ -179,21 +173,17 @@ func TestAnUnstableEdgeIsLeft(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := clienttest.New()
 				s.Endpoints = []string{edgeA, edgeB}
 				dial(t, s, func(cfg *client.Config) { cfg.Rand = func() float64 { return 1 } })
 				for range 3 {
 					settle(5 * time.Second)
-					if at := s.Connections(); !slices.Equal(at, []string{edgeA}) {
-						t.Fatalf("connected to %v", at)
-					}
+					wantConnected(t, s, edgeA)
 					end(s)
 				}
 				settle(2 * time.Second)
-				if at := s.Connections(); !slices.Equal(at, []string{edgeB}) {
-					t.Errorf("connected to %v", at)
-				}
+				wantConnected(t, s, edgeB)
 			})
 		})
 	}
@@ -203,7 +193,7 @@ func TestAnUnstableEdgeIsLeft(t *testing.T) {
 // client that has returned to its region must not leave it again because that address was
 // unstable earlier.
 func TestAnUnstableEdgeIsTrustedAgain(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Endpoints, s.Regions = []string{edgeA, edgeB}, map[string]string{edgeA: "eu", edgeB: "us"}
 		dial(t, s)
@@ -213,11 +203,9 @@ func TestAnUnstableEdgeIsTrustedAgain(t *testing.T) {
 			s.Up(edgeA)
 		}
 		settle(15 * time.Minute)
-		if at := s.Connections(); !slices.Equal(at, []string{edgeA}) {
-			t.Fatalf("the client has not returned to its region: %v", at)
-		}
+		wantConnected(t, s, edgeA)
 		before := len(s.Dials())
-		s.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{Reason: "draining", Endpoints: []string{edgeA, edgeB}}}})
+		s.Push(edgeA, askToMove(&wire.Reconnect{Reason: "draining", Endpoints: []string{edgeA, edgeB}}))
 		settle(30 * time.Second)
 		if now := s.Dials()[before:]; !slices.Equal(now, []string{edgeA}) {
 			t.Errorf("the client moved to %v", now)
@@ -226,7 +214,7 @@ func TestAnUnstableEdgeIsTrustedAgain(t *testing.T) {
 }
 
 func TestMoveLosesNothingAndInterruptsNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		var mu sync.Mutex
 		var phases []client.State
@@ -234,9 +222,9 @@ func TestMoveLosesNothingAndInterruptsNothing(t *testing.T) {
 			cfg.OnState = func(st client.State) { mu.Lock(); defer mu.Unlock(); phases = append(phases, st) }
 		})
 		_, got := join(t, c, "lobby", client.JoinOptions{})
-		s.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{
+		s.Push(edgeA, askToMove(&wire.Reconnect{
 			Reason: "draining", WaitMinMs: 1000, WaitMaxMs: 2000, Endpoints: []string{edgeB},
-		}}})
+		}))
 		var v verdicts
 		for i := range 300 {
 			if err := c.PublishAsync("lobby", client.Message{Text: fmt.Sprint(i)}, v.take); err != nil {
@@ -246,9 +234,7 @@ func TestMoveLosesNothingAndInterruptsNothing(t *testing.T) {
 		}
 		wantSeqs(t, got, upTo(300))
 		wantLog(t, s, "lobby", 300)
-		if at := s.Connections(); !slices.Equal(at, []string{edgeB}) {
-			t.Errorf("connected to %v", at)
-		}
+		wantConnected(t, s, edgeB)
 		for _, st := range got.stateList() {
 			if !st.Joined {
 				t.Errorf("the room was disconnected: %+v", st)
@@ -263,11 +249,11 @@ func TestMoveLosesNothingAndInterruptsNothing(t *testing.T) {
 }
 
 func TestOldConnectionThatDiesDuringAMove(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{})
-		s.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{WaitMinMs: 1000, WaitMaxMs: 1000, Endpoints: []string{edgeB}}}})
+		s.Push(edgeA, askToMove(&wire.Reconnect{WaitMinMs: 1000, WaitMaxMs: 1000, Endpoints: []string{edgeB}}))
 		settle(500 * time.Millisecond)
 		s.Down(edgeA)
 		s.Append("lobby", &wire.Message{})
@@ -277,7 +263,7 @@ func TestOldConnectionThatDiesDuringAMove(t *testing.T) {
 }
 
 func TestTokenIsRefreshedBeforeItExpires(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.TokenLife = 100 * time.Second
 		n := 0
@@ -300,7 +286,7 @@ func TestTokenIsRefreshedBeforeItExpires(t *testing.T) {
 }
 
 func TestSilentServerIsGivenUp(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 20_000, TimeoutMs: 5_000}
 		acks := 0
@@ -327,7 +313,7 @@ func TestSilentServerIsGivenUp(t *testing.T) {
 // If an edge dies without closing its connections, the client must not wait until the
 // heartbeat is overdue.
 func TestAMissingAnswerIsFollowedByAPing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 25_000, TimeoutMs: 10_000}
 		s.Endpoints = []string{edgeB}
@@ -343,16 +329,14 @@ func TestAMissingAnswerIsFollowedByAPing(t *testing.T) {
 		}
 		wantLog(t, s, "lobby", 1)
 		settle(time.Second)
-		if at := s.Connections(); !slices.Equal(at, []string{edgeB}) {
-			t.Errorf("connected to %v", at)
-		}
+		wantConnected(t, s, edgeB)
 	})
 }
 
 // A phone in a tunnel cannot reach any edge. It should continue on the old connection
 // afterwards.
 func TestASilentEdgeIsKeptIfNoOtherAnswers(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 25_000, TimeoutMs: 10_000}
 		s.Endpoints = []string{edgeB}
@@ -381,7 +365,7 @@ func TestASilentEdgeIsKeptIfNoOtherAnswers(t *testing.T) {
 // A server's request to move must be followed even if the client is already dialling
 // another edge because the server was silent before.
 func TestAMoveIsFollowedAfterASilence(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const edgeC = "tcp://c:1"
 		s := clienttest.New()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 25_000, TimeoutMs: 10_000}
@@ -389,23 +373,19 @@ func TestAMoveIsFollowedAfterASilence(t *testing.T) {
 		c := dial(t, s)
 		s.Down(edgeB)
 		s.Delay(edgeA, true)
-		if err := c.PublishAsync("lobby", client.Message{Text: "0"}, func(client.Ack, error) {}); err != nil {
-			t.Fatal(err)
-		}
+		publishAll(t, c, "lobby", 1, new(verdicts))
 		settle(4 * time.Second)
-		s.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{Endpoints: []string{edgeC}}}})
+		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeC}}))
 		s.Delay(edgeA, false)
 		settle(20 * time.Second)
-		if at := s.Connections(); !slices.Equal(at, []string{edgeC}) {
-			t.Errorf("connected to %v after %v", at, s.Dials())
-		}
+		wantConnected(t, s, edgeC)
 	})
 }
 
 // An edge that responds but cannot answer publishes, because a shard has no leader, must
 // not be left: otherwise all its clients would leave at once.
 func TestAnEdgeThatCannotAnswerYetIsNotLeft(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		pings := 0
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -422,9 +402,7 @@ func TestAnEdgeThatCannotAnswerYetIsNotLeft(t *testing.T) {
 			}
 			return f
 		}
-		if err := c.PublishAsync("lobby", client.Message{Text: "hello"}, func(client.Ack, error) {}); err != nil {
-			t.Fatal(err)
-		}
+		publishAll(t, c, "lobby", 1, new(verdicts))
 		settle(20 * time.Second)
 		if len(s.Dials()) != 1 || pings < 5 || pings > 10 {
 			t.Errorf("%d pings, dials %v", pings, s.Dials())
@@ -433,7 +411,7 @@ func TestAnEdgeThatCannotAnswerYetIsNotLeft(t *testing.T) {
 }
 
 func TestCallsSurviveABrokenConnection(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Append("lobby", &wire.Message{})
 		c := dial(t, s)
@@ -453,7 +431,7 @@ func TestCallsSurviveABrokenConnection(t *testing.T) {
 }
 
 func TestSlowMoveDoesNotHoldPublishesUp(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Command = func(endpoint string, f *wire.ClientFrame) *wire.ServerFrame {
 			if endpoint == edgeB && f.GetJoin() != nil {
@@ -463,7 +441,7 @@ func TestSlowMoveDoesNotHoldPublishesUp(t *testing.T) {
 		}
 		c := dial(t, s)
 		join(t, c, "lobby", client.JoinOptions{})
-		s.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{Endpoints: []string{edgeB}}}})
+		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(time.Second)
 		start := time.Now()
 		if _, err := c.Publish(t.Context(), "lobby", client.Message{}); err != nil || time.Since(start) != 0 {
@@ -473,14 +451,12 @@ func TestSlowMoveDoesNotHoldPublishesUp(t *testing.T) {
 			t.Errorf("%d connections", n)
 		}
 		settle(10 * time.Second)
-		if at := s.Connections(); !slices.Equal(at, []string{edgeB}) {
-			t.Errorf("connected to %v: a move must end", at)
-		}
+		wantConnected(t, s, edgeB)
 	})
 }
 
 func TestNewEdgeThatDiesDuringAMove(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Command = func(endpoint string, f *wire.ClientFrame) *wire.ServerFrame {
 			if endpoint == edgeB && f.GetJoin().GetRoom() == "two" {
@@ -491,7 +467,7 @@ func TestNewEdgeThatDiesDuringAMove(t *testing.T) {
 		c := dial(t, s)
 		_, one := join(t, c, "one", client.JoinOptions{})
 		_, two := join(t, c, "two", client.JoinOptions{})
-		s.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{Endpoints: []string{edgeB}}}})
+		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(time.Second) // room one has moved, room two has not
 		for range 3 {
 			s.Append("one", &wire.Message{})
@@ -514,7 +490,7 @@ func TestNewEdgeThatDiesDuringAMove(t *testing.T) {
 // If another edge refuses the client permanently, the client must keep its working
 // connection.
 func TestMoveToAnEdgeThatRefuses(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Connect = func(endpoint string, _ *wire.Connect) *wire.ServerFrame {
 			if endpoint == edgeB {
@@ -523,7 +499,7 @@ func TestMoveToAnEdgeThatRefuses(t *testing.T) {
 			return nil
 		}
 		c := dial(t, s)
-		s.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{Endpoints: []string{edgeB}}}})
+		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(time.Minute)
 		if st := c.State(); st.Phase != client.Connected || st.Endpoint != edgeA {
 			t.Errorf("state %+v", st)
@@ -534,7 +510,7 @@ func TestMoveToAnEdgeThatRefuses(t *testing.T) {
 // A client whose region was down returns when the region is back, without an
 // interruption.
 func TestClientsReturnToTheirRegion(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Endpoints, s.Regions = []string{edgeA, edgeB}, map[string]string{edgeA: "eu", edgeB: "us"}
 		c := dial(t, s)

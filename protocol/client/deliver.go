@@ -2,7 +2,6 @@ package client
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -113,7 +112,7 @@ func (c *Client) roomStateLocked(l *connection, m *wire.RoomState) {
 		}
 		r.stateLocked(RoomState{
 			Joined: true, Recovered: true, Members: r.members, Survive: m.GetSurvive(), MaxBytes: m.GetMessageBytes(),
-			SlowMode: time.Duration(m.GetSlowModeMs()) * time.Millisecond, Role: r.role,
+			SlowMode: milliseconds(m.GetSlowModeMs()), Role: r.role,
 		})
 	}
 }

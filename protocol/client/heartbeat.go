@@ -105,7 +105,7 @@ func (c *Client) watchLocked(l *connection, now time.Time) {
 	}
 	c.log.Debug("no heartbeat; sending a ping", "endpoint", l.endpoint, "after", now.Sub(l.quietSince()))
 	l.asked, l.pace.missed = now, now
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}, answer{})
+	c.sendLocked(l, pingFrame(), answer{})
 }
 
 // beatLocked answers a heartbeat that arrived after a silence of length quiet.

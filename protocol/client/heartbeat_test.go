@@ -3,6 +3,7 @@ package client_test
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -69,7 +70,7 @@ func (a *adaptive) beat(b *wire.Heartbeat) {
 }
 
 func TestAClientAsksOnlyWhenAHeartbeatDoesNotCome(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		began := time.Now()
 		dial(t, s.Server)
@@ -89,7 +90,7 @@ func TestAClientAsksOnlyWhenAHeartbeatDoesNotCome(t *testing.T) {
 }
 
 func TestAnAnswerSaysHowLateTheHeartbeatWas(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		dial(t, s.Server)
 		for i, after := range []time.Duration{90 * time.Second, 103 * time.Second} {
@@ -114,7 +115,7 @@ func TestALossIsReportedOnce(t *testing.T) {
 		"cut at work":            {10 * time.Second, func(s *adaptive) { s.Break() }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newAdaptive()
 				cl := dial(t, s.Server)
 				settle(c.silent)
@@ -148,7 +149,7 @@ func TestALossIsReportedOnce(t *testing.T) {
 }
 
 func TestTheServerHearsWhetherSomebodyLooks(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		c := dial(t, s.Server, func(cfg *client.Config) { cfg.Background = true })
 		if !s.heard().hellos[0].GetHeartbeat().GetBackground() {
@@ -168,7 +169,7 @@ func TestTheServerHearsWhetherSomebodyLooks(t *testing.T) {
 }
 
 func TestAnEdgeOfTheFirstReleaseIsToldNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 25_000, TimeoutMs: 10_000}
 		c := dial(t, s.Server)
@@ -186,7 +187,7 @@ func TestAnEdgeOfTheFirstReleaseIsToldNothing(t *testing.T) {
 }
 
 func TestAnotherNetworkBeginsAnew(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		c := dial(t, s.Server)
 		if k := c.IdleLimits(); k.Proven != 105*time.Second || k.Dead != 200*time.Second {
@@ -206,7 +207,7 @@ func TestAnotherNetworkBeginsAnew(t *testing.T) {
 func TestALongerSilenceIsTriedOutBeside(t *testing.T) {
 	for name, outlived := range map[string]bool{"the network keeps it": true, "the network forgets it": false} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := newAdaptive()
 				dial(t, s.Server)
 				s.beat(&wire.Heartbeat{IntervalMs: 100_000, WatchdogMs: 110_000, Seq: 1, TrialMs: 200_000})
@@ -231,7 +232,7 @@ func TestALongerSilenceIsTriedOutBeside(t *testing.T) {
 }
 
 func TestAHeartbeatOfTheFixedRuleEndsATrial(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		dial(t, s.Server)
 		s.beat(&wire.Heartbeat{IntervalMs: 100_000, WatchdogMs: 110_000, Seq: 1, TrialMs: 200_000})

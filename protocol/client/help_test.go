@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,11 +10,13 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/client/clienttest"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 const edgeA, edgeB = "ws://a", "ws://b"
 
-// dial connects to s, and closes the client when the test ends.
+// dial connects to s, and closes the client when the test ends. In a synctest bubble, the
+// end of the bubble then proves that no goroutine is left.
 func dial(t *testing.T, s *clienttest.Server, change ...func(*client.Config)) *client.Client {
 	t.Helper()
 	cfg := client.Config{Endpoints: []string{edgeA}, Dialer: s, JSON: s.JSON}
@@ -28,13 +29,6 @@ func dial(t *testing.T, s *clienttest.Server, change ...func(*client.Config)) *c
 	}
 	t.Cleanup(func() { c.Close() })
 	return c
-}
-
-// bubble runs body in a synctest bubble. The end of the bubble also proves that no
-// goroutine is left.
-func bubble(t *testing.T, body func(t *testing.T)) {
-	t.Helper()
-	synctest.Test(t, body)
 }
 
 // seen records the events that a room's callbacks received.
@@ -84,6 +78,11 @@ func (s *seen) stateList() []client.RoomState {
 	return slices.Clone(s.states)
 }
 
+func (s *seen) lastState() client.RoomState {
+	states := s.stateList()
+	return states[len(states)-1]
+}
+
 func join(t *testing.T, c *client.Client, room string, o client.JoinOptions) (*client.Room, *seen) {
 	t.Helper()
 	s := &seen{}
@@ -92,6 +91,13 @@ func join(t *testing.T, c *client.Client, room string, o client.JoinOptions) (*c
 		t.Fatal(err)
 	}
 	return r, s
+}
+
+// appendMessages adds n empty messages to the room lobby.
+func appendMessages(s *clienttest.Server, n int) {
+	for range n {
+		s.Append("lobby", &wire.Message{})
+	}
 }
 
 func upTo(n uint64) []uint64 {
@@ -107,6 +113,19 @@ func wantSeqs(t *testing.T, s *seen, want []uint64) {
 	if got := s.seqs(); !slices.Equal(got, want) {
 		t.Fatalf("delivered %v, want %v", got, want)
 	}
+}
+
+// wantConnected checks that the only open connection is to endpoint.
+func wantConnected(t *testing.T, s *clienttest.Server, endpoint string) {
+	t.Helper()
+	if at := s.Connections(); !slices.Equal(at, []string{endpoint}) {
+		t.Fatalf("connected to %v after dialling %v, want %s", at, s.Dials(), endpoint)
+	}
+}
+
+// askToMove is the push with which an edge asks its clients to go elsewhere.
+func askToMove(m *wire.Reconnect) *wire.ServerFrame {
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: m}}
 }
 
 // verdicts collects the results of asynchronous publishes.
@@ -159,9 +178,6 @@ func wantLog(t *testing.T, s *clienttest.Server, room string, n int) {
 
 // settle waits for d, and then until all goroutines are idle.
 func settle(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-context.Background().Done():
-	}
+	time.Sleep(d)
 	synctest.Wait()
 }

@@ -70,7 +70,7 @@ func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size
 		return nil
 	}
 	if e := f.GetError(); e != nil {
-		r.refusedLocked(toError(e), a.since)
+		r.refusedLocked(protocol.FromWire(e), a.since)
 		return nil
 	}
 	m := f.GetJoined()
@@ -80,7 +80,7 @@ func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size
 	r.owner, r.tries, r.members, r.role = l, 0, m.GetMembers(), m.GetRole()
 	state := RoomState{
 		Joined: true, Recovered: m.GetRecovered(), Members: m.GetMembers(), Survive: m.GetSurvive(),
-		SlowMode: time.Duration(m.GetState().GetSlowModeMs()) * time.Millisecond, MaxBytes: m.GetState().GetMessageBytes(), Role: r.role,
+		SlowMode: milliseconds(m.GetState().GetSlowModeMs()), MaxBytes: m.GetState().GetMessageBytes(), Role: r.role,
 	}
 	gap, lost := r.beginLocked(m, a.since)
 	if lost {
@@ -149,11 +149,7 @@ func (r *Room) refusedLocked(e *protocol.Error, since bool) {
 	case e.Code == protocol.Future && r.tries < futureTries, e.Code.Temporary(),
 		e.Code == protocol.AlreadyJoined && r.tries < leftTries: // the leave before this join is not finished yet
 		r.tries++
-		wait := time.Duration(e.RetryAfter) * time.Millisecond
-		if wait <= 0 {
-			wait = min(minRetryAfter<<min(r.tries, 8), maxHold)
-		}
-		r.retryAt = time.Now().Add(r.c.jittered(wait))
+		r.retryAt = time.Now().Add(r.c.retryWait(e, r.tries))
 		r.c.wake()
 	case since && (e.Code == protocol.Trimmed || e.Code == protocol.EpochChanged || e.Code == protocol.Future):
 		r.restart = true

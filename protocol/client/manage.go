@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -49,8 +50,8 @@ func (c *Client) manage() {
 func due(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
 
 func (c *Client) tickLocked(now time.Time) {
-	for _, l := range []*connection{c.current, c.next} {
-		if l == nil || !due(l.silentAt(), now) {
+	for _, l := range c.connectionsLocked() {
+		if !due(l.silentAt(), now) {
 			continue
 		}
 		if c.queue.full() {
@@ -59,11 +60,11 @@ func (c *Client) tickLocked(now time.Time) {
 			c.dropLocked(l, errSilent)
 		}
 	}
-	for _, l := range []*connection{c.current, c.next} {
-		if l != nil && due(l.missedAt(), now) {
+	for _, l := range c.connectionsLocked() {
+		if due(l.missedAt(), now) {
 			c.watchLocked(l, now)
 		}
-		if l != nil && due(l.lookAt, now) {
+		if due(l.lookAt, now) {
 			c.askLocked(l, now)
 		}
 	}
@@ -104,12 +105,10 @@ func (c *Client) alarmLocked() time.Time {
 			first = t
 		}
 	}
-	for _, l := range []*connection{c.current, c.next} {
-		if l != nil {
-			consider(l.silentAt())
-			consider(l.missedAt())
-			consider(l.lookAt)
-		}
+	for _, l := range c.connectionsLocked() {
+		consider(l.silentAt())
+		consider(l.missedAt())
+		consider(l.lookAt)
 	}
 	if c.next != nil {
 		consider(c.takeOverAt)
@@ -325,9 +324,8 @@ func (c *Client) lostLocked(l *connection) {
 // where to dial next, or to give up. atOnce means that some endpoints were not tried in
 // this round.
 func (c *Client) againLocked(endpoint string, err error, atOnce bool) {
-	var closed *closedError
 	wait := time.Duration(-1)
-	if errors.As(err, &closed) {
+	if closed, ok := errors.AsType[*closedError](err); ok {
 		switch code := closed.Err.Code; {
 		case (!code.Reconnect() || code < 200) && c.current == nil:
 			c.failLocked(closed.Err)
@@ -361,6 +359,16 @@ func (c *Client) againLocked(endpoint string, err error, atOnce bool) {
 	if c.current == nil {
 		c.setStateLocked(State{Phase: Waiting, Endpoint: endpoint, Retry: wait, Err: err})
 	}
+}
+
+// retryWait returns the wait after a temporary refusal: the one that the refusal names, or
+// else one that doubles with each try.
+func (c *Client) retryWait(e *protocol.Error, tries int) time.Duration {
+	wait := time.Duration(e.RetryAfter) * time.Millisecond
+	if wait <= 0 {
+		wait = min(minRetryAfter<<min(tries, 8), maxHold)
+	}
+	return c.jittered(wait)
 }
 
 // jittered lengthens a wait by a random part, at most half of it.

@@ -23,7 +23,7 @@ func as(user string) func(*client.Config) {
 func both(t *testing.T, body func(t *testing.T, s *clienttest.Server)) {
 	t.Helper()
 	for _, json := range []bool{false, true} {
-		bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := clienttest.New()
 			s.JSON = json
 			s.Role = func(user, _ string) string {
@@ -111,8 +111,7 @@ func TestMuteIsToldAndRefusesPublishes(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		states := got.stateList()
-		if last := states[len(states)-1]; last.SlowMode != 5*time.Second || last.Role != protocol.RoleMember {
+		if last := got.lastState(); last.SlowMode != 5*time.Second || last.Role != protocol.RoleMember {
 			t.Errorf("state %+v", last)
 		}
 		if first := moderators.stateList()[0]; first.Role != protocol.RoleModerator {
@@ -131,8 +130,7 @@ func TestABanEndsTheRoom(t *testing.T) {
 		}
 		s.Append("lobby", &wire.Message{Text: "later"})
 		settle(time.Minute)
-		states := got.stateList()
-		if last := states[len(states)-1]; !errors.Is(last.Err, &protocol.Error{Code: protocol.Banned}) || len(got.messages) != 0 {
+		if last := got.lastState(); !errors.Is(last.Err, &protocol.Error{Code: protocol.Banned}) || len(got.messages) != 0 {
 			t.Errorf("state %+v, messages %v", last, got.messages)
 		}
 		if len(got.sanctions) != 1 || got.sanctions[0].Action != protocol.Ban {
@@ -165,8 +163,7 @@ func TestABanWhileAway(t *testing.T) {
 		}
 		s.Up(edgeA)
 		settle(time.Minute)
-		states := got.stateList()
-		if last := states[len(states)-1]; !errors.Is(last.Err, &protocol.Error{Code: protocol.Banned}) {
+		if last := got.lastState(); !errors.Is(last.Err, &protocol.Error{Code: protocol.Banned}) {
 			t.Errorf("state %+v", last)
 		}
 	})
@@ -228,8 +225,7 @@ func TestALostRightEndsTheRoom(t *testing.T) {
 		push(&wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: &wire.Sanction{
 			Room: "lobby", Action: protocol.Ban, Reason: "ask for a token", Code: uint32(protocol.Forbidden),
 		}}})
-		states := got.stateList()
-		if last := states[len(states)-1]; !errors.Is(last.Err, &protocol.Error{Code: protocol.Forbidden}) {
+		if last := got.lastState(); !errors.Is(last.Err, &protocol.Error{Code: protocol.Forbidden}) {
 			t.Errorf("the room ends with %v", last.Err)
 		}
 	})

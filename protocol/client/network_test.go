@@ -111,8 +111,6 @@ func serve(t *testing.T, s *clienttest.Server) (tcp, ws string) {
 	return "tcp://" + l.Addr().String(), "ws://" + ln.Addr().String()
 }
 
-var eventually = await.True
-
 func TestOverRealTransports(t *testing.T) {
 	for _, name := range []string{"tcp", "ws", "ws+json"} {
 		t.Run(name, func(t *testing.T) {
@@ -130,11 +128,11 @@ func TestOverRealTransports(t *testing.T) {
 			publishAll(t, c, "lobby", n/3, &v)
 			s.Break()
 			publishAll(t, c, "lobby", n/3, &v)
-			eventually(t, "the acknowledgement of two thirds", func() bool { acks, _ := v.get(); return len(acks) == 2*n/3 })
+			await.True(t, "the acknowledgement of two thirds", func() bool { acks, _ := v.get(); return len(acks) == 2*n/3 })
 			c.Reconnect()
 			publishAll(t, c, "lobby", n/3, &v)
-			eventually(t, "the acknowledgement of all", func() bool { acks, _ := v.get(); return len(acks) == n })
-			eventually(t, "the delivery of all", func() bool { return len(got.seqs()) == n })
+			await.True(t, "the acknowledgement of all", func() bool { acks, _ := v.get(); return len(acks) == n })
+			await.True(t, "the delivery of all", func() bool { return len(got.seqs()) == n })
 			wantSeqs(t, got, upTo(n))
 			if err := c.Close(); err != nil {
 				t.Fatal(err)

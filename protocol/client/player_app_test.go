@@ -149,8 +149,7 @@ func (a *application) verdict(as string, ack client.Ack, err error) {
 		return
 	}
 	has := map[string]any{"publish": as, "code": codeOf(err), "outcome": "refused"}
-	var e *protocol.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		has["seq"] = float64(e.Seq)
 	}
 	if errors.Is(err, client.ErrOutcomeUnknown) {
@@ -165,8 +164,7 @@ func (a *application) verdict(as string, ack client.Ack, err error) {
 }
 
 func codeOf(err error) string {
-	var e *protocol.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		return e.Code.Name()
 	}
 	return "publish_timeout"

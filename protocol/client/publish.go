@@ -161,7 +161,7 @@ func (c *Client) publishedLocked(f *wire.ServerFrame, a answer) {
 			Duplicate: m.GetDuplicate(), Key: a.publish.msg.Key, Verdict: m.GetVerdict(), Text: m.GetText(),
 		})
 	case *wire.ServerFrame_Error:
-		c.deniedLocked(f.GetId(), a, toError(body.Error))
+		c.deniedLocked(f.GetId(), a, protocol.FromWire(body.Error))
 	default: // an answer of a later version: the publish stays pending until it expires
 		a.closeLocked()
 		c.settleLocked(a.publish.queue)

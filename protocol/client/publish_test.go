@@ -16,7 +16,7 @@ import (
 
 func TestPublishIsDeliveredAndAcknowledged(t *testing.T) {
 	for _, json := range []bool{false, true} {
-		bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := clienttest.New()
 			s.JSON = json
 			c := dial(t, s)
@@ -41,7 +41,7 @@ func TestPublishIsDeliveredAndAcknowledged(t *testing.T) {
 }
 
 func TestUnansweredPublishesAreRepeatedInOrderAndAcceptedOnce(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Appended = func(_ *wire.Publish, seq uint64) bool { return seq%137 == 0 }
 		c := dial(t, s)
@@ -62,7 +62,7 @@ func TestUnansweredPublishesAreRepeatedInOrderAndAcceptedOnce(t *testing.T) {
 }
 
 func TestTemporarilyRefusedPublishIsNotOvertaken(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		refused := map[string]int{}
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -87,7 +87,7 @@ func TestTemporarilyRefusedPublishIsNotOvertaken(t *testing.T) {
 }
 
 func TestRefusalInOneRoomDoesNotHoldAnother(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
 			if f.GetPublish().GetRoom() == "slow" {
@@ -115,7 +115,7 @@ func TestRefusalInOneRoomDoesNotHoldAnother(t *testing.T) {
 }
 
 func TestPermanentRefusalIsReturnedAndTheNextGoesOn(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
 			if f.GetPublish().GetText() == "bad" {
@@ -140,7 +140,7 @@ func TestPermanentRefusalIsReturnedAndTheNextGoesOn(t *testing.T) {
 }
 
 func TestTimeoutSaysWhetherTheOutcomeIsKnown(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s, func(cfg *client.Config) { cfg.PublishTimeout = 5 * time.Second })
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -166,7 +166,7 @@ func TestTimeoutSaysWhetherTheOutcomeIsKnown(t *testing.T) {
 // If the answer to an earlier attempt was lost, a refusal does not prove that the message
 // was not accepted.
 func TestRefusalAfterALostAnswerLeavesTheOutcomeOpen(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		banned := false
 		s.Appended = func(*wire.Publish, uint64) bool { banned = true; return true }
@@ -186,7 +186,7 @@ func TestRefusalAfterALostAnswerLeavesTheOutcomeOpen(t *testing.T) {
 }
 
 func TestAbandonedPublishDoesNotStopTheOnesBehindIt(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		refuse := true
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -210,7 +210,7 @@ func TestAbandonedPublishDoesNotStopTheOnesBehindIt(t *testing.T) {
 }
 
 func TestMaxPendingBoundsThePublishes(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s, func(cfg *client.Config) { cfg.MaxPending = 3 })
 		s.Down(edgeA)
@@ -235,7 +235,7 @@ func TestMaxPendingBoundsThePublishes(t *testing.T) {
 }
 
 func TestPublishRefusesWhatCannotBeSent(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := dial(t, clienttest.New())
 		for code, m := range map[protocol.Code]client.Message{
 			protocol.TooLarge:    {Data: make([]byte, protocol.MaxMessage+1)},
@@ -250,7 +250,7 @@ func TestPublishRefusesWhatCannotBeSent(t *testing.T) {
 }
 
 func TestCloseEndsPendingPublishes(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		s.Down(edgeA)
@@ -268,7 +268,7 @@ func TestCloseEndsPendingPublishes(t *testing.T) {
 }
 
 func TestUnansweredPublishEndsWithItsOutcomeOpen(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
 			if f.GetPublished() != nil {
@@ -287,7 +287,7 @@ func TestUnansweredPublishEndsWithItsOutcomeOpen(t *testing.T) {
 
 // The server would close the connection for a frame above its limit, at every retry.
 func TestMessageThatOnlyItsEncodingMakesTooLarge(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.JSON = true
 		c := dial(t, s)
@@ -306,7 +306,7 @@ func TestMessageThatOnlyItsEncodingMakesTooLarge(t *testing.T) {
 // slowed down by a rate limit must not send all its publishes for each one that is
 // accepted.
 func TestRateLimitedQueueDoesNotFloodTheServer(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		var attempts int
 		var last time.Time

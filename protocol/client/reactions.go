@@ -31,7 +31,7 @@ func (r *Room) React(ctx context.Context, kind string, count int) error {
 }
 
 func (r *Room) sendReaction(kind string, count int) (*call, error) {
-	if err := protocol.CheckKind([]byte(kind)); err != nil {
+	if err := protocol.CheckKind(kind); err != nil {
 		return nil, err
 	}
 	r.c.mu.Lock()

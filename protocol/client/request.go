@@ -61,6 +61,10 @@ func (c *Client) awaitReply(ctx context.Context, cl *call) (*wire.ServerFrame, e
 	}
 }
 
+func pingFrame() *wire.ClientFrame {
+	return &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}
+}
+
 // valid replaces invalid UTF-8 in a string from the application, so that it can be
 // encoded. The server checks the value.
 func valid(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
@@ -111,7 +115,7 @@ func (c *Client) Members(ctx context.Context, room, cursor string, limit int) (M
 
 // ServerTime returns the server's time, in whole milliseconds.
 func (c *Client) ServerTime(ctx context.Context) (time.Time, error) {
-	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
+	f, err := c.call(ctx, pingFrame())
 	if err != nil {
 		return time.Time{}, fmt.Errorf("get the server's time: %w", err)
 	}

@@ -159,10 +159,8 @@ func (c *Client) leaveLocked(r *Room) {
 		return
 	}
 	r.removeLocked()
-	for _, l := range []*connection{c.current, c.next} {
-		if l != nil {
-			c.sendLocked(l, leaveFrame(r.name), answer{room: r, leaving: true})
-		}
+	for _, l := range c.connectionsLocked() {
+		c.sendLocked(l, leaveFrame(r.name), answer{room: r, leaving: true})
 	}
 }
 

@@ -98,15 +98,11 @@ func (c *Client) refusedLocked(ln *roomQueue, order uint64, e *protocol.Error) {
 	ln.sent, ln.order = first, order-1
 	ln.narrow()
 
-	wait := time.Duration(e.RetryAfter) * time.Millisecond
-	if wait <= 0 {
-		wait = min(minRetryAfter<<min(ln.refusals, 8), maxHold)
-	}
-	ln.refusals++
 	if ln.hold.IsZero() {
 		c.paused = append(c.paused, ln)
 	}
-	ln.hold = time.Now().Add(c.jittered(wait))
+	ln.hold = time.Now().Add(c.retryWait(e, ln.refusals))
+	ln.refusals++
 	c.wake()
 }
 

@@ -16,11 +16,9 @@ import (
 )
 
 func TestJoinBeginsWithTheRecentMessages(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
-		for range 10 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 10)
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{Recent: 3})
 		s.Append("lobby", &wire.Message{})
@@ -33,11 +31,9 @@ func TestJoinBeginsWithTheRecentMessages(t *testing.T) {
 }
 
 func TestJoinContinuesAfterAPosition(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
-		for range 10 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 10)
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{Since: &client.Position{Epoch: "1", Seq: 4}})
 		synctest.Wait()
@@ -46,7 +42,7 @@ func TestJoinContinuesAfterAPosition(t *testing.T) {
 }
 
 func TestEveryMessageArrivesOnceAcrossBrokenConnections(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{})
@@ -68,16 +64,14 @@ func TestEveryMessageArrivesOnceAcrossBrokenConnections(t *testing.T) {
 }
 
 func TestTrimmedMessagesAreNamedByAGap(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{})
 		s.Append("lobby", &wire.Message{})
 		synctest.Wait()
 		s.Down(edgeA)
-		for range 9 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 9)
 		s.Trim("lobby", 6)
 		s.Up(edgeA)
 		settle(time.Minute)
@@ -92,13 +86,11 @@ func TestTrimmedMessagesAreNamedByAGap(t *testing.T) {
 }
 
 func TestNewEpochIsAnnouncedAndFollowed(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		r, got := join(t, c, "lobby", client.JoinOptions{})
-		for range 3 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 3)
 		synctest.Wait()
 		s.Down(edgeA)
 		s.Renew("lobby", "2")
@@ -119,7 +111,7 @@ func TestNewEpochIsAnnouncedAndFollowed(t *testing.T) {
 }
 
 func TestUnexplainedHoleIsNeverSkipped(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		dropped := false
 		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
@@ -131,9 +123,7 @@ func TestUnexplainedHoleIsNeverSkipped(t *testing.T) {
 		}
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{})
-		for range 10 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 10)
 		settle(time.Second)
 		wantSeqs(t, got, upTo(10))
 		if dials := s.Dials(); len(dials) != 2 {
@@ -143,7 +133,7 @@ func TestUnexplainedHoleIsNeverSkipped(t *testing.T) {
 }
 
 func TestGapPushExplainsAHole(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
 			if ms := f.GetBatch().GetMessages(); len(ms) > 0 && ms[0].GetSeq() == 2 {
@@ -153,9 +143,7 @@ func TestGapPushExplainsAHole(t *testing.T) {
 		}
 		c := dial(t, s)
 		r, got := join(t, c, "lobby", client.JoinOptions{})
-		for range 3 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 3)
 		synctest.Wait()
 		wantSeqs(t, got, []uint64{1, 3})
 		if g := got.gapList(); len(g) != 1 || g[0].First != 2 || g[0].Last != 2 || g[0].Reason != "slow" {
@@ -168,7 +156,7 @@ func TestGapPushExplainsAHole(t *testing.T) {
 }
 
 func TestLaggingEdgeIsWaitedFor(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		late := 0
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -193,7 +181,7 @@ func TestLaggingEdgeIsWaitedFor(t *testing.T) {
 }
 
 func TestRoomThatMayNotBeJoined(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		forbid := true
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -214,15 +202,14 @@ func TestRoomThatMayNotBeJoined(t *testing.T) {
 		s.Do(func() { forbid = true })
 		s.Break()
 		settle(time.Second)
-		states := got.stateList()
-		if last := states[len(states)-1]; last.Joined || !errors.Is(last.Err, &protocol.Error{Code: protocol.Forbidden}) {
-			t.Errorf("states %+v", states)
+		if last := got.lastState(); last.Joined || !errors.Is(last.Err, &protocol.Error{Code: protocol.Forbidden}) {
+			t.Errorf("states %+v", got.stateList())
 		}
 	})
 }
 
 func TestLeaveStopsTheCallbacks(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		r, got := join(t, c, "lobby", client.JoinOptions{})
@@ -239,11 +226,9 @@ func TestLeaveStopsTheCallbacks(t *testing.T) {
 }
 
 func TestHistoryAndMembers(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
-		for range 10 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 10)
 		c := dial(t, s)
 		r, _ := join(t, c, "lobby", client.JoinOptions{})
 		page, err := r.History(t.Context(), client.HistoryOptions{Limit: 4, Reverse: true})
@@ -262,7 +247,7 @@ func TestHistoryAndMembers(t *testing.T) {
 
 // A slow callback makes the client stop reading, but no message is lost.
 func TestSlowCallbackStopsTheReading(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 10_000, TimeoutMs: 5_000}
 		c := dial(t, s)
@@ -293,7 +278,7 @@ func TestSlowCallbackStopsTheReading(t *testing.T) {
 }
 
 func TestRepeatedMessageIsDropped(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		var before []*wire.Message
 		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
@@ -305,9 +290,7 @@ func TestRepeatedMessageIsDropped(t *testing.T) {
 		}
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{})
-		for range 4 {
-			s.Append("lobby", &wire.Message{})
-		}
+		appendMessages(s, 4)
 		synctest.Wait()
 		wantSeqs(t, got, upTo(4))
 		if len(s.Dials()) != 1 {
@@ -318,7 +301,7 @@ func TestRepeatedMessageIsDropped(t *testing.T) {
 
 // An edge refuses to leave a room whose join is not finished.
 func TestJoinGivenUpIsLeftLater(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		var slow uint64 // id of the join that is answered late
 		joined := map[string]bool{}

@@ -32,7 +32,7 @@ func TestStormLosesDoublesAndReordersNothing(t *testing.T) {
 	}
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			bubble(t, func(t *testing.T) { storm(t, &dice{rng: rand.New(rand.NewPCG(seed, 1))}) })
+			synctest.Test(t, func(t *testing.T) { storm(t, &dice{rng: rand.New(rand.NewPCG(seed, 1))}) })
 		})
 	}
 }
@@ -105,7 +105,7 @@ func storm(t *testing.T, rng *dice) {
 			s.Down(down)
 		case 2:
 			for _, e := range []string{edgeA, edgeB} {
-				s.Push(e, &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{WaitMaxMs: 50}}})
+				s.Push(e, askToMove(&wire.Reconnect{WaitMaxMs: 50}))
 			}
 		}
 		settle(time.Duration(rng.IntN(20)) * time.Millisecond)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -273,11 +272,4 @@ func toMembers(ms []*wire.Member) []Member {
 		out[i] = Member{User: m.GetUser(), Name: m.GetName(), Sessions: m.GetSessions()}
 	}
 	return out
-}
-
-func toError(e *wire.Error) *protocol.Error {
-	return &protocol.Error{
-		Code: protocol.Code(e.GetCode()), Message: e.GetMessage(), RetryAfter: int64(e.GetRetryAfterMs()),
-		Seq: e.GetSeq(), First: e.GetFirst(), Head: e.GetHead(), Epoch: e.GetEpoch(),
-	}
 }

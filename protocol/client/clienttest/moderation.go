@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -100,7 +98,7 @@ func (e *session) approveLocked(m *wire.Moderate, reply *wire.Moderated) *wire.S
 	if m.GetSeq() < feed.first || m.GetSeq() > feed.head() || feed.log[m.GetSeq()-feed.first].GetKind() != protocol.KindHeld {
 		return Refusal(&protocol.Error{Code: protocol.BadArgument, Message: "no such message was held"})
 	}
-	held := proto.CloneOf(feed.log[m.GetSeq()-feed.first])
+	held := feed.log[m.GetSeq()-feed.first]
 	reply.Seq = e.s.appendLocked(m.GetRoom(), &wire.Message{Sender: held.GetSender(), Name: held.GetName(), Text: held.GetText()})
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: reply}}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,7 +24,6 @@ type session struct {
 	// Guarded by Server.mu.
 	user    string
 	name    string
-	greeted bool
 	orders  map[string]uint64 // last order accepted, by room
 	joined  map[string]bool
 	joins   map[string]*wire.Join // the last one of each room
@@ -171,10 +171,7 @@ func (e *session) answerLocked(f *wire.ClientFrame) *wire.ServerFrame {
 
 // Refusal returns the frame for an error.
 func Refusal(e *protocol.Error) *wire.ServerFrame {
-	return &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: &wire.Error{
-		Code: uint32(e.Code), Name: e.Code.Name(), Message: e.Message, Temporary: e.Code.Temporary(),
-		RetryAfterMs: uint64(e.RetryAfter), Seq: e.Seq, First: e.First, Head: e.Head, Epoch: e.Epoch,
-	}}}
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: protocol.WireError(e)}}
 }
 
 // CloseFrame returns the last frame of a connection.
@@ -196,11 +193,11 @@ func (e *session) connectLocked(c *wire.Connect) *wire.ServerFrame {
 			return reply
 		}
 	}
-	e.greeted, e.user, e.name = true, "anonymous", ""
+	e.user, e.name = "anonymous", ""
 	if t := c.GetToken(); t != "" {
 		e.user = t
-		if name, ok := bytes.CutPrefix([]byte(t), []byte("anonymous:")); ok {
-			e.user, e.name = string(name), protocol.CleanName(string(name))
+		if name, ok := strings.CutPrefix(t, "anonymous:"); ok {
+			e.user, e.name = name, protocol.CleanName(name)
 		}
 	}
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
@@ -259,10 +256,9 @@ func (e *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
 	r := e.s.roomLocked(p.GetRoom())
 	seq, duplicate := r.keys[e.user+"\x00"+p.GetKey()]
 	if !duplicate {
-		role := e.roleLocked(p.GetRoom())
 		seq = e.s.appendLocked(p.GetRoom(), &wire.Message{
 			Sender: e.user, Name: e.name, Kind: p.GetKind(), Text: p.GetText(), Data: p.GetData(),
-			Moderator: role == protocol.RoleModerator || role == protocol.RoleOwner,
+			Moderator: moderates(e.roleLocked(p.GetRoom())),
 		})
 		r.keys[e.user+"\x00"+p.GetKey()] = seq
 		if e.s.Appended != nil && e.s.Appended(p, seq) {
