@@ -1,8 +1,10 @@
 package bench
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"io"
@@ -55,30 +57,15 @@ func serve(t *testing.T, service *clienttest.Server) string {
 
 func fromClient(nc net.Conn, session client.Conn) {
 	defer session.Close()
-	var pending []byte
-	buffer := make([]byte, 64<<10)
-	for {
-		n, err := nc.Read(buffer)
+	for in := bufio.NewReader(nc); ; {
+		size, err := binary.ReadUvarint(in)
 		if err != nil {
 			return
 		}
-		pending = append(pending, buffer[:n]...)
-		whole := len(pending)
-		for rest := pending; ; {
-			frame, after, err := protocol.NextFrame(rest, protocol.MaxClientFrame)
-			if err != nil {
-				return
-			}
-			if frame == nil {
-				whole -= len(rest)
-				break
-			}
-			rest = after
-		}
-		if session.WriteFrames(bytes.Clone(pending[:whole])) != nil {
+		frame := make([]byte, size)
+		if _, err := io.ReadFull(in, frame); err != nil || session.WriteFrames(protocol.AppendFrame(nil, frame)) != nil {
 			return
 		}
-		pending = append([]byte(nil), pending[whole:]...)
 	}
 }
 
@@ -208,10 +195,7 @@ func delivers(n int, fault func(*wire.Batch)) *clienttest.Server {
 		if batches++; batches > n {
 			return f
 		}
-		broken, ok := proto.Clone(f).(*wire.ServerFrame)
-		if !ok {
-			return f
-		}
+		broken := proto.CloneOf(f)
 		fault(broken.GetBatch())
 		return broken
 	}

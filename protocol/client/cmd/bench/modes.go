@@ -131,7 +131,7 @@ func (r *run) cutAndResume(ctx context.Context) error {
 	cutting.Wait()
 	cut := time.Now()
 	fmt.Fprintf(r.stderr, "%6.1fs  %d members disconnected\n", time.Since(r.began).Seconds(), len(r.members))
-	if err := r.each(ctx, r.members, "resumed", (*member).connect); err != nil {
+	if err := r.connectMembers(ctx, "resumed"); err != nil {
 		return fmt.Errorf("resume: %w", err)
 	}
 	r.recovery = &Recovery{

@@ -50,7 +50,7 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 		MaxPending:     max(r.opt.Outstanding*2, 4*protocol.MaxOutstanding),
 	})
 	if err != nil {
-		return fmt.Errorf("connect publisher %d: %w", n, reachable(err, "--server"))
+		return fmt.Errorf("connect publisher %d: %w", n, withAdvice(err))
 	}
 	r.clients = append(r.clients, c)
 	for i, p := range publishers {

@@ -101,8 +101,8 @@ func (r *run) open(ctx context.Context) error {
 			p.track = r.ledger.Member(i % r.opt.Rooms)
 		}
 	}
-	if err := r.each(ctx, r.members, "connected", (*member).connect); err != nil {
-		return fmt.Errorf("connect members: %w", reachable(err, "--server"))
+	if err := r.connectMembers(ctx, "connected"); err != nil {
+		return fmt.Errorf("connect members: %w", withAdvice(err))
 	}
 	for first := 0; first < len(r.publishers); {
 		n := r.nextClient(first)
@@ -130,33 +130,32 @@ func (r *run) nextClient(first int) int {
 	}
 }
 
-// reachable adds advice to a network error.
-func reachable(err error, flag string) error {
-	var network *net.OpError
-	if errors.As(err, &network) {
-		return fmt.Errorf("%w: check that an edge is running at that address, and that %s is correct", err, flag)
+// withAdvice adds advice to a network error.
+func withAdvice(err error) error {
+	if _, ok := errors.AsType[*net.OpError](err); ok {
+		return fmt.Errorf("%w: check that an edge is running at that address, and that --server is correct", err)
 	}
 	return err
 }
 
-// each calls do for every member, a few at a time, and shows the progress.
-func (r *run) each(ctx context.Context, members []*member, verb string, do func(*member, context.Context) error) error {
+// connectMembers connects the members, a few at a time, and shows the progress with verb.
+func (r *run) connectMembers(ctx context.Context, verb string) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(r.opt.Parallel)
 	shown := time.Now()
-	for i, m := range members {
+	for i, m := range r.members {
 		if ctx.Err() != nil {
 			break
 		}
 		group.Go(func() error {
-			if err := do(m, ctx); err != nil {
+			if err := m.connect(ctx); err != nil {
 				return fmt.Errorf("member %d: %w", m.number, err)
 			}
 			return nil
 		})
 		if time.Since(shown) > time.Second {
 			shown = time.Now()
-			fmt.Fprintf(r.stderr, "%6.1fs  %d of %d %s\n", time.Since(r.began).Seconds(), i, len(members), verb)
+			fmt.Fprintf(r.stderr, "%6.1fs  %d of %d %s\n", time.Since(r.began).Seconds(), i, len(r.members), verb)
 		}
 	}
 	return group.Wait()

@@ -67,7 +67,8 @@ func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out
 	if o.Name != "" && (o.Token != "" || o.TokenFile != "") {
 		return ops.Usagef("chat: your name comes from the token; leave out --name")
 	}
-	for server := range strings.SplitSeq(strings.ReplaceAll(o.Server, " ", ""), ",") {
+	servers := strings.Split(strings.ReplaceAll(o.Server, " ", ""), ",")
+	for _, server := range servers {
 		if err := transport.CheckURL(server); err != nil {
 			return ops.Usagef("--server: %v", err)
 		}
@@ -92,7 +93,7 @@ func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out
 	defer stop()
 	t := &talk{screen: scr, stop: stop}
 	t.client, err = client.Dial(ctx, client.Config{
-		Endpoints: strings.Split(strings.ReplaceAll(o.Server, " ", ""), ","), Token: o.token, Client: "barrage-chat/" + ops.Version().Version,
+		Endpoints: servers, Token: o.token, Client: "barrage-chat/" + ops.Version().Version,
 		TLS: secure, Dialer: dialer, OnState: t.connection,
 	})
 	if err != nil {

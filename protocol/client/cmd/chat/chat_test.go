@@ -49,6 +49,15 @@ func (c *console) enter(line string) {
 	synctest.Wait()
 }
 
+// finish ends the input, and waits until the command has ended without an error.
+func (c *console) finish(t *testing.T) {
+	t.Helper()
+	_ = c.keys.Close()
+	if err := <-c.done; err != nil {
+		t.Fatal(err)
+	}
+}
+
 // start runs the command in a synctest bubble, with an in-memory service.
 func start(ctx context.Context, s *clienttest.Server, o options) *console {
 	in, keys := io.Pipe()
@@ -138,10 +147,7 @@ func TestLostConnectionIsShown(t *testing.T) {
 		if !strings.HasSuffix(got, "— reconnected, 12 messages missed\n alice: more\n") {
 			t.Errorf("the screen shows\n%s", got)
 		}
-		_ = c.keys.Close()
-		if err := <-c.done; err != nil {
-			t.Error(err)
-		}
+		c.finish(t)
 	})
 }
 
@@ -153,10 +159,7 @@ func TestGoingToAnotherRoom(t *testing.T) {
 		c.enter("/room studio")
 		c.enter("hi")
 		s.Append("lobby", &wire.Message{Sender: "alice", Text: "you cannot hear this"})
-		_ = c.keys.Close()
-		if err := <-c.done; err != nil {
-			t.Fatal(err)
-		}
+		c.finish(t)
 		c.want(t, welcome, strings.Replace(welcome, "lobby", "studio", 1), "›bob: hi")
 	})
 }
@@ -176,10 +179,7 @@ func TestEndOfInputWaitsForTheLastMessage(t *testing.T) {
 		c := start(t.Context(), s, options{Name: "bob"})
 		defer c.keys.Close()
 		c.enter("hello")
-		_ = c.keys.Close()
-		if err := <-c.done; err != nil {
-			t.Fatal(err)
-		}
+		c.finish(t)
 		if log := s.Log("lobby"); len(log) != 1 {
 			t.Errorf("the room holds %v", log)
 		}
@@ -199,10 +199,7 @@ func TestRefusedMessageIsShown(t *testing.T) {
 		defer c.keys.Close()
 		c.enter("hello")
 		c.want(t, welcome, `— not sent, this room is read-only for you: "hello"`)
-		_ = c.keys.Close()
-		if err := <-c.done; err != nil {
-			t.Error(err)
-		}
+		c.finish(t)
 	})
 }
 

@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,7 +96,7 @@ func (t *talk) who(ctx context.Context) error {
 	}
 	var names []string
 	for _, m := range page.Members {
-		name := t.screen.name(m.User, clean(orElse(m.Name, m.User)), false)
+		name := t.screen.name(m.User, clean(cmp.Or(m.Name, m.User)), false)
 		if m.Sessions > 1 {
 			name += fmt.Sprintf(" (%d times)", m.Sessions)
 		}

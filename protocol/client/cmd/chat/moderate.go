@@ -29,8 +29,7 @@ func (t *talk) moderate(ctx context.Context, action, rest string) error {
 		return err
 	}
 	done, err := t.client.Moderate(ctx, name, m)
-	var refusal *protocol.Error
-	if errors.As(err, &refusal) && refusal.Message != "" {
+	if refusal, ok := errors.AsType[*protocol.Error](err); ok && refusal.Message != "" {
 		return errors.New(refusal.Message)
 	}
 	if err != nil {

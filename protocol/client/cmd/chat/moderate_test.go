@@ -77,11 +77,7 @@ func TestModerating(t *testing.T) {
 		bob.enter("/room lobby")
 		bob.enter("/mute mia")
 		bob.wantEnd(t, "— you do not moderate this room")
-		_, _ = mia.keys.Close(), bob.keys.Close()
-		for _, c := range []*console{mia, bob} {
-			if err := <-c.done; err != nil {
-				t.Error(err)
-			}
-		}
+		mia.finish(t)
+		bob.finish(t)
 	})
 }

@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,9 +152,9 @@ func (t *talk) messages(ms []client.Message) {
 	for _, m := range ms {
 		switch {
 		case m.Purge != "":
-			t.screen.note("all messages of %s were retracted by %s%s", clean(m.Purge), clean(orElse(m.Name, m.Sender)), because(m.Text))
+			t.screen.note("all messages of %s were retracted by %s%s", clean(m.Purge), clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Retracts != 0:
-			t.screen.note("message %d was retracted by %s%s", m.Retracts, clean(orElse(m.Name, m.Sender)), because(m.Text))
+			t.screen.note("message %d was retracted by %s%s", m.Retracts, clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Gone == protocol.GoneWithheld:
 		default:
 			t.screen.print(t.line(m, own, mod, now))
@@ -163,10 +164,7 @@ func (t *talk) messages(ms []client.Message) {
 
 // line shows one message: 14:05 alice: hello. Moderators see its number too.
 func (t *talk) line(m client.Message, own string, mod bool, now time.Time) string {
-	name := clean(m.Name)
-	if name == "" {
-		name = clean(m.Sender)
-	}
+	name := cmp.Or(clean(m.Name), clean(m.Sender))
 	mine := m.Sender == own && own != ""
 	mark := " "
 	if mine {
@@ -174,7 +172,7 @@ func (t *talk) line(m client.Message, own string, mod bool, now time.Time) strin
 	}
 	text := clean(m.Text)
 	if text == "" && len(m.Data) > 0 {
-		text = t.screen.dim(fmt.Sprintf("[%d bytes of %s]", len(m.Data), clean(orElse(m.Kind, "data"))))
+		text = t.screen.dim(fmt.Sprintf("[%d bytes of %s]", len(m.Data), clean(cmp.Or(m.Kind, "data"))))
 	}
 	switch {
 	case m.Gone != "":
@@ -190,13 +188,6 @@ func (t *talk) line(m client.Message, own string, mod bool, now time.Time) strin
 		return fmt.Sprintf("%s %s* %s %s", at, mark, t.screen.name(m.Sender, name, mine), text)
 	}
 	return fmt.Sprintf("%s %s%s: %s", at, mark, t.screen.name(m.Sender, name, mine), text)
-}
-
-func orElse(s, other string) string {
-	if s == "" {
-		return other
-	}
-	return s
 }
 
 func (t *talk) gap(g client.Gap) {
@@ -221,10 +212,10 @@ func (t *talk) presence(p client.Presence) {
 	t.mu.Unlock()
 	t.screen.prompt(prompt)
 	for _, m := range p.Joined {
-		t.screen.note("%s joined", clean(orElse(m.Name, m.User)))
+		t.screen.note("%s joined", clean(cmp.Or(m.Name, m.User)))
 	}
 	for _, m := range p.Left {
-		t.screen.note("%s left", clean(orElse(m.Name, m.User)))
+		t.screen.note("%s left", clean(cmp.Or(m.Name, m.User)))
 	}
 }
 

@@ -5,13 +5,9 @@ package lean
 import "net"
 
 // poller is not supported on this system: every connection is read in the portable way.
-type poller struct{ done chan struct{} }
+type poller struct{}
 
-func (p *poller) open() error {
-	p.done = make(chan struct{})
-	return nil
-}
-
+func (p *poller) open() error                       { return nil }
 func (p *poller) add(*Conn, net.Conn) (bool, error) { return false, nil }
-func (p *poller) run(*Loop)                         { <-p.done }
-func (p *poller) stop()                             { close(p.done) }
+func (p *poller) run(*Loop)                         {}
+func (p *poller) stop()                             {}

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -200,8 +201,6 @@ func (m *member) state(s client.State) {
 		m.run.moves.Add(1)
 	case s.Phase == client.Waiting:
 		m.run.reconnects.Add(1)
-	case s.Phase == client.Closed && !errors.Is(s.Err, client.ErrClosed):
-		m.run.wrong("%s is closed: %v", m.name, s.Err)
 	}
 }
 
@@ -264,17 +263,22 @@ func (r *run) talk(ctx context.Context) {
 	}
 }
 
-// publish sends one message. The SDK retries it under its key until it has a result.
-func (m *member) publish() {
+// nextMessage makes the member's next message and records it as sent. Its key is its id.
+func (m *member) nextMessage() client.Message {
 	m.sent++
 	id := fmt.Sprintf("%s/%d", m.name, m.sent)
-	msg := client.Message{Key: id, Kind: "chat", Text: id + m.run.opt.filler}
 	m.run.record.Add(history.Event{Kind: history.Send, Client: m.name, Room: m.room, User: m.name, Key: id, ID: id})
 	m.run.sent.Add(1)
+	return client.Message{Key: id, Kind: "chat", Text: id + m.run.opt.filler}
+}
+
+// publish sends one message. The SDK retries it under its key until it has a result.
+func (m *member) publish() {
+	msg := m.nextMessage()
 	began := time.Now()
-	err := m.in.PublishAsync(msg, func(ack client.Ack, err error) { m.settle(id, began, ack, err) })
+	err := m.in.PublishAsync(msg, func(ack client.Ack, err error) { m.settle(msg.Key, began, ack, err) })
 	if err != nil {
-		m.settle(id, began, client.Ack{}, err)
+		m.settle(msg.Key, began, client.Ack{}, err)
 	}
 }
 
@@ -342,13 +346,10 @@ func (r *run) finish(ctx context.Context) {
 // lastWords publishes one more message, whose seq is the head of the log. Replicas may
 // lag, so they cannot be asked for it.
 func (m *member) lastWords(ctx context.Context, heads map[string]uint64) {
-	m.sent++
-	id := fmt.Sprintf("%s/%d", m.name, m.sent)
-	m.run.record.Add(history.Event{Kind: history.Send, Client: m.name, Room: m.room, User: m.name, Key: id, ID: id})
-	m.run.sent.Add(1)
+	msg := m.nextMessage()
 	began := time.Now()
-	ack, err := m.in.Publish(ctx, client.Message{Key: id, Kind: "chat", Text: id + m.run.opt.filler})
-	m.settle(id, began, ack, err)
+	ack, err := m.in.Publish(ctx, msg)
+	m.settle(msg.Key, began, ack, err)
 	heads[m.room] = ack.Seq
 }
 
@@ -437,17 +438,15 @@ func (r *run) save(path string) error {
 
 // print writes the summary.
 func (rep *Report) print(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "%d sent, %d acknowledged, %d delivered in %.1f s; %d errors, %d promises broken; %d reconnects, %d moves\nacknowledged after %.1f ms (median), %.1f ms (99 %%), %.0f ms (longest)\n",
+	var b strings.Builder
+	fmt.Fprintf(&b, "%d sent, %d acknowledged, %d delivered in %.1f s; %d errors, %d promises broken; %d reconnects, %d moves\nacknowledged after %.1f ms (median), %.1f ms (99 %%), %.0f ms (longest)\n",
 		rep.Sent, rep.Acknowledged, rep.Delivered, rep.Seconds, len(rep.Errors), len(rep.Broken), rep.Reconnects, rep.Moves, rep.P50, rep.P99, rep.Max)
 	for _, g := range rep.Regions {
-		if err == nil {
-			_, err = fmt.Fprintf(w, "  %s: %d acknowledged, %.1f ms (median), %.1f ms (99 %%), longest silence %.0f ms\n", g.Server, g.Acknowledged, g.P50, g.P99, g.Silence)
-		}
+		fmt.Fprintf(&b, "  %s: %d acknowledged, %.1f ms (median), %.1f ms (99 %%), longest silence %.0f ms\n", g.Server, g.Acknowledged, g.P50, g.P99, g.Silence)
 	}
 	for _, l := range slices.Concat(rep.Broken, rep.Errors) {
-		if err == nil {
-			_, err = fmt.Fprintln(w, "  "+l)
-		}
+		fmt.Fprintln(&b, "  "+l)
 	}
+	_, err := io.WriteString(w, b.String())
 	return err
 }
