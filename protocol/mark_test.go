@@ -73,7 +73,8 @@ func TestMarkedRecordsReadTheSameInBothEncodings(t *testing.T) {
 		if mark, ok := protocol.RecordMarkOf(message); !ok || mark != markOf(m) {
 			t.Fatalf("mark %v, %t; want %v", mark, ok, markOf(m))
 		}
-		if markOf(m) == (protocol.RecordMark{}) && !bytes.Equal(record, records(m)) {
+		plain := protocol.AppendRecord(nil, m.Seq, m.TimeMs, protocol.AppendBody(nil, m.Sender, m.Name, m.Kind, m.Text, m.Data))
+		if markOf(m) == (protocol.RecordMark{}) && !bytes.Equal(record, plain) {
 			t.Fatal("an empty mark uses bytes")
 		}
 		n := 0

@@ -15,9 +15,7 @@ import (
 func records(messages ...*wire.Message) []byte {
 	var run []byte
 	for _, m := range messages {
-		body := protocol.AppendBody(nil, m.Sender, m.Name, m.Kind, m.Text, m.Data)
-		mark := protocol.RecordMark{Retracts: m.Retracts, Gone: m.Gone, Shadow: m.Shadow, Purge: m.Purge}
-		run = protocol.AppendMarkedRecord(run, m.Seq, m.TimeMs, mark, body)
+		run = append(run, markedRecord(m)...)
 	}
 	return run
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -113,12 +114,7 @@ func (r *Report) String() string {
 		b.WriteString("; every check passed")
 		return b.String()
 	}
-	var broken []Promise
-	for c := range r.Counts {
-		broken = append(broken, c)
-	}
-	slices.Sort(broken)
-	for _, c := range broken {
+	for _, c := range slices.Sorted(maps.Keys(r.Counts)) {
 		fmt.Fprintf(&b, "\n%s: %d violations", c, r.Counts[c])
 	}
 	for _, v := range r.Violations {

@@ -5,6 +5,7 @@ package idle
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -87,7 +88,7 @@ func ParseClass(text string) (Class, error) {
 	if len(f) < fields {
 		return Class{}, fmt.Errorf("class %.100q: use transport/v4 or v6/access/network, such as tcp/v4/wifi/AS3320", text)
 	}
-	transport, family, access := indexOf(transports, f[0]), indexOf(families, f[1]), indexOf(accesses, f[2])
+	transport, family, access := slices.Index(transports, f[0]), slices.Index(families, f[1]), slices.Index(accesses, f[2])
 	switch {
 	case transport < 0:
 		return Class{}, fmt.Errorf("class %.100q: the transport is one of %s", text, strings.Join(transports, ", "))
@@ -111,13 +112,4 @@ func CheckNetwork(name string) error {
 		return fmt.Errorf("network %q: use printable characters", name)
 	}
 	return nil
-}
-
-func indexOf(names []string, name string) int {
-	for i, n := range names {
-		if n == name {
-			return i
-		}
-	}
-	return -1
 }

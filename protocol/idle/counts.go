@@ -65,7 +65,7 @@ func (c *Counts) Observe(silence time.Duration, dead bool, units uint32, now tim
 		one.Alive, one.Dead = 0, units
 	}
 	c.Fade(now)
-	c.Bins = merge(c.Bins, []Bin{one})
+	c.Bins = merge(c.Bins, []Bin{one}, sum)
 }
 
 // Add adds other counts. Counts of a later epoch replace those of an earlier one.
@@ -77,7 +77,7 @@ func (c *Counts) Add(o Counts, now time.Time) {
 	case o.Epoch > c.Epoch:
 		*c = o
 	case o.Epoch == c.Epoch:
-		c.Bins = merge(c.Bins, o.Bins)
+		c.Bins = merge(c.Bins, o.Bins, sum)
 	}
 }
 
@@ -87,7 +87,10 @@ func (c Counts) Clone() Counts {
 	return c
 }
 
-func merge(a, b []Bin) []Bin {
+func sum(x, y uint32) uint32 { return min(x+y, maxCount) }
+
+// merge returns the bins of a and b in order. combine gives the weights of a bin that is in both.
+func merge(a, b []Bin, combine func(x, y uint32) uint32) []Bin {
 	out := make([]Bin, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
 		switch x, y := a[0], b[0]; {
@@ -96,7 +99,7 @@ func merge(a, b []Bin) []Bin {
 		case x.At > y.At:
 			out, b = append(out, y), b[1:]
 		default:
-			out = append(out, Bin{x.At, min(x.Alive+y.Alive, maxCount), min(x.Dead+y.Dead, maxCount)})
+			out = append(out, Bin{x.At, combine(x.Alive, y.Alive), combine(x.Dead, y.Dead)})
 			a, b = a[1:], b[1:]
 		}
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -57,10 +58,7 @@ func (c *Commands[R]) Find(args []string) (run R, rest []string, err error) {
 func (c *Commands[R]) Help() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	head := c.Head
-	if head == "" {
-		head = "Usage: barrage " + c.Of + " COMMAND [flags]\n\n"
-	}
+	head := cmp.Or(c.Head, "Usage: barrage "+c.Of+" COMMAND [flags]\n\n")
 	_, _ = io.WriteString(w, head) // writing to a strings.Builder cannot fail
 	for _, one := range c.List {
 		if one.Help != "" {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -84,14 +85,7 @@ func cutLong(_ []string, a slog.Attr) slog.Attr {
 type printable struct{ w io.Writer }
 
 func (p printable) Write(record []byte) (int, error) {
-	clean := true
-	for _, c := range record {
-		if c >= 0x7f {
-			clean = false
-			break
-		}
-	}
-	if clean {
+	if !slices.ContainsFunc(record, func(c byte) bool { return c >= 0x7f }) {
 		return p.w.Write(record)
 	}
 	var out bytes.Buffer

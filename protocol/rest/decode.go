@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -116,7 +117,7 @@ func (f *fields) decode(r *http.Request, in any) error {
 
 func (f *fields) decodeBody(r *http.Request, in any) error {
 	text, err := io.ReadAll(r.Body)
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &Problem{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body has more than %d bytes", tooLarge.Limit)}
 	}
 	if err != nil {
@@ -153,17 +154,14 @@ func (f *fields) decodeBody(r *http.Request, in any) error {
 
 // mistake says what is wrong with JSON, for people who do not know the types of this program.
 func mistake(err error, in reflect.Type) string {
-	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-		field := memberPath(in, wrong.Field)
-		if field == "" {
-			field = "it"
-		}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		field := cmp.Or(memberPath(in, wrong.Field), "it")
 		return fmt.Sprintf("%s must be %s, not %s", field, typeName(wrong.Type), strings.NewReplacer("a array", "a list", "a object", "an object").Replace("a "+wrong.Value))
 	}
-	if corrupt := base64.CorruptInputError(0); errors.As(err, &corrupt) {
+	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return "data must be bytes in base64"
 	}
-	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "it is not JSON: " + err.Error()
 	}
 	return strings.TrimPrefix(err.Error(), "json: ")

@@ -57,8 +57,7 @@ func Purges(m *Moderate) bool { return m.GetPurge() || m.GetAction() == protocol
 
 // message returns the text of an error without its code.
 func message(err error) string {
-	var fault *protocol.Error
-	if errors.As(err, &fault) {
+	if fault, ok := errors.AsType[*protocol.Error](err); ok {
 		return fault.Message
 	}
 	return err.Error()

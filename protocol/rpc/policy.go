@@ -37,11 +37,9 @@ const maxSeverity = 4 // of a filter entry
 func EffectivePolicy(p *Policy) *Policy {
 	e := &Policy{Pattern: "*"}
 	if p != nil {
-		e = proto.Clone(p).(*Policy)
+		e = proto.CloneOf(p)
 	}
-	if e.Placement == "" {
-		e.Placement = DefaultPlacement
-	}
+	e.Placement = cmp.Or(e.Placement, DefaultPlacement)
 	m := e.ProtoReflect()
 	for _, r := range policyRules {
 		if r.zero > 0 {

@@ -38,7 +38,7 @@ func checkReactionKinds(kinds []string) error {
 	}
 	for i, kind := range kinds {
 		switch {
-		case kind == "" || protocol.CheckKind([]byte(kind)) != nil:
+		case kind == "" || protocol.CheckKind(kind) != nil:
 			return fmt.Errorf("%.80q: use a name of 1 to %d ASCII letters, digits and -_.:/, such as heart", kind, protocol.MaxKind)
 		case kind == reactionsOff && len(kinds) > 1:
 			return fmt.Errorf("%q cannot be combined with kinds; remove it or them", kind)

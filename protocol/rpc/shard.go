@@ -27,10 +27,7 @@ func MatchPolicy(policies []*Policy, room string) *Policy {
 // FNV-1a hash of the room's name (64 bits), modulo the number of its shards, selects the
 // shard. ok is false if state has no such placement.
 func ShardOf(state *ControlState, room string) (shard uint32, ok bool) {
-	name := MatchPolicy(state.GetPolicies().GetPolicies(), room).GetPlacement()
-	if name == "" {
-		name = DefaultPlacement
-	}
+	name := cmp.Or(MatchPolicy(state.GetPolicies().GetPolicies(), room).GetPlacement(), DefaultPlacement)
 	for _, p := range state.GetPlacements() {
 		if p.GetName() == name && len(p.GetShards()) > 0 {
 			h := fnv.New64a()

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"math/rand/v2"
 )
@@ -95,9 +96,4 @@ func begin(parent Context) Context {
 	return c
 }
 
-func fill(b []byte) {
-	v := rand.Uint64()
-	for i := range b {
-		b[i] = byte(v >> (8 * i))
-	}
-}
+func fill(b []byte) { binary.LittleEndian.PutUint64(b, rand.Uint64()) }

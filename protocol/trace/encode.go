@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -30,9 +31,7 @@ const (
 func resource(o Options, s settings) source {
 	all := map[string]string{attrService: o.Service, attrInstance: o.Instance, attrVersion: o.Version, attrRegion: o.Region}
 	maps.Copy(all, s.attributes)
-	if s.service != "" {
-		all[attrService] = s.service
-	}
+	all[attrService] = cmp.Or(s.service, all[attrService])
 	out := source{&otlpresource.Resource{}, &common.InstrumentationScope{Name: "github.com/barrage-im/barrage/protocol/trace", Version: o.Version}}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if all[name] != "" {

@@ -1,8 +1,10 @@
 package trace
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,10 +43,7 @@ func readEnvironment(getenv func(string) string) settings {
 	s := settings{service: getenv("OTEL_SERVICE_NAME")}
 	s.disabled = strings.EqualFold(getenv("OTEL_SDK_DISABLED"), "true")
 	exporter := func(name string) string { // the variable for traces overrides the one for all signals
-		if v := getenv("OTEL_EXPORTER_OTLP_TRACES_" + name); v != "" {
-			return v
-		}
-		return getenv("OTEL_EXPORTER_OTLP_" + name)
+		return cmp.Or(getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), getenv("OTEL_EXPORTER_OTLP_"+name))
 	}
 	s.protocol = s.choice("OTEL_EXPORTER_OTLP_PROTOCOL", exporter("PROTOCOL"), protocolHTTP, protocolGRPC)
 	s.insecure = strings.EqualFold(exporter("INSECURE"), "true")
@@ -108,10 +107,8 @@ func (s *settings) address(traces, all string, asked bool) string {
 
 // choice returns text if it is one of words, and the first word otherwise.
 func (s *settings) choice(name, text string, words ...string) string {
-	for _, w := range words {
-		if text == w {
-			return w
-		}
+	if slices.Contains(words, text) {
+		return text
 	}
 	if text != "" {
 		s.problems = append(s.problems, fmt.Sprintf("%s: %q is not supported; using %s (supported: %s)", name, text, words[0], strings.Join(words, ", ")))

@@ -129,7 +129,7 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 	}
 	defer func() { _ = f.Close() }()
 	raw, err := ReadAll(f, limit)
-	if large := (*TooLarge)(nil); errors.As(err, &large) {
+	if _, large := errors.AsType[*TooLarge](err); large {
 		return nil, fmt.Errorf("%s is too large: the limit is %d bytes; check that it is the right file", path, limit)
 	}
 	return raw, err

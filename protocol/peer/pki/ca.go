@@ -9,7 +9,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"os"
@@ -52,12 +51,7 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("new authority: %w", err)
 	}
-	serial, err := serialNumber()
-	if err != nil {
-		return nil, err
-	}
 	template := &x509.Certificate{
-		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: "barrage " + cluster},
 		URIs:                  []*url.URL{{Scheme: "spiffe", Host: "barrage", Path: "/" + cluster}},
 		NotBefore:             now.Add(-clockSkew),
@@ -158,19 +152,14 @@ func (ca *CA) Issue(role Role, name string, hosts []string, ttl time.Duration) (
 	if err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
-	serial, err := serialNumber()
-	if err != nil {
-		return nil, err
-	}
 	now := time.Now()
 	template := &x509.Certificate{
-		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: string(role) + " " + name},
-		URIs:         []*url.URL{id.uri()},
-		NotBefore:    now.Add(-clockSkew),
-		NotAfter:     now.Add(ttl),
-		KeyUsage:     x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Subject:     pkix.Name{CommonName: string(role) + " " + name},
+		URIs:        []*url.URL{id.uri()},
+		NotBefore:   now.Add(-clockSkew),
+		NotAfter:    now.Add(ttl),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	switch role {
 	case Core, Hook: // other processes connect to these roles
@@ -215,14 +204,6 @@ func (c *Certificate) Credentials() (*Credentials, error) {
 		return nil, fmt.Errorf("credentials: %w", err)
 	}
 	return &Credentials{current: m}, nil
-}
-
-func serialNumber() (*big.Int, error) {
-	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("serial number: %w", err)
-	}
-	return n, nil
 }
 
 func encodeCert(der []byte) []byte {

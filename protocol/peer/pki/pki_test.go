@@ -25,13 +25,18 @@ func newCA(t *testing.T, cluster string) *CA {
 	return ca
 }
 
-func credentials(t *testing.T, ca *CA, role Role, name string) *Credentials {
+func issue(t *testing.T, ca *CA, role Role, name string, ttl time.Duration) *Certificate {
 	t.Helper()
-	cert, err := ca.Issue(role, name, []string{"127.0.0.1", "localhost"}, time.Hour)
+	cert, err := ca.Issue(role, name, []string{"127.0.0.1", "localhost"}, ttl)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := cert.Credentials()
+	return cert
+}
+
+func credentials(t *testing.T, ca *CA, role Role, name string) *Credentials {
+	t.Helper()
+	c, err := issue(t, ca, role, name, time.Hour).Credentials()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,10 +99,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		{"client with a foreign cluster name", credentials(t, sameKeyOtherCluster, Edge, "e1").ClientConfig(Core), core.ServerConfig()},
 		{"client without certificate", &tls.Config{InsecureSkipVerify: true}, core.ServerConfig()},
 		{"client whose certificate has expired", func() *tls.Config {
-			old, err := ca.Issue(Edge, "e1", nil, -time.Second)
-			if err != nil {
-				t.Fatal(err)
-			}
+			old := issue(t, ca, Edge, "e1", -time.Second)
 			pair, err := tls.X509KeyPair(old.Cert, old.Key)
 			if err != nil {
 				t.Fatal(err)
@@ -135,11 +137,7 @@ func TestTheEndOfACertificateIsShown(t *testing.T) {
 }
 
 func TestExpiredCertificateIsRefused(t *testing.T) {
-	ca := newCA(t, "c1")
-	cert, err := ca.Issue(Edge, "e1", nil, -time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cert := issue(t, newCA(t, "c1"), Edge, "e1", -time.Second)
 	if _, err := cert.Credentials(); err == nil {
 		t.Fatal("expired certificate was loaded")
 	}
@@ -170,17 +168,13 @@ func TestFilesAreReloadedAndBrokenOnesIgnored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	issue := func(role Role, name string) {
+	renew := func(role Role, name string) {
 		t.Helper()
-		cert, err := ca.Issue(role, name, nil, time.Hour)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := cert.Write(dir); err != nil {
+		if err := issue(t, ca, role, name, time.Hour).Write(dir); err != nil {
 			t.Fatal(err)
 		}
 	}
-	issue(Edge, "e1")
+	renew(Edge, "e1")
 	for _, name := range []string{FileCert, FileKey, FileCA} {
 		fi, err := os.Stat(filepath.Join(dir, name))
 		if err != nil || fi.Mode().Perm() != 0o600 {
@@ -205,13 +199,13 @@ func TestFilesAreReloadedAndBrokenOnesIgnored(t *testing.T) {
 		t.Fatalf("broken file was not ignored with a message: %s", logged.String())
 	}
 
-	issue(Operator, "mallory")
+	renew(Operator, "mallory")
 	now = now.Add(2 * reloadEvery)
 	if serial() != first {
 		t.Fatal("a certificate with another identity was accepted")
 	}
 
-	issue(Edge, "e1")
+	renew(Edge, "e1")
 	if serial() != first {
 		t.Fatal("the files were checked again within a second")
 	}
@@ -221,7 +215,7 @@ func TestFilesAreReloadedAndBrokenOnesIgnored(t *testing.T) {
 		t.Fatal("the new certificate is not used")
 	}
 
-	issue(Edge, "e1")
+	renew(Edge, "e1")
 	c.Reload()
 	if serial() == second {
 		t.Fatal("Reload did not read the files at once")

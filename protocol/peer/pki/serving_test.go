@@ -13,17 +13,10 @@ import (
 
 func TestAServingCertificateIsRenewedWithoutARestart(t *testing.T) {
 	dir := t.TempDir()
-	ca, err := NewCA("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	ca := newCA(t, "test")
 	renew := func() {
 		t.Helper()
-		c, err := ca.Issue(Public, "x", []string{"admin.example.com"}, time.Hour)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Write(dir); err != nil {
+		if err := issue(t, ca, Public, "x", time.Hour).Write(dir); err != nil {
 			t.Fatal(err)
 		}
 	}

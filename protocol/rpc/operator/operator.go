@@ -4,6 +4,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,13 +31,11 @@ type Options struct {
 // Defaults returns the options that apply without flags: BARRAGE_CORE_SERVER and
 // BARRAGE_OPERATOR_TLS, or a core node on this machine and the directory ./operator.
 func Defaults() Options {
-	o := Options{Server: "127.0.0.1:7000", TLS: "operator", Timeout: 10 * time.Second}
-	for name, target := range map[string]*string{"BARRAGE_CORE_SERVER": &o.Server, "BARRAGE_OPERATOR_TLS": &o.TLS} {
-		if v := os.Getenv(name); v != "" {
-			*target = v
-		}
+	return Options{
+		Server:  cmp.Or(os.Getenv("BARRAGE_CORE_SERVER"), "127.0.0.1:7000"),
+		TLS:     cmp.Or(os.Getenv("BARRAGE_OPERATOR_TLS"), "operator"),
+		Timeout: 10 * time.Second,
 	}
-	return o
 }
 
 // Validate returns an error if the options cannot work.
