@@ -32,11 +32,10 @@ type DialOptions struct {
 // ClientConn is the client's side of a connection. One goroutine may call ReadFrame while
 // any number of others call WriteFrames and Close.
 type ClientConn struct {
-	nc     net.Conn
-	ws     *websocket.Conn // nil on a byte stream
-	enc    Encoding
-	format Format
-	br     *bufio.Reader // byte stream only
+	nc  net.Conn
+	ws  *websocket.Conn // nil on a byte stream
+	enc Encoding
+	br  *bufio.Reader // byte stream only
 
 	// Owned by the reader.
 	buf    []byte // of the frame returned last, on a byte stream
@@ -121,9 +120,8 @@ func dialWebSocket(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn,
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, Subprotocols: []string{SubprotocolProto},
 		ReadBufferSize: 4 << 10, WriteBufferSize: 4 << 10,
 	}
-	format := WSBinary
 	if o.Encoding == JSON {
-		d.Subprotocols, format = []string{SubprotocolJSON}, WSText
+		d.Subprotocols = []string{SubprotocolJSON}
 	}
 	ws, res, err := d.DialContext(ctx, u.String(), o.Header)
 	if err != nil {
@@ -134,7 +132,7 @@ func dialWebSocket(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn,
 		return nil, fmt.Errorf("dial %s: the server does not speak %s", u.Redacted(), d.Subprotocols[0])
 	}
 	ws.SetReadLimit(protocol.MaxServerFrame + ImageOverhead)
-	return &ClientConn{nc: ws.NetConn(), ws: ws, enc: format.Encoding(), format: format}, nil
+	return &ClientConn{nc: ws.NetConn(), ws: ws, enc: o.Encoding}, nil
 }
 
 // dialError adds the server's answer to the error of a refused upgrade.

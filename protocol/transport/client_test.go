@@ -65,7 +65,7 @@ func webSocketOver(t *testing.T, near, far net.Conn) *ClientConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &ClientConn{nc: ws.NetConn(), ws: ws, format: WSBinary}
+	return &ClientConn{nc: ws.NetConn(), ws: ws}
 }
 
 // An edge's name may have several addresses, and some may be unreachable: the machine is
@@ -73,7 +73,7 @@ func webSocketOver(t *testing.T, near, far net.Conn) *ClientConn {
 func TestOverUDPEveryAddressOfANameIsTried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "quic", Options{}, nil)
-	_, port, err := net.SplitHostPort(strings.TrimPrefix(r.url, "quic://"))
+	_, port, err := net.SplitHostPort(r.address())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,9 @@ package transport
 
 import (
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -138,10 +140,7 @@ func (s *connSet) wait() {
 func (s *connSet) close() {
 	s.mu.Lock()
 	s.closed = true
-	conns := make([]*conn, 0, len(s.conns))
-	for _, c := range s.conns {
-		conns = append(conns, c)
-	}
+	conns := slices.Collect(maps.Values(s.conns))
 	s.mu.Unlock()
 	cause := &protocol.Error{Code: protocol.CloseDraining, Message: "this edge is stopping; connect to another one"}
 	for _, c := range conns {

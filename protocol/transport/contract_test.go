@@ -39,10 +39,7 @@ func TestFramesArriveInOrderHoweverTheyAreCut(t *testing.T) {
 			}
 		}()
 		for i := uint64(1); i <= n; i++ {
-			f, err := protocol.DecodeClient(r.enc, wait(t, "a frame", s.frames))
-			if err != nil || f.Id != i {
-				t.Fatalf("frame %d arrived as %v, %v", i, f, err)
-			}
+			expectFrame(t, s, i)
 		}
 	})
 }
@@ -51,13 +48,9 @@ func TestAFrameInSingleBytesArrivesWhole(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		for _, b := range r.image(ping(r.enc, 7)) {
-			if _, err := c.nc.Write([]byte{b}); err != nil {
-				t.Fatal(err)
-			}
+			write(t, c.nc, []byte{b})
 		}
-		if f, err := protocol.DecodeClient(r.enc, wait(t, "the frame", s.frames)); err != nil || f.Id != 7 {
-			t.Fatal(f, err)
-		}
+		expectFrame(t, s, 7)
 	})
 }
 
@@ -181,9 +174,8 @@ func TestCloseWithTellsBothSides(t *testing.T) {
 		if err := s.conn.Send(pong(format, 1)); err != nil {
 			t.Fatal(err)
 		}
-		why := protocol.Errorf(protocol.CloseReplaced, "another session took over")
 		for range 2 {
-			s.conn.CloseWith(format.CloseImage(why), why.Code)
+			closeWithFrame(s.conn, protocol.CloseReplaced)
 		}
 		if err := s.conn.Send(pong(format, 2)); err == nil {
 			t.Error("a Send after CloseWith succeeded")
@@ -203,8 +195,7 @@ func TestCloseWithFollowsWhatIsOnItsWay(t *testing.T) {
 				break
 			}
 		}
-		why := protocol.Errorf(protocol.CloseDraining, "bye")
-		s.conn.CloseWith(format.CloseImage(why), why.Code)
+		closeWithFrame(s.conn, protocol.CloseDraining)
 		for i := range sent {
 			if _, err := c.ReadFrame(); err != nil {
 				t.Fatalf("frame %d of %d: %v", i, sent, err)
@@ -217,9 +208,7 @@ func TestCloseWithFollowsWhatIsOnItsWay(t *testing.T) {
 func TestTheClientsOwnCloseIsNoError(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
-		if err := c.WriteFrames(ping(r.enc, 1)); err != nil {
-			t.Fatal(err)
-		}
+		sendPing(t, c, 1)
 		wait(t, "the frame", s.frames)
 		if err := c.Close(); err != nil {
 			t.Fatal(err)
@@ -246,8 +235,7 @@ func TestARefusedConnectionIsToldWhy(t *testing.T) {
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, name, Options{CloseWait: time.Second}, func(c Conn) Handler {
-				why := protocol.Errorf(protocol.CloseEdgeFull, "this edge is full")
-				c.CloseWith(c.Info().Format.CloseImage(why), why.Code)
+				closeWithFrame(c, protocol.CloseEdgeFull)
 				return nil
 			})
 			expectClose(t, r.dial(t), nil, protocol.CloseEdgeFull)
@@ -282,9 +270,7 @@ func TestATrickledFrameIsClosed(t *testing.T) {
 	everyTransport(t, Options{FrameTimeout: 300 * time.Millisecond}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		frame := r.image(protocol.AppendClient(nil, r.enc, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: fmt.Sprintf("%01000d", 1)}}}))
-		if _, err := c.nc.Write(frame); err != nil {
-			t.Fatal(err)
-		}
+		write(t, c.nc, frame)
 		wait(t, "the first frame", s.frames)
 		done := make(chan struct{})
 		defer close(done)
@@ -312,9 +298,7 @@ func TestAnIdleClientIsNotClosed(t *testing.T) {
 		for i := range uint64(2) {
 			image := r.image(ping(r.enc, i+1))
 			for _, piece := range [][]byte{image[:3], image[3:]} {
-				if _, err := c.nc.Write(piece); err != nil {
-					t.Fatal(err)
-				}
+				write(t, c.nc, piece)
 			}
 			wait(t, "the frame", s.frames)
 			select {
@@ -345,20 +329,14 @@ func TestAHeldConnectionGoesOnLater(t *testing.T) {
 				frames = append(frames, ping(r.enc, id+1)...)
 			}
 			began := time.Now()
-			if _, err := c.nc.Write(r.image(frames)); err != nil {
-				t.Fatal(err)
-			}
+			write(t, c.nc, r.image(frames))
 			for id := range uint64(5) {
-				f, err := protocol.DecodeClient(r.enc, wait(t, "a frame", s.frames))
-				if err != nil || f.GetId() != id+1 {
-					t.Fatalf("frame %d is %v, %v", id+1, f, err)
-				}
+				expectFrame(t, &s.recorder, id+1)
 			}
 			if took := time.Since(began); took < 4*40*time.Millisecond {
 				t.Errorf("five frames in %v", took)
 			}
-			why := protocol.Errorf(protocol.CloseDraining, "enough")
-			s.conn.CloseWith(s.conn.Info().Format.CloseImage(why), why.Code)
+			closeWithFrame(s.conn, protocol.CloseDraining)
 			expectClose(t, c, &s.recorder, protocol.CloseDraining)
 		})
 	}
@@ -393,9 +371,7 @@ func TestBrokenFramingIsClosed(t *testing.T) {
 			for _, bad := range cases {
 				t.Run(bad.name, func(t *testing.T) {
 					c, s := r.connect(t)
-					if _, err := c.nc.Write(r.image(bad.bytes)); err != nil {
-						t.Fatal(err)
-					}
+					write(t, c.nc, r.image(bad.bytes))
 					expectClose(t, c, s, bad.code)
 				})
 			}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -189,11 +190,7 @@ func checkIdle(t *testing.T, w *crowd, before int64, frame []byte, n int) {
 			t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(10 * time.Second); handled.Load() < int64(n); runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d of %d frames arrived", handled.Load(), n)
-		}
-	}
+	await.True(t, "all frames arrive", func() bool { return handled.Load() >= int64(n) })
 	per := (transport.InUse() - before) / int64(n)
 	// The last handlers may not have released their stacks yet.
 	for deadline := time.Now().Add(5 * time.Second); per > idleBytes && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {

@@ -49,12 +49,8 @@ func (c *counts) expect(t *testing.T, reason string, n int) {
 // closes.
 func sent(t *testing.T, address, what string) string {
 	t.Helper()
-	nc, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	nc := dialTCP(t, address)
 	defer nc.Close()
-	_ = nc.SetDeadline(time.Now().Add(patience))
 	_, _ = io.WriteString(nc, what) // the server may close before it has read everything
 	var back bytes.Buffer
 	if _, err := io.Copy(&back, nc); errors.Is(err, &net.OpError{}) {
@@ -120,7 +116,7 @@ func serve(t *testing.T, srv *http.Server) (address string) {
 func TestTLSRules(t *testing.T) {
 	var refused counts
 	r := newRig(t, "tls", Options{Refused: refused.add, HandshakeTimeout: 300 * time.Millisecond}, nil)
-	address := strings.TrimPrefix(r.url, "tcps://")
+	address := r.address()
 	with := func(change func(*tls.Config)) error {
 		t.Helper()
 		config := r.opts.TLS.Clone()
@@ -176,9 +172,8 @@ func TestTLSRules(t *testing.T) {
 func TestACloseThatIsNotAnsweredEnds(t *testing.T) {
 	everyTransport(t, Options{CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {
 		_, s := r.connect(t)
-		why := protocol.Errorf(protocol.CloseDraining, "enough")
-		s.conn.CloseWith(s.conn.Info().Format.CloseImage(why), why.Code)
-		if err := wait(t, "the end of the session", s.closed); !errors.Is(err, why) {
+		closeWithFrame(s.conn, protocol.CloseDraining)
+		if err := wait(t, "the end of the session", s.closed); !errors.Is(err, &protocol.Error{Code: protocol.CloseDraining}) {
 			t.Errorf("the session got the error %v", err)
 		}
 	})

@@ -24,26 +24,19 @@ func keepsAlive(t *testing.T, nc net.Conn) bool {
 // The kernel's keep-alive would hide from the edge how long a network keeps a silent
 // connection.
 func TestAConnectionCanBeLeftAlone(t *testing.T) {
-	for _, name := range []string{"tcp", "tls", "ws/proto", "wss/proto"} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t, name, Options{}, nil)
-			c, err := Dial(t.Context(), r.url, r.opts)
-			if err != nil {
-				t.Fatal(err)
+	everyParked(t, Options{}, func(t *testing.T, r *rig) {
+		c, session := r.connect(t)
+		s := session.conn.(*conn)
+		for side, end := range map[string]struct {
+			Path
+			nc net.Conn
+		}{"server": {s, s.nc}, "client": {c, c.nc}} {
+			if !keepsAlive(t, end.nc) {
+				t.Errorf("%s: keep-alive was off before LetIdle, so this test proves nothing", side)
 			}
-			defer c.Close()
-			s := wait(t, "the connection", r.sessions).conn.(*conn)
-			for side, end := range map[string]struct {
-				Path
-				nc net.Conn
-			}{"server": {s, s.nc}, "client": {c, c.nc}} {
-				if !keepsAlive(t, end.nc) {
-					t.Errorf("%s: keep-alive was off before LetIdle, so this test proves nothing", side)
-				}
-				if end.LetIdle(); keepsAlive(t, end.nc) {
-					t.Errorf("%s: keep-alive is still on after LetIdle", side)
-				}
+			if end.LetIdle(); keepsAlive(t, end.nc) {
+				t.Errorf("%s: keep-alive is still on after LetIdle", side)
 			}
-		})
-	}
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -57,13 +58,13 @@ const Loopback = "loopback"
 const ControlWindow = 10 * time.Second
 
 func (o Options) withDefaults() *Options {
-	set(&o.MaxFrame, protocol.MaxClientFrame)
-	set(&o.HandshakeTimeout, 10*time.Second)
-	set(&o.FrameTimeout, 10*time.Second)
-	set(&o.WriteStall, 10*time.Second)
-	set(&o.CloseWait, 3*time.Second)
-	set(&o.MaxFragments, 256)
-	set(&o.MaxControl, 100)
+	o.MaxFrame = cmp.Or(o.MaxFrame, protocol.MaxClientFrame)
+	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, 10*time.Second)
+	o.FrameTimeout = cmp.Or(o.FrameTimeout, 10*time.Second)
+	o.WriteStall = cmp.Or(o.WriteStall, 10*time.Second)
+	o.CloseWait = cmp.Or(o.CloseWait, 3*time.Second)
+	o.MaxFragments = cmp.Or(o.MaxFragments, 256)
+	o.MaxControl = cmp.Or(o.MaxControl, 100)
 	if o.Close == nil {
 		o.Close = Format.CloseImage
 	}
@@ -71,11 +72,4 @@ func (o Options) withDefaults() *Options {
 		o.Refused = func(string) {}
 	}
 	return &o
-}
-
-func set[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }

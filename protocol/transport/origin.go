@@ -106,7 +106,7 @@ func canonicalHost(host string) (string, error) {
 		return ip.String(), nil
 	}
 	host = strings.ToLower(host)
-	if strings.IndexFunc(host, func(r rune) bool { return r >= 0x80 }) >= 0 {
+	if strings.ContainsFunc(host, func(r rune) bool { return r >= 0x80 }) {
 		if host, err = hosts.ToASCII(host); err != nil {
 			return "", fmt.Errorf("the host's name cannot be written in ASCII, as browsers send it: %w", err)
 		}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // everyParked runs body for each transport whose connections are parked.
@@ -22,25 +22,14 @@ func everyParked(t *testing.T, o Options, body func(t *testing.T, r *rig)) {
 
 func awaitParked(t *testing.T, s *recorder) {
 	t.Helper()
-	for end := time.Now().Add(patience); s.conn.(*conn).parking.state.Load() != parked; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("an idle connection keeps its goroutine")
-		}
-	}
-}
-
-func sendPing(t *testing.T, c *ClientConn) {
-	t.Helper()
-	if err := c.WriteFrames(ping(Proto, 1)); err != nil {
-		t.Fatal(err)
-	}
+	await.True(t, "an idle connection gives up its goroutine", func() bool { return s.conn.(*conn).parking.state.Load() == parked })
 }
 
 // parked returns both ends of a parked connection.
 func (r *rig) parked(t *testing.T) (*ClientConn, *recorder) {
 	t.Helper()
 	c, s := r.connect(t)
-	sendPing(t, c)
+	sendPing(t, c, 1)
 	wait(t, "the first frame", s.frames)
 	awaitParked(t, s)
 	return c, s
@@ -54,7 +43,7 @@ func TestAParkedConnectionEndsInEveryWay(t *testing.T) {
 			end  func(*ClientConn, Conn)
 			want error
 		}{
-			{"a last frame and the end together", func(c *ClientConn, _ Conn) { sendPing(t, c); _ = tcpOf(c.nc).CloseWrite() }, io.EOF},
+			{"a last frame and the end together", func(c *ClientConn, _ Conn) { sendPing(t, c, 1); _ = tcpOf(c.nc).CloseWrite() }, io.EOF},
 			{"CloseWith without an answer", func(_ *ClientConn, s Conn) { s.CloseWith(nil, protocol.CloseReplaced) }, &protocol.Error{Code: protocol.CloseReplaced}},
 			{"a stalled write", func(_ *ClientConn, s Conn) { _ = s.Send(make([]byte, 32<<20)) }, &protocol.Error{Code: protocol.CloseSlow}},
 			{"half a frame", func(c *ClientConn, _ Conn) { _, _ = c.nc.Write(r.image(ping(Proto, 2))[:3]) }, &protocol.Error{Code: protocol.CloseMalformed}},
@@ -74,7 +63,7 @@ func TestParkingLosesNoFrame(t *testing.T) {
 	everyParked(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.parked(t)
 		for range 1000 {
-			sendPing(t, c)
+			sendPing(t, c, 1)
 			wait(t, "a frame", s.frames)
 		}
 	})
@@ -118,7 +107,7 @@ func TestBlockedHandlersDelayNoParkedConnection(t *testing.T) {
 		all[c] = s
 	}
 	for c := range all {
-		sendPing(t, c)
+		sendPing(t, c, 1)
 	}
 	for _, s := range all {
 		wait(t, "a frame", s.frames)
@@ -142,11 +131,7 @@ func (c *corked) Write(b []byte) (int, error) {
 
 func TestAConnectionIsParkedInsideATLSRecord(t *testing.T) {
 	r := newRig(t, "tls", Options{}, nil)
-	nc, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(r.url, "tcps://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
+	nc := dialTCP(t, r.address())
 	cork := &corked{Conn: nc}
 	secure := tls.Client(cork, &tls.Config{RootCAs: r.opts.TLS.RootCAs, ServerName: "127.0.0.1"})
 	if err := secure.HandshakeContext(t.Context()); err != nil {
@@ -160,9 +145,7 @@ func TestAConnectionIsParkedInsideATLSRecord(t *testing.T) {
 	// Each piece completes two records. The first ends in a header, the second in a body.
 	size := len(cork.kept) / 6
 	for _, piece := range [][]byte{cork.kept[:2*size+2], cork.kept[2*size+2 : 4*size+9], cork.kept[4*size+9:]} {
-		if _, err := nc.Write(piece); err != nil {
-			t.Fatal(err)
-		}
+		write(t, nc, piece)
 		for range 2 {
 			if wait(t, "a frame", s.frames) == nil {
 				t.Fatalf("closed: %v", <-s.closed)

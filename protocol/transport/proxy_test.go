@@ -10,10 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"strings"
 	"testing"
-
-	"github.com/barrage-im/barrage/protocol"
 )
 
 // Go reads the proxy variables only once in a process. So the client runs in a separate
@@ -45,9 +42,8 @@ func TestWebSocketGoesThroughTheProxyOfTheEnvironment(t *testing.T) {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, scheme+"/proto", Options{}, nil)
-			edge := strings.TrimPrefix(r.url, scheme+"://")
 			asked := make(chan string, 8)
-			proxy := httptest.NewServer(connectTo(edge, asked))
+			proxy := httptest.NewServer(connectTo(r.address(), asked))
 			t.Cleanup(proxy.Close)
 
 			visitor := exec.CommandContext(t.Context(), os.Args[0])
@@ -58,10 +54,7 @@ func TestWebSocketGoesThroughTheProxyOfTheEnvironment(t *testing.T) {
 			if got := wait(t, "a request to the proxy", asked); got != "CONNECT edge.example:8443" {
 				t.Errorf("the proxy was asked for %q", got)
 			}
-			s := wait(t, "a session", r.sessions)
-			if f, err := protocol.DecodeClient(Proto, wait(t, "a ping", s.frames)); err != nil || f.GetId() != 7 {
-				t.Errorf("the edge got %v, %v", f, err)
-			}
+			expectFrame(t, wait(t, "a session", r.sessions), 7)
 		})
 	}
 }

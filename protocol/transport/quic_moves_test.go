@@ -4,11 +4,8 @@ import (
 	"net"
 	"net/url"
 	"testing"
-	"time"
 
 	"github.com/quic-go/quic-go"
-
-	"github.com/barrage-im/barrage/protocol"
 )
 
 // Clients of other libraries use connection ids. The server then needs a new id for each
@@ -20,7 +17,7 @@ func TestAClientWithConnectionIDsMovesAgainAndAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := newNAT(t, u.Host)
+	n := newNAT(t, r)
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
@@ -39,24 +36,9 @@ func TestAClientWithConnectionIDsMovesAgainAndAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	var s *recorder // set after the first frame was sent
+	s := wait(t, "a session", r.sessions)
 	for moves := range uint64(10) {
-		if err := c.WriteFrames(ping(Proto, moves+1)); err != nil {
-			t.Fatal(err)
-		}
-		if s == nil {
-			s = wait(t, "a session", r.sessions)
-		}
-		if f, err := protocol.DecodeClient(Proto, wait(t, "a ping", s.frames)); err != nil || f.GetId() != moves+1 {
-			t.Fatalf("%v, %v", f, err)
-		}
-		if err := s.conn.Send(pong(Stream, moves+1)); err != nil {
-			t.Fatal(err)
-		}
-		_ = c.SetReadDeadline(time.Now().Add(patience))
-		if _, err := c.ReadFrame(); err != nil {
-			t.Fatalf("after %d new addresses: %v", moves, err)
-		}
+		roundTrip(t, c, s, moves+1)
 		n.forget(t)
 	}
 }

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"net/url"
 	"testing"
 	"time"
 )
@@ -13,25 +12,10 @@ func TestPathMTUDiscoveryIsOff(t *testing.T) {
 	for _, name := range []string{"quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, name, Options{}, nil)
-			u, err := url.Parse(r.url)
-			if err != nil {
-				t.Fatal(err)
-			}
-			n := newNAT(t, u.Host)
-			u.Host = n.inside.LocalAddr().String()
-			r.url = u.String()
+			n := newNAT(t, r)
 			c, s := r.connect(t)
 			for i := range uint64(20) { // discovery would start after some round trips
-				if err := c.WriteFrames(ping(Proto, i+1)); err != nil {
-					t.Fatal(err)
-				}
-				wait(t, "a ping", s.frames)
-				if err := s.conn.Send(pong(Stream, i+1)); err != nil {
-					t.Fatal(err)
-				}
-				if _, err := c.ReadFrame(); err != nil {
-					t.Fatal(err)
-				}
+				roundTrip(t, c, s, i+1)
 				time.Sleep(20 * time.Millisecond)
 			}
 			n.mu.Lock()

@@ -34,9 +34,10 @@ type nat struct {
 	relays  sync.WaitGroup
 }
 
-func newNAT(t *testing.T, server string) *nat {
+// newNAT puts a nat in front of the rig's server, and changes the rig's URL to it.
+func newNAT(t *testing.T, r *rig) *nat {
 	t.Helper()
-	to, err := net.ResolveUDPAddr("udp", server)
+	to, err := net.ResolveUDPAddr("udp", r.address())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,6 +45,7 @@ func newNAT(t *testing.T, server string) *nat {
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.url = strings.Replace(r.url, r.address(), inside.LocalAddr().String(), 1)
 	n := &nat{inside: inside, server: to}
 	n.forget(t)
 	n.relays.Go(func() {
@@ -99,6 +101,31 @@ func (n *nat) forget(t *testing.T) {
 	})
 }
 
+// roundTrip sends a ping to the session and its answer to the client.
+func roundTrip(t *testing.T, c *ClientConn, s *recorder, id uint64) {
+	t.Helper()
+	sendPing(t, c, id)
+	expectFrame(t, s, id)
+	if err := s.conn.Send(pong(Stream, id)); err != nil {
+		t.Fatal(err)
+	}
+	_ = c.SetReadDeadline(time.Now().Add(patience))
+	if _, err := c.ReadFrame(); err != nil {
+		t.Fatalf("answer %d: %v", id, err)
+	}
+}
+
+// dialHTTP3 opens a connection without a WebTransport session, which ends with the test.
+func (r *rig) dialHTTP3(t *testing.T) *quic.Conn {
+	t.Helper()
+	conn, err := quic.DialAddr(t.Context(), r.address(), clientTLS(r.opts, http3.NextProtoH3), quicConfig(patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.CloseWithError(0, "") })
+	return conn
+}
+
 // A NAT may forget a phone's mapping while the phone is silent. That would end a TCP
 // connection; a QUIC connection must continue without interruption.
 func TestAConnectionSurvivesANewAddress(t *testing.T) {
@@ -106,27 +133,10 @@ func TestAConnectionSurvivesANewAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, name, Options{}, nil)
-			u, err := url.Parse(r.url)
-			if err != nil {
-				t.Fatal(err)
-			}
-			n := newNAT(t, u.Host)
-			u.Host = n.inside.LocalAddr().String()
-			r.url = u.String()
+			n := newNAT(t, r)
 			c, s := r.connect(t)
 			for i := range uint64(10) {
-				if err := c.WriteFrames(ping(Proto, i+1)); err != nil {
-					t.Fatal(err)
-				}
-				if f, err := protocol.DecodeClient(Proto, wait(t, "a ping", s.frames)); err != nil || f.GetId() != i+1 {
-					t.Fatalf("%v, %v", f, err)
-				}
-				if err := s.conn.Send(pong(Stream, i+1)); err != nil {
-					t.Fatal(err)
-				}
-				if _, err := c.ReadFrame(); err != nil {
-					t.Fatalf("after %d new addresses: %v", i, err)
-				}
+				roundTrip(t, c, s, i+1)
 				n.forget(t)
 			}
 		})
@@ -136,14 +146,8 @@ func TestAConnectionSurvivesANewAddress(t *testing.T) {
 // HTTP/3 serves only WebTransport sessions, and only pages from allowed origins may open
 // one.
 func TestHTTP3IsForWebTransportOnly(t *testing.T) {
-	var mu sync.Mutex
-	refused := map[string]int{}
-	r := newRig(t, "wt", Options{HandshakeTimeout: time.Second, Refused: func(reason string) {
-		mu.Lock()
-		defer mu.Unlock()
-		refused[reason]++
-	}}, nil)
-	host := strings.TrimPrefix(r.url, "https://")
+	var refused counts
+	r := newRig(t, "wt", Options{HandshakeTimeout: time.Second, Refused: refused.add}, nil)
 	for origin, want := range map[string]bool{"https://elsewhere.example": false, "null": false, "http://127.0.0.1:8080": true, "": true} {
 		o := r.opts
 		o.Header = http.Header{}
@@ -158,20 +162,10 @@ func TestHTTP3IsForWebTransportOnly(t *testing.T) {
 			_ = c.Close()
 		}
 	}
-	mu.Lock()
-	if refused["origin"] != 2 {
-		t.Errorf("counted %v", refused)
-	}
-	mu.Unlock()
+	refused.expect(t, "origin", 2)
 
-	config := r.opts.TLS.Clone()
-	config.NextProtos = []string{http3.NextProtoH3}
-	conn, err := quic.DialAddr(t.Context(), host, config, quicConfig(patience))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.CloseWithError(0, "") }()
-	get, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+host+"/", nil)
+	conn := r.dialHTTP3(t)
+	get, err := http.NewRequestWithContext(t.Context(), http.MethodGet, r.url+"/", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,13 +188,7 @@ func TestHTTP3IsForWebTransportOnly(t *testing.T) {
 // Safari opens no session if the server does not send all of these settings.
 func TestBrowsersGetEverySettingOfWebTransport(t *testing.T) {
 	r := newRig(t, "wt", Options{}, nil)
-	config := r.opts.TLS.Clone()
-	config.NextProtos = []string{http3.NextProtoH3}
-	conn, err := quic.DialAddr(t.Context(), strings.TrimPrefix(r.url, "https://"), config, quicConfig(patience))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.CloseWithError(0, "") }()
+	conn := r.dialHTTP3(t)
 	web := new(http3.Transport).NewClientConn(conn)
 	wait(t, "the settings", web.ReceivedSettings())
 	settings := web.Settings()
@@ -270,10 +258,7 @@ func TestAWebTransportSessionOutlivesItsFirstLimits(t *testing.T) {
 func TestClientsOfACrashedListenerAreReset(t *testing.T) {
 	server, client := certificates(t)
 	renewed := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &server.Certificates[0], nil }}
-	for name, dial := range map[string]func(address string) string{
-		"quic": func(address string) string { return "quic://" + address },
-		"wt":   func(address string) string { return "https://" + address },
-	} {
+	for name, scheme := range map[string]string{"quic": "quic://", "wt": "https://"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sessions := make(chan Conn, 1)
@@ -295,7 +280,7 @@ func TestClientsOfACrashedListenerAreReset(t *testing.T) {
 			}
 			crashed := listen("127.0.0.1:0", server)
 			address := crashed.Addr().String()
-			c, err := Dial(t.Context(), dial(address), DialOptions{TLS: client})
+			c, err := Dial(t.Context(), scheme+address, DialOptions{TLS: client})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -321,11 +306,9 @@ func TestClientsOfACrashedListenerAreReset(t *testing.T) {
 
 func TestAnotherProtocolOverQUICIsRefused(t *testing.T) {
 	r := newRig(t, "quic", Options{}, nil)
-	config := r.opts.TLS.Clone()
-	config.NextProtos = []string{"smtp"}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	_, err := quic.DialAddr(ctx, strings.TrimPrefix(r.url, "quic://"), config, quicConfig(patience))
+	_, err := quic.DialAddr(ctx, r.address(), clientTLS(r.opts, "smtp"), quicConfig(patience))
 	var alert *quic.TransportError
 	if !errors.As(err, &alert) || !strings.Contains(alert.Error(), tls.AlertError(120).Error()) {
 		t.Errorf("%v; want no application protocol", err)

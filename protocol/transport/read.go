@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -185,10 +186,7 @@ func (c *conn) finish(err error) error {
 
 // fail closes the connection because of a fault.
 func (c *conn) fail(f *fault) {
-	status := f.status
-	if status == 0 {
-		status = uint16(f.cause.Code)
-	}
+	status := cmp.Or(f.status, uint16(f.cause.Code))
 	c.closeWith(c.opts.Close(c.info.Format, f.cause), status, f.cause)
 }
 

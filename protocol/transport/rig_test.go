@@ -184,6 +184,52 @@ func (r *rig) dial(t *testing.T) *ClientConn {
 	return c
 }
 
+// address is the host and port of the server.
+func (r *rig) address() string {
+	_, address, _ := strings.Cut(r.url, "://")
+	return address
+}
+
+// dialTCP opens a bare connection, which ends with the test.
+func dialTCP(t *testing.T, address string) net.Conn {
+	t.Helper()
+	nc, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = nc.Close() })
+	_ = nc.SetDeadline(time.Now().Add(patience))
+	return nc
+}
+
+func write(t *testing.T, nc net.Conn, b []byte) {
+	t.Helper()
+	if _, err := nc.Write(b); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func sendPing(t *testing.T, c *ClientConn, id uint64) {
+	t.Helper()
+	if err := c.WriteFrames(ping(c.Encoding(), id)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// expectFrame waits for the session's next frame and checks its id.
+func expectFrame(t *testing.T, s *recorder, id uint64) {
+	t.Helper()
+	f, err := protocol.DecodeClient(s.conn.Info().Format.Encoding(), wait(t, "a frame", s.frames))
+	if err != nil || f.GetId() != id {
+		t.Fatalf("frame %d arrived as %v, %v", id, f, err)
+	}
+}
+
+// closeWithFrame ends a connection as a session does: with a close frame for code.
+func closeWithFrame(c Conn, code protocol.Code) {
+	c.CloseWith(c.Info().Format.CloseImage(protocol.Errorf(code, "the test closes")), code)
+}
+
 // image puts encoded frames into a client's envelope.
 func (r *rig) image(frames []byte) []byte {
 	switch {

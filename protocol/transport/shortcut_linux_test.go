@@ -21,15 +21,9 @@ func TestOnlyValidHandshakesTakeTheShortcut(t *testing.T) {
 	}
 	ln := ws.Listener(tcp)
 	defer ln.Close()
-	end := time.Now().Add(patience)
-	_ = tcp.(*net.TCPListener).SetDeadline(end)
+	_ = tcp.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
 	send := func(request string) net.Conn {
-		nc, err := new(net.Dialer).DialContext(t.Context(), "tcp", ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = nc.Close() })
-		_ = nc.SetDeadline(end)
+		nc := dialTCP(t, ln.Addr().String())
 		_, _ = io.WriteString(nc, request) // the other side checks what arrives
 		_ = nc.(*net.TCPConn).CloseWrite()
 		return nc

@@ -40,8 +40,7 @@ func deliverFrames(c *conn, b []byte) ([]byte, error) {
 	for len(b) > 0 {
 		frame, rest, err := protocol.NextFrame(b, c.opts.MaxFrame)
 		if err != nil {
-			var cause *protocol.Error
-			errors.As(err, &cause)
+			cause, _ := errors.AsType[*protocol.Error](err) // NextFrame returns no other errors
 			return nil, &fault{cause: cause}
 		}
 		if frame == nil {

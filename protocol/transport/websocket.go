@@ -3,6 +3,7 @@ package transport
 import (
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -85,12 +86,7 @@ func (w *WebSocket) start(ws *websocket.Conn, r *http.Request, begin time.Time) 
 }
 
 func offers(r *http.Request) bool {
-	for _, p := range websocket.Subprotocols(r) {
-		if p == SubprotocolProto || p == SubprotocolJSON {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(websocket.Subprotocols(r), func(p string) bool { return p == SubprotocolProto || p == SubprotocolJSON })
 }
 
 // Wait returns when every connection has ended.

@@ -26,12 +26,7 @@ type answer struct {
 // ask sends a handshake request without changes.
 func ask(t *testing.T, r *rig, request string) (answer, net.Conn) {
 	t.Helper()
-	nc, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(r.url, "ws://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	nc := dialTCP(t, r.address())
 	if _, err := io.WriteString(nc, request); err != nil {
 		t.Logf("the request was cut off: %v", err)
 	}
@@ -262,9 +257,7 @@ func TestWebSocketBreaches(t *testing.T) {
 				t.Fatal(res.status, res.body)
 			}
 			s := wait(t, "a session", r.sessions)
-			if _, err := nc.Write(c.bytes); err != nil {
-				t.Fatal(err)
-			}
+			write(t, nc, c.bytes)
 			if got := closeStatus(t, bufio.NewReader(nc)); got != c.status {
 				t.Errorf("closed with %d, want %d", got, c.status)
 			}
@@ -291,9 +284,7 @@ func TestPingsAreAnsweredBetweenFragments(t *testing.T) {
 	b = append(b, masked(false, opContinuation, nil)...)
 	b = append(b, masked(true, opContinuation, []byte("\"ping\":{}}\n\n{\"id\":2,\"ping\":{}}\n"))...)
 	for _, one := range b {
-		if _, err := nc.Write([]byte{one}); err != nil {
-			t.Fatal(err)
-		}
+		write(t, nc, []byte{one})
 	}
 	if opcode, payload := readWS(t, bufio.NewReader(nc)); opcode != opPong || string(payload) != "are you there" {
 		t.Errorf("answered %x %q", opcode, payload)
