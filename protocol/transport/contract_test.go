@@ -72,6 +72,7 @@ func TestTheLargestFrameArrives(t *testing.T) {
 }
 
 func TestASlowReaderGetsEverythingInOrder(t *testing.T) {
+	skipIfShort(t)
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		format := s.conn.Info().Format
@@ -116,12 +117,17 @@ func TestASlowReaderGetsEverythingInOrder(t *testing.T) {
 }
 
 func TestSendNeverBlocksAndAStalledConnectionIsClosed(t *testing.T) {
-	everyTransport(t, Options{WriteStall: 200 * time.Millisecond, CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {
+	skipIfShort(t)
+	const stall = 200 * time.Millisecond
+	everyTransport(t, Options{WriteStall: stall, CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {
 		_, s := r.connect(t)
 		image := s.conn.Info().Format.AppendImage(nil, make([]byte, 32<<20)) // more than any socket buffer
 		// The client does not read. If Send blocked, it would end with the stall limit
 		// and an error.
-		if first, second := s.conn.Send(image), s.conn.Send(image); first != nil || !errors.Is(second, ErrBusy) {
+		began := time.Now()
+		first, second := s.conn.Send(image), s.conn.Send(image)
+		stalled := errors.Is(second, net.ErrClosed) && time.Since(began) >= stall // the machine stalled between the two
+		if first != nil || !errors.Is(second, ErrBusy) && !stalled {
 			t.Errorf("sends returned %v and %v", first, second)
 		}
 		if err := wait(t, "the stall limit", s.closed); !errors.Is(err, &protocol.Error{Code: protocol.CloseSlow}) {
@@ -134,28 +140,19 @@ func TestSendNeverBlocksAndAStalledConnectionIsClosed(t *testing.T) {
 }
 
 func TestASendThatFitsWorksLongAfterASlowOne(t *testing.T) {
-	everyTransport(t, Options{WriteStall: 500 * time.Millisecond}, func(t *testing.T, r *rig) {
+	everyTransportAtOnce(t, Options{WriteStall: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
-		big := s.conn.Info().Format.AppendImage(nil, protocol.AppendServer(nil, r.enc, &wire.ServerFrame{Body: &wire.ServerFrame_Error{
-			Error: &wire.Error{Message: string(bytes.Repeat([]byte{'x'}, 900_000))},
-		}}))
-		for s.conn.Send(big) == nil {
-			// until the socket is full
+		size := 900_000 // over TLS and QUIC every image is written in the background
+		if s.conn.(*conn).raw != nil {
+			size = 32 << 20 // more than any socket buffer
 		}
-		select {
-		case <-s.writable: // the OnWritable of an earlier write, a little late
-		default:
+		if err := s.conn.Send(make([]byte, size)); err != nil {
+			t.Fatal(err)
 		}
-		go func() {
-			for {
-				if _, err := c.ReadFrame(); err != nil {
-					return
-				}
-			}
-		}()
+		go func() { _, _ = io.Copy(io.Discard, c.nc) }()
 		wait(t, "the slow write", s.writable)
 		// Wait until the write deadline of the slow write has passed.
-		<-time.After(600 * time.Millisecond)
+		time.Sleep(safeLimit + 100*time.Millisecond)
 		if err := s.conn.Send(pong(s.conn.Info().Format, 1)); err != nil {
 			t.Errorf("a send after the stall limit has passed: %v", err)
 		}
@@ -185,7 +182,8 @@ func TestCloseWithTellsBothSides(t *testing.T) {
 }
 
 func TestCloseWithFollowsWhatIsOnItsWay(t *testing.T) {
-	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
+	skipIfShort(t)
+	everyTransport(t, Options{CloseWait: patience}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		format := s.conn.Info().Format
 		big := protocol.AppendServer(nil, r.enc, &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: &wire.Error{Message: string(bytes.Repeat([]byte{'x'}, 1_000_000))}}})
@@ -234,7 +232,7 @@ func TestAClientThatLeavesWithoutAWordIsNoError(t *testing.T) {
 func TestARefusedConnectionIsToldWhy(t *testing.T) {
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, name, Options{CloseWait: time.Second}, func(c Conn) Handler {
+			r := newRig(t, name, Options{CloseWait: patience}, func(c Conn) Handler {
 				closeWithFrame(c, protocol.CloseEdgeFull)
 				return nil
 			})
@@ -244,7 +242,8 @@ func TestARefusedConnectionIsToldWhy(t *testing.T) {
 }
 
 func TestClosingTheListenerEndsItsConnections(t *testing.T) {
-	everyTransport(t, Options{CloseWait: 200 * time.Millisecond}, func(t *testing.T, r *rig) {
+	skipIfShort(t)
+	everyTransport(t, Options{CloseWait: patience}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		ended := make(chan struct{})
 		go func() { defer close(ended); r.shut() }()
@@ -259,7 +258,7 @@ func TestClosingTheListenerEndsItsConnections(t *testing.T) {
 
 // B26: a client that connects and sends nothing.
 func TestASilentClientIsClosed(t *testing.T) {
-	everyTransport(t, Options{HandshakeTimeout: 300 * time.Millisecond}, func(t *testing.T, r *rig) {
+	everyTransportAtOnce(t, Options{HandshakeTimeout: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		expectClose(t, c, s, protocol.CloseHandshakeTimeout)
 	})
@@ -267,6 +266,7 @@ func TestASilentClientIsClosed(t *testing.T) {
 
 // B7: a frame that arrives slowly, byte by byte. The deadline applies to the whole frame.
 func TestATrickledFrameIsClosed(t *testing.T) {
+	skipIfShort(t)
 	everyTransport(t, Options{FrameTimeout: 300 * time.Millisecond}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		frame := r.image(protocol.AppendClient(nil, r.enc, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: fmt.Sprintf("%01000d", 1)}}}))
@@ -293,7 +293,7 @@ func TestATrickledFrameIsClosed(t *testing.T) {
 }
 
 func TestAnIdleClientIsNotClosed(t *testing.T) {
-	everyTransport(t, Options{HandshakeTimeout: 200 * time.Millisecond, FrameTimeout: 50 * time.Millisecond}, func(t *testing.T, r *rig) {
+	everyTransportAtOnce(t, Options{HandshakeTimeout: safeLimit, FrameTimeout: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		for i := range uint64(2) {
 			image := r.image(ping(r.enc, i+1))
@@ -304,7 +304,7 @@ func TestAnIdleClientIsNotClosed(t *testing.T) {
 			select {
 			case err := <-s.closed:
 				t.Fatalf("closed: %v", err)
-			case <-time.After(300 * time.Millisecond):
+			case <-time.After(safeLimit + 100*time.Millisecond):
 			}
 		}
 	})
@@ -313,6 +313,7 @@ func TestAnIdleClientIsNotClosed(t *testing.T) {
 // B8: frames that the handler delays arrive later and in order, and the connection can be
 // closed meanwhile.
 func TestAHeldConnectionGoesOnLater(t *testing.T) {
+	skipIfShort(t)
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

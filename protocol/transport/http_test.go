@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -53,14 +54,16 @@ func sent(t *testing.T, address, what string) string {
 	defer nc.Close()
 	_, _ = io.WriteString(nc, what) // the server may close before it has read everything
 	var back bytes.Buffer
-	if _, err := io.Copy(&back, nc); errors.Is(err, &net.OpError{}) {
-		t.Fatal(err)
+	if _, err := io.Copy(&back, nc); errors.Is(err, os.ErrDeadlineExceeded) { // a reset is an end too
+		t.Fatalf("the server does not close the connection: %v", err)
 	}
 	return back.String()
 }
 
 // B22, B23, B24, B27: connections without a valid HTTP/1 request are closed and counted.
 func TestInvalidRequestsAreCounted(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for _, c := range []struct{ name, bytes, answer string }{
 		{"HTTP/2 with prior knowledge", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00", "HTTP/1.1 400"},
 		{"noise", "\x00\xff\x93barrage\r\n\r\n", "HTTP/1.1 400"},
@@ -75,7 +78,7 @@ func TestInvalidRequestsAreCounted(t *testing.T) {
 			asked := make(chan string, 10)
 			srv := NewHTTPServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked <- r.URL.Path }))
 			CountRefused(srv, refused.add)
-			srv.ReadHeaderTimeout = 200 * time.Millisecond
+			srv.ReadHeaderTimeout = safeLimit
 			address := serve(t, srv)
 			back := sent(t, address, c.bytes)
 			if !strings.HasPrefix(back, c.answer) || strings.Count(back, "HTTP/1.1") > 1 {
@@ -114,8 +117,10 @@ func serve(t *testing.T, srv *http.Server) (address string) {
 
 // B27: invalid clients of a TLS listener.
 func TestTLSRules(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	var refused counts
-	r := newRig(t, "tls", Options{Refused: refused.add, HandshakeTimeout: 300 * time.Millisecond}, nil)
+	r := newRig(t, "tls", Options{Refused: refused.add, HandshakeTimeout: safeLimit}, nil)
 	address := r.address()
 	with := func(change func(*tls.Config)) error {
 		t.Helper()
@@ -170,6 +175,7 @@ func TestTLSRules(t *testing.T) {
 
 // B21: the server does not wait for ever for a client that does not close its side.
 func TestACloseThatIsNotAnsweredEnds(t *testing.T) {
+	skipIfShort(t)
 	everyTransport(t, Options{CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {
 		_, s := r.connect(t)
 		closeWithFrame(s.conn, protocol.CloseDraining)

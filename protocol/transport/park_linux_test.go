@@ -36,6 +36,7 @@ func (r *rig) parked(t *testing.T) (*ClientConn, *recorder) {
 }
 
 func TestAParkedConnectionEndsInEveryWay(t *testing.T) {
+	skipIfShort(t)
 	o := Options{CloseWait: 50 * time.Millisecond, WriteStall: 50 * time.Millisecond, FrameTimeout: 50 * time.Millisecond}
 	everyParked(t, o, func(t *testing.T, r *rig) {
 		for _, way := range []struct {

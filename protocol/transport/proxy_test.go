@@ -37,6 +37,7 @@ func beVisitor(url string) int {
 
 // Some networks allow outgoing connections only through a proxy.
 func TestWebSocketGoesThroughTheProxyOfTheEnvironment(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for scheme, variable := range map[string]string{"ws": "HTTP_PROXY", "wss": "HTTPS_PROXY"} {
 		t.Run(scheme, func(t *testing.T) {

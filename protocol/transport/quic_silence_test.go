@@ -9,6 +9,7 @@ import (
 // should be silent, and the heartbeat measures how long a network keeps a silent
 // connection.
 func TestPathMTUDiscoveryIsOff(t *testing.T) {
+	skipIfShort(t)
 	for _, name := range []string{"quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, name, Options{}, nil)

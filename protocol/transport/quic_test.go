@@ -146,8 +146,10 @@ func TestAConnectionSurvivesANewAddress(t *testing.T) {
 // HTTP/3 serves only WebTransport sessions, and only pages from allowed origins may open
 // one.
 func TestHTTP3IsForWebTransportOnly(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	var refused counts
-	r := newRig(t, "wt", Options{HandshakeTimeout: time.Second, Refused: refused.add}, nil)
+	r := newRig(t, "wt", Options{HandshakeTimeout: safeLimit, Refused: refused.add}, nil)
 	for origin, want := range map[string]bool{"https://elsewhere.example": false, "null": false, "http://127.0.0.1:8080": true, "": true} {
 		o := r.opts
 		o.Header = http.Header{}

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -68,10 +69,37 @@ type rig struct {
 // portable after "tcp" or "tls" selects the read path of systems without epoll.
 const portable = "-portable"
 
+var transports = []string{"tcp", "tls", "ws/proto", "ws/json", "wss/proto", "quic", "wt", "tcp" + portable, "tls" + portable}
+
+// safeLimit is for a time limit that one step of a test must keep and another step waits
+// for. It is longer than a busy machine stalls a goroutine.
+const safeLimit = 4 * time.Second
+
+// skipIfShort skips a test that waits for timers, starts processes or sends megabytes.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes long")
+	}
+}
+
+// everyTransportAtOnce is everyTransport for tests that mostly wait for safeLimit. All
+// transports wait together, whatever the flag -parallel says.
+func everyTransportAtOnce(t *testing.T, o Options, body func(t *testing.T, r *rig)) {
+	t.Helper()
+	skipIfShort(t)
+	t.Parallel()
+	var all sync.WaitGroup
+	for _, name := range transports {
+		all.Go(func() { t.Run(name, func(t *testing.T) { body(t, newRig(t, name, o, nil)) }) })
+	}
+	all.Wait()
+}
+
 // everyTransport runs body for each transport.
 func everyTransport(t *testing.T, o Options, body func(t *testing.T, r *rig)) {
 	t.Helper()
-	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "wss/proto", "quic", "wt", "tcp" + portable, "tls" + portable} {
+	for _, name := range transports {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			body(t, newRig(t, name, o, nil))
