@@ -82,20 +82,46 @@ func toClient(nc net.Conn, session client.Conn) {
 	}
 }
 
-func bench(t *testing.T, service *clienttest.Server, args string) (Report, error) {
+// lengthen calls run with a growing duration, until run reports that it has measured enough.
+// A busy machine can stall the senders for the whole of a short run.
+func lengthen(t *testing.T, run func(duration string) (enough bool)) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("waits for the end of a run")
+	}
+	for d := 300 * time.Millisecond; !run(d.String()); d *= 4 {
+		if d > 10*time.Second {
+			t.Fatalf("a run of %s has measured too little", d)
+		}
+	}
+}
+
+// command runs "barrage bench" and decodes its report.
+func command[R any](ctx context.Context, t *testing.T, server, args string) (report R, err error) {
 	t.Helper()
 	var out bytes.Buffer
-	arguments := append(strings.Fields(args), "--server", serve(t, service))
-	err := Run(t.Context(), arguments, &out, io.Discard)
-	var report Report
+	err = Run(ctx, append(strings.Fields(args), "--server", server), &out, io.Discard)
 	if jerr := json.Unmarshal(out.Bytes(), &report); jerr != nil && (err == nil || errors.Is(err, ledger.ErrDelivery)) {
-		t.Fatalf("report %q: %v", out.String(), jerr)
+		t.Errorf("report %q: %v", out.String(), jerr)
 	}
 	return report, err
 }
 
+// bench returns the result of a run that has measured at least 40 acknowledgements.
+func bench(t *testing.T, newService func() *clienttest.Server, args string) (report Report, err error) {
+	t.Helper()
+	lengthen(t, func(duration string) bool {
+		report, err = command[Report](t.Context(), t, serve(t, newService()), args+" --duration "+duration)
+		if err != nil && !errors.Is(err, ledger.ErrDelivery) {
+			t.Fatal(err)
+		}
+		return report.Ack.Count >= 40 && report.AckedPerSecond > 0 && (report.Mode != "storm" || report.Storm != nil)
+	})
+	return report, err
+}
+
 func TestFanoutAccountsForEveryDelivery(t *testing.T) {
-	report, err := bench(t, clienttest.New(), "fanout --rooms 3 --members 20 --rate 50 --warmup 600ms --duration 400ms")
+	report, err := bench(t, clienttest.New, "fanout --rooms 3 --members 20 --rate 100 --warmup 600ms")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +136,7 @@ func TestFanoutAccountsForEveryDelivery(t *testing.T) {
 }
 
 func TestPublishKeepsMessagesOutstanding(t *testing.T) {
-	report, err := bench(t, clienttest.New(), "publish --rooms 4 --outstanding 32 --warmup 100ms --duration 300ms")
+	report, err := bench(t, clienttest.New, "publish --rooms 4 --outstanding 32 --warmup 100ms")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +154,7 @@ func TestPublishersReadBackWhatTheySent(t *testing.T) {
 		}
 		return f
 	}
-	report, err := bench(t, service, "publish --rooms 2 --outstanding 16 --read-back --warmup 0s --duration 300ms")
+	report, err := bench(t, func() *clienttest.Server { return service }, "publish --rooms 2 --outstanding 16 --read-back --warmup 0s")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,26 +167,30 @@ func TestPublishersReadBackWhatTheySent(t *testing.T) {
 }
 
 func TestRoomsOfAConnectionShareWhatIsOutstanding(t *testing.T) {
-	r, err := newRun(mustParse(t, "publish --rooms 40 --connections 3 --outstanding 4 --members 1 --publish-only --warmup 0s --duration 300ms"), io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.close()
-	service := clienttest.New()
-	service.Command = func(string, *wire.ClientFrame) *wire.ServerFrame {
-		if n := r.ledger.Progress().Pending(); n > 4 {
-			t.Errorf("%d messages are outstanding; want at most 4", n)
+	lengthen(t, func(duration string) bool {
+		r, err := newRun(mustParse(t, "publish --rooms 40 --connections 3 --outstanding 4 --members 1 --publish-only --warmup 0s --duration "+duration), io.Discard)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}
-	r.opt.servers = mustParse(t, "idle --server "+serve(t, service)).servers
-	r.opt.publishTo = r.opt.servers
-	if err := r.publish(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if got := r.report(); got.Connections != 43 || got.Sent == 0 || got.Delivered != got.Sent || !got.AccountCloses {
-		t.Errorf("%d connections, %+v; want 43, and one delivery of each message", got.Connections, got.Account)
-	}
+		defer r.close()
+		service := clienttest.New()
+		service.Command = func(string, *wire.ClientFrame) *wire.ServerFrame {
+			if n := r.ledger.Progress().Pending(); n > 4 {
+				t.Errorf("%d messages are outstanding; want at most 4", n)
+			}
+			return nil
+		}
+		r.opt.servers = mustParse(t, "idle --server "+serve(t, service)).servers
+		r.opt.publishTo = r.opt.servers
+		if err := r.publish(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		got := r.report()
+		if got.Connections != 43 || got.Delivered != got.Sent || !got.AccountCloses {
+			t.Errorf("%d connections, %+v; want 43, and one delivery of each message", got.Connections, got.Account)
+		}
+		return got.Sent > 0
+	})
 }
 
 func TestAJSONBatchIsReadWhateverItsTextsSay(t *testing.T) {
@@ -175,7 +205,7 @@ func TestAJSONBatchIsReadWhateverItsTextsSay(t *testing.T) {
 }
 
 func TestStormResumesWithoutGap(t *testing.T) {
-	report, err := bench(t, clienttest.New(), "storm --members 30 --rate 200 --warmup 100ms --duration 600ms")
+	report, err := bench(t, clienttest.New, "storm --members 30 --rate 400 --warmup 100ms")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,7 +247,11 @@ func TestBrokenServiceFailsTheAccount(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			report, err := bench(t, delivers(6, c.fault), "fanout --members 5 --rate 100 --warmup 100ms --duration 300ms --drain 300ms")
+			args := "fanout --members 5 --rate 200 --warmup 100ms"
+			if name == "lost" {
+				args += " --drain 300ms" // the other runs end as soon as everything has arrived
+			}
+			report, err := bench(t, func() *clienttest.Server { return delivers(6, c.fault) }, args)
 			if !errors.Is(err, ledger.ErrDelivery) {
 				t.Fatalf("error %v; want %v", err, ledger.ErrDelivery)
 			}
@@ -240,7 +274,7 @@ func TestRefusalsAreAccountedFor(t *testing.T) {
 		}
 		return clienttest.Refusal(protocol.Errorf(protocol.Forbidden, "every other"))
 	}
-	report, err := bench(t, service, "publish --rooms 1 --outstanding 1 --warmup 0s --duration 200ms")
+	report, err := bench(t, func() *clienttest.Server { return service }, "publish --rooms 1 --outstanding 1 --warmup 0s")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,39 +1,50 @@
 package bench
 
 import (
-	"bytes"
-	"encoding/json"
+	"context"
 	"errors"
 	"io"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client/clienttest"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/ledger"
 	"github.com/barrage-im/barrage/protocol/client/cmd/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func soakAt(t *testing.T, server, args string) (soak.Report, error) {
+// soakDuring lets a soak send to the rooms r0, r1 and so on until script returns.
+func soakDuring(t *testing.T, service *clienttest.Server, args string, script func()) (report soak.Report, err error) {
 	t.Helper()
-	var out bytes.Buffer
-	err := Run(t.Context(), append(strings.Fields("soak "+args), "--server", server), &out, io.Discard)
-	var report soak.Report
-	if jerr := json.Unmarshal(out.Bytes(), &report); jerr != nil && (err == nil || errors.Is(err, ledger.ErrDelivery)) {
-		t.Fatalf("report %q: %v", out.String(), jerr)
-	}
+	server := serve(t, service)
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { report, err = command[soak.Report](ctx, t, server, "soak --room r --duration 10m "+args) })
+	t.Cleanup(running.Wait) // in case script fails the test
+	script()
+	stop()
+	running.Wait()
 	return report, err
+}
+
+// awaitMessages waits until the room r0 has n more messages than now.
+func awaitMessages(t *testing.T, service *clienttest.Server, n int) {
+	t.Helper()
+	want := len(service.Log("r0")) + n
+	await.True(t, "the soak sends messages", func() bool { return len(service.Log("r0")) >= want })
 }
 
 func TestSoakAccountsThroughBrokenConnections(t *testing.T) {
 	service := clienttest.New()
-	server := serve(t, service)
-	stop := time.AfterFunc(300*time.Millisecond, service.Break)
-	defer stop.Stop()
-	report, err := soakAt(t, server, "--clients 6 --rooms 2 --rate 20 --duration 900ms")
+	report, err := soakDuring(t, service, "--clients 6 --rooms 2 --rate 20", func() {
+		awaitMessages(t, service, 5)
+		service.Break()
+		awaitMessages(t, service, 15)
+	})
 	if err != nil {
 		t.Fatalf("%v: %+v", err, report)
 	}
@@ -58,7 +69,7 @@ func TestSoakFindsABrokenPromise(t *testing.T) {
 		}
 		return f
 	}
-	report, err := soakAt(t, serve(t, service), "--clients 3 --rate 20 --duration 600ms")
+	report, err := soakDuring(t, service, "--clients 3 --rate 20", func() { awaitMessages(t, service, 5) })
 	if !errors.Is(err, ledger.ErrDelivery) || len(report.Broken) == 0 {
 		t.Errorf("%v: %+v", err, report)
 	}
@@ -78,7 +89,7 @@ func TestSoakReportsRefusals(t *testing.T) {
 		}
 		return clienttest.Refusal(protocol.Errorf(protocol.Forbidden, "once"))
 	}
-	report, err := soakAt(t, serve(t, service), "--clients 2 --rate 10 --duration 700ms")
+	report, err := soakDuring(t, service, "--clients 2 --rate 10", func() { awaitMessages(t, service, 3) })
 	if !errors.Is(err, ledger.ErrDelivery) || len(report.Errors) != 1 || len(report.Broken) != 0 || report.Acknowledged != report.Sent-1 {
 		t.Errorf("%v: %+v", err, report)
 	}
@@ -99,7 +110,7 @@ func TestSoakRefusesWhatItCannotDo(t *testing.T) {
 
 func TestEachServerFlagOfSoakIsARegion(t *testing.T) {
 	service := clienttest.New()
-	report, err := soakAt(t, serve(t, service), "--clients 2 --duration 200ms --server "+serve(t, service)+","+serve(t, service))
+	report, err := command[soak.Report](t.Context(), t, serve(t, service), "soak --clients 2 --duration 200ms --server "+serve(t, service)+","+serve(t, service))
 	if err != nil || len(report.Regions) != 2 {
 		t.Errorf("%v: %+v; want two regions", err, report)
 	}
