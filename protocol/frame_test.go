@@ -168,6 +168,9 @@ func TestUnknownFieldsAreIgnored(t *testing.T) {
 }
 
 func TestDecodingTakesNoMoreThanTheFrame(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs three benchmarks")
+	}
 	for _, in := range []string{
 		`{"id":1,"x":` + strings.Repeat("[", 60_000),
 		`{"id":1,"x":[` + strings.Repeat("0,", 30_000) + `0],"ping":{}}`,

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // lost reads the counter of lost log lines.
@@ -86,6 +87,8 @@ func TestLinesWithoutAReaderAreCounted(t *testing.T) {
 	for range 3 {
 		log.Info("hello")
 	}
+	// Callers wait for their lines only for a second.
+	await.True(t, "the lines are counted", func() bool { return lost(t, o) >= 3 })
 	if got := lost(t, o); got != 3 {
 		t.Errorf("%d lines are counted as lost, want 3", got)
 	}

@@ -14,6 +14,9 @@ import (
 
 func TestKeysAreReadBack(t *testing.T) {
 	for _, algorithm := range token.Algorithms() {
+		if algorithm == token.RS256 && testing.Short() {
+			continue // making an RSA key can take seconds
+		}
 		private, public, err := token.NewKey(algorithm)
 		if err != nil {
 			t.Fatal(err)

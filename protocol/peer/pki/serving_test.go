@@ -14,9 +14,15 @@ import (
 func TestAServingCertificateIsRenewedWithoutARestart(t *testing.T) {
 	dir := t.TempDir()
 	ca := newCA(t, "test")
+	written := time.Now()
 	renew := func() {
 		t.Helper()
 		if err := issue(t, ca, Public, "x", time.Hour).Write(dir); err != nil {
+			t.Fatal(err)
+		}
+		// Two renewals within one tick of the file system's clock would look the same.
+		written = written.Add(time.Second)
+		if err := os.Chtimes(filepath.Join(dir, FileCert), written, written); err != nil {
 			t.Fatal(err)
 		}
 	}
