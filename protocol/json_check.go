@@ -80,7 +80,8 @@ func (c *jsonChecker) fail(err string) {
 	}
 }
 
-func (c *jsonChecker) spoil(flaw string) {
+// noteFlaw records a value that is valid JSON but not allowed. Parsing continues.
+func (c *jsonChecker) noteFlaw(flaw string) {
 	if c.flaw == "" {
 		c.flaw, c.flawAt = flaw, c.at
 	}
@@ -213,7 +214,7 @@ func (c *jsonChecker) escape() bool {
 	behind := c.at
 	if low, ok := c.unit(); r > 0xdbff || !ok || low < 0xdc00 || low > 0xdfff {
 		c.at = behind
-		c.spoil("an escape is half of a surrogate pair; cut texts between whole characters")
+		c.noteFlaw("an escape is half of a surrogate pair; cut texts between whole characters")
 	}
 	return true
 }
@@ -238,12 +239,12 @@ func (c *jsonChecker) number() {
 	v, err := strconv.ParseUint(string(digits), 10, 64)
 	switch next := c.peek(); {
 	case next == '.' || next == 'e' || next == 'E':
-		c.spoil("a number must have no fraction and no exponent")
+		c.noteFlaw("a number must have no fraction and no exponent")
 		c.fraction()
 	case negative && v == 0:
-		c.spoil("a number must be a plain integer")
+		c.noteFlaw("a number must be a plain integer")
 	case err != nil || v > MaxSeq:
-		c.spoil("a number must not be larger than 2^53-1")
+		c.noteFlaw("a number must not be larger than 2^53-1")
 	}
 }
 

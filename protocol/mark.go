@@ -2,9 +2,9 @@ package protocol
 
 import "encoding/binary"
 
-// A record's mark holds what is known of a message beyond its publisher's text: fields 8,
-// 9 and 11 to 13 of barrage.v1.Message. It is stored between time and body, so it can be read
-// without parsing the body. A plain record has no mark and uses no bytes for it.
+// A record's mark holds what moderation adds to a message: fields 8, 9 and 11 to 13 of
+// barrage.v1.Message. It is stored between time and body, so it can be read without parsing
+// the body. A plain record has no mark and uses no bytes for it.
 
 const (
 	retractsTag  = 8 << 3

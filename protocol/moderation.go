@@ -12,8 +12,8 @@ const (
 	Retract = "retract" // remove a message
 	Mute    = "mute"    // a user may no longer publish
 	Unmute  = "unmute"
-	Ban     = "ban"     // a user is removed and may not join again
-	Unban   = "unban"   //
+	Ban     = "ban" // a user is removed and may not join again
+	Unban   = "unban"
 	Slow    = "slow"    // minimum pause between two messages of a user
 	Approve = "approve" // publish a message that the filter held
 	Purge   = "purge"   // remove everything that a user has written so far
@@ -40,14 +40,14 @@ const KindHeld = "held"
 const (
 	feedPrefix = "mod:"
 	// feedDigest begins the digest that replaces a room's name when the name is too long
-	// for the feed's name. No room name begins with it.
+	// for the name of its moderation feed. No room name begins with it.
 	feedDigest      = "~"
 	feedDigestBytes = 24
 )
 
 // FeedRoom returns the name of a room's moderation feed: the room where its moderators
-// see the messages that the filter held or flagged. A moderation feed has no feed of its
-// own.
+// see the messages that the filter held or flagged. A moderation feed has no moderation
+// feed of its own.
 func FeedRoom(room string) string {
 	if len(feedPrefix)+len(room) <= MaxRoomName {
 		return feedPrefix + room

@@ -13,21 +13,21 @@ func TestFeedsAreRoomsOfTheirOwn(t *testing.T) {
 	for _, room := range []string{"lobby", "群聊", strings.Repeat("a", 124), strings.Repeat("a", 125), strings.Repeat("a", 128), strings.Repeat("日", 42)} {
 		feed := protocol.FeedRoom(room)
 		if _, err := protocol.CanonicalRoom(feed); err != nil {
-			t.Errorf("the feed of %s: %v", room, err)
+			t.Errorf("the moderation feed of %s: %v", room, err)
 		}
 		if other := seen[feed]; other != "" {
-			t.Errorf("%s is the feed of %s and %s", feed, room, other)
+			t.Errorf("%s is the moderation feed of %s and %s", feed, room, other)
 		}
 		seen[feed] = room
 		if !protocol.IsFeed(feed) || protocol.IsFeed(room) {
-			t.Errorf("IsFeed does not distinguish %s from its feed %s", room, feed)
+			t.Errorf("IsFeed does not distinguish %s from its moderation feed %s", room, feed)
 		}
 		if of, ok := protocol.FeedOf(feed); ok != (len(room) <= 124) || ok && of != room {
-			t.Errorf("%s is the feed of %q, %v; want %s", feed, of, ok, room)
+			t.Errorf("%s is the moderation feed of %q, %v; want %s", feed, of, ok, room)
 		}
 	}
 	if _, ok := protocol.FeedOf("lobby"); ok {
-		t.Error("FeedOf accepted lobby, which is not a feed")
+		t.Error("FeedOf accepted lobby, which is not a moderation feed")
 	}
 }
 
@@ -55,7 +55,7 @@ func TestModeratorsActions(t *testing.T) {
 		"slow":                     {protocol.Slow, "", 0, 5000, "", true},
 		"slow for two days":        {protocol.Slow, "", 0, 48 * 60 * 60 * 1000, "", false},
 		"approve":                  {protocol.Approve, "", 9, 0, "", true},
-		"a reason of 513 bytes":    {protocol.Mute, "ann", 0, 0, strings.Repeat("r", protocol.MaxReason+1), false},
+		"a reason above the limit": {protocol.Mute, "ann", 0, 0, strings.Repeat("r", protocol.MaxReason+1), false},
 		"purge":                    {protocol.Purge, "ann", 0, 0, "spam", true},
 		"purge with a message":     {protocol.Purge, "ann", 4, 0, "", true},
 		"purge nobody":             {protocol.Purge, "", 4, 0, "", false},

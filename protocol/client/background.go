@@ -52,7 +52,7 @@ func (c *Client) sendModeLocked(l *connection) {
 func (c *Client) ChangeNetwork(network string, known IdleLimits) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.network, c.known, c.crossed = valid(network), known, time.Now()
+	c.network, c.known, c.networkChanged = valid(network), known, time.Now()
 	if c.current != nil && c.next == nil && !c.dialing {
 		c.hedging, c.dialAt = false, time.Now()
 	}

@@ -104,13 +104,13 @@ type Client struct {
 	homeAt     time.Time   // when to try to return home; zero: already there, or disconnected
 	wakeAt     time.Time   // when the timer of manage fires; zero: never
 
-	network     string     // hint; see Config.Network
-	background  bool       // the application is in the background
-	known       IdleLimits // of the current network
-	crossed     time.Time  // when the network changed last
-	lost        *loss      // how the last connection ended, for the server; nil: already reported, or of no interest
-	trying      bool       // a second connection is measuring a silence
-	tryingSince time.Time  // when the first attempt after the last connection began
+	network        string     // hint; see Config.Network
+	background     bool       // the application is in the background
+	known          IdleLimits // of the current network
+	networkChanged time.Time  // when the network changed last
+	lost           *loss      // how the last connection ended, for the server; nil: already reported, or of no interest
+	trying         bool       // a second connection is measuring a silence
+	tryingSince    time.Time  // when the first attempt after the last connection began
 
 	rooms map[string]*Room
 	calls map[*call]struct{}
@@ -205,7 +205,8 @@ func (c *Client) State() State {
 	return c.state
 }
 
-// Session returns what the server reported when the client last connected.
+// Session returns what the server reported when the current connection began. It is zero
+// while the client is disconnected.
 func (c *Client) Session() Info {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -267,8 +268,8 @@ func (c *Client) failLocked(err error) {
 		cl.finish(nil, err)
 		delete(c.calls, cl)
 	}
-	for _, ln := range c.roomQueues {
-		for _, p := range ln.queue[ln.head:] {
+	for _, rq := range c.roomQueues {
+		for _, p := range rq.queue[rq.head:] {
 			c.finishLocked(p, Ack{}, p.giveUp(err))
 		}
 	}

@@ -53,11 +53,12 @@ func (c *Client) token(ctx context.Context) (string, error) {
 	return token, nil
 }
 
+// introduce sends the connect command and reads frames until it is answered.
 func (c *Client) introduce(l *connection, token, resume string, trial time.Duration) error {
 	c.mu.Lock()
 	network, idle := c.network, c.helloLocked(time.Now())
 	c.mu.Unlock()
-	if l.said = idle.GetBackground(); trial > 0 {
+	if l.saidBackground = idle.GetBackground(); trial > 0 {
 		idle = &wire.HeartbeatHello{TrialMs: toMS(trial)}
 	}
 	hello := l.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{

@@ -15,12 +15,12 @@ const (
 	// outBytes is how much may wait to be written, in bytes. Above that, publishes wait
 	// in their room queues.
 	outBytes = 256 << 10
-	// askAfter is how long a server that owes an answer may be silent before the client
+	// pingAfter is how long a server that owes an answer may be silent before the client
 	// sends a ping. Acknowledgements normally take milliseconds.
-	askAfter = 2 * time.Second
-	// besideAfter is how long the ping may remain unanswered before the client also tries
+	pingAfter = 2 * time.Second
+	// hedgeAfter is how long the ping may remain unanswered before the client also tries
 	// another edge. It then uses the connection that works first.
-	besideAfter = time.Second
+	hedgeAfter = time.Second
 	// answerWithin is how long the ping may remain unanswered before the connection is
 	// given up. A phone's radio may need seconds to wake up.
 	answerWithin = 4 * time.Second
@@ -41,8 +41,8 @@ type connection struct {
 	ack protocol.Published // owned by the reader
 
 	// The heartbeat part of the connect command and its answer, until beginPaceLocked.
-	policy *wire.HeartbeatPolicy
-	said   bool // the connect command said that the application is in the background
+	policy         *wire.HeartbeatPolicy
+	saidBackground bool // the connect command said that the application is in the background
 
 	err      error    // why it ended; nil while it is open
 	others   []string // other endpoints from the server's answer
@@ -52,7 +52,7 @@ type connection struct {
 	out      []byte // encoded frames to be written
 	heard    time.Time
 	owed     time.Time     // since when the client has been waiting for answers
-	lookAt   time.Time     // when to check for overdue answers; zero: none were expected at the last check
+	checkAt  time.Time     // when to check for overdue answers; zero: none were expected at the last check
 	asked    time.Time     // when the last ping was sent
 	epoch    string        // of the last acknowledgement
 	survive  string        // likewise
@@ -90,7 +90,7 @@ func (c *Client) read(l *connection) {
 			return
 		}
 		if c.queue.full() {
-			c.queue.waitRoom()
+			c.queue.waitForSpace()
 			c.mu.Lock()
 			l.heard = time.Now() // the client was not reading, so the server does not count as silent
 			c.mu.Unlock()
@@ -160,19 +160,19 @@ func (c *Client) sendLocked(l *connection, f *wire.ClientFrame, a answer) {
 func (c *Client) expectLocked(l *connection, id uint64, a answer, now time.Time) {
 	if len(l.answers) == 0 {
 		l.owed = now
-		if l.lookAt.IsZero() {
-			l.lookAt = now.Add(askAfter)
+		if l.checkAt.IsZero() {
+			l.checkAt = now.Add(pingAfter)
 			c.wake()
 		}
 	}
 	l.answers[id] = a
 }
 
-// askLocked sends a ping if the server owes an answer and has been silent for a while.
+// checkAnswersLocked sends a ping if the server owes an answer and has been silent for a while.
 // Without it a dead server would be noticed only when its heartbeat is overdue, after
 // most of a minute.
-func (c *Client) askLocked(l *connection, now time.Time) {
-	l.lookAt = time.Time{}
+func (c *Client) checkAnswersLocked(l *connection, now time.Time) {
+	l.checkAt = time.Time{}
 	if len(l.answers) == 0 {
 		return
 	}
@@ -180,16 +180,16 @@ func (c *Client) askLocked(l *connection, now time.Time) {
 	if l.owed.After(quiet) {
 		quiet = l.owed
 	}
-	l.lookAt = quiet.Add(askAfter)
-	if l.lookAt.After(now) {
+	l.checkAt = quiet.Add(pingAfter)
+	if l.checkAt.After(now) {
 		return
 	}
 	if l.unresponsive() {
-		l.lookAt = now.Add(askAfter)
+		l.checkAt = now.Add(pingAfter)
 		c.hedgeLocked(l, now)
 		return
 	}
-	l.asked, l.lookAt = now, now.Add(besideAfter)
+	l.asked, l.checkAt = now, now.Add(hedgeAfter)
 	c.sendLocked(l, pingFrame(), answer{})
 }
 
@@ -237,7 +237,7 @@ var errSilent = errors.New("the server was silent for longer than its heartbeat 
 // silentAt returns when to give up the connection if nothing is received until then. It
 // returns zero if no ping was sent and the server announced no heartbeat.
 func (l *connection) silentAt() time.Time {
-	if l.waits() {
+	if l.pingedAfterMiss() {
 		return l.asked.Add(l.info.HeartbeatTimeout)
 	}
 	if l.unresponsive() {

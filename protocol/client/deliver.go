@@ -6,9 +6,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// passLocked moves the position to the end of a gap. It returns the part of the gap that
+// skipGapLocked moves the position to the end of a gap. It returns the part of the gap that
 // the application has not been notified of, and whether there is one.
-func (r *Room) passLocked(g *wire.Gap) (Gap, bool) {
+func (r *Room) skipGapLocked(g *wire.Gap) (Gap, bool) {
 	gap := Gap{First: max(g.GetFirst(), r.pos.Seq+1), Last: g.GetLast(), Reason: g.GetReason(), Epoch: r.pos.Epoch}
 	if gap.Count() == 0 {
 		return Gap{}, false
@@ -18,9 +18,9 @@ func (r *Room) passLocked(g *wire.Gap) (Gap, bool) {
 	return gap, true
 }
 
-// feedsLocked returns the room that a push on l is for. It returns nil if the room
+// pushedRoomLocked returns the room that a push on l is for. It returns nil if the room
 // receives its messages from another connection.
-func (c *Client) feedsLocked(l *connection, name string) *Room {
+func (c *Client) pushedRoomLocked(l *connection, name string) *Room {
 	if r := c.rooms[name]; r != nil && r.owner == l {
 		return r
 	}
@@ -28,7 +28,7 @@ func (c *Client) feedsLocked(l *connection, name string) *Room {
 }
 
 func (c *Client) batchLocked(l *connection, b *wire.Batch, size int) error {
-	r := c.feedsLocked(l, b.GetRoom())
+	r := c.pushedRoomLocked(l, b.GetRoom())
 	if r == nil || len(b.GetMessages()) == 0 {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (r *Room) deliverLocked(ms []*wire.Message, explained uint64, size int) err
 }
 
 func (c *Client) gapLocked(l *connection, g *wire.Gap) error {
-	r := c.feedsLocked(l, g.GetRoom())
+	r := c.pushedRoomLocked(l, g.GetRoom())
 	if r == nil {
 		return nil
 	}
@@ -86,14 +86,14 @@ func (c *Client) gapLocked(l *connection, g *wire.Gap) error {
 		r.changeEpochLocked(e, g.GetLast())
 		return nil
 	}
-	if gap, news := r.passLocked(g); news {
+	if gap, news := r.skipGapLocked(g); news {
 		r.gapEventLocked(gap)
 	}
 	return nil
 }
 
 func (c *Client) presenceLocked(l *connection, m *wire.Presence) {
-	r := c.feedsLocked(l, m.GetRoom())
+	r := c.pushedRoomLocked(l, m.GetRoom())
 	if r == nil {
 		return
 	}
@@ -106,7 +106,7 @@ func (c *Client) presenceLocked(l *connection, m *wire.Presence) {
 }
 
 func (c *Client) roomStateLocked(l *connection, m *wire.RoomState) {
-	if r := c.feedsLocked(l, m.GetRoom()); r != nil {
+	if r := c.pushedRoomLocked(l, m.GetRoom()); r != nil {
 		if m.GetRole() != "" {
 			r.role = m.GetRole()
 		}
@@ -133,7 +133,7 @@ func (r *Room) gapEventLocked(g Gap) {
 		if r.events.OnGap != nil {
 			r.events.OnGap(g)
 		}
-		r.setShown(Position{Epoch: g.Epoch, Seq: g.Last})
+		r.setDelivered(Position{Epoch: g.Epoch, Seq: g.Last})
 	}, 0)
 }
 
@@ -146,11 +146,11 @@ func (r *Room) messagesEventLocked(ms []*wire.Message, size int) {
 		if r.events.OnMessages != nil {
 			r.events.OnMessages(toMessages(at.Epoch, ms))
 		}
-		r.setShown(at)
+		r.setDelivered(at)
 	}, size)
 }
 
-func (r *Room) setShown(p Position) {
+func (r *Room) setDelivered(p Position) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.delivered = p

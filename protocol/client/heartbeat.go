@@ -38,7 +38,7 @@ type loss struct {
 
 // applyPolicyLocked applies the server's heartbeat policy.
 func (c *Client) applyPolicyLocked(l *connection, p *wire.HeartbeatPolicy) {
-	c.followLocked(l, p)
+	c.applyTermsLocked(l, p)
 	if p.GetWatchdogMs() == 0 {
 		return
 	}
@@ -56,7 +56,9 @@ type terms interface {
 	GetTrialMs() uint32
 }
 
-func (c *Client) followLocked(l *connection, t terms) {
+// applyTermsLocked takes over the interval, watchdog and idle limits that the server sent,
+// and starts a trial if it asks for one.
+func (c *Client) applyTermsLocked(l *connection, t terms) {
 	if t.GetIntervalMs() > 0 {
 		l.beat = milliseconds(t.GetIntervalMs())
 	}
@@ -65,7 +67,7 @@ func (c *Client) followLocked(l *connection, t terms) {
 		m := t.GetMemory()
 		c.known = IdleLimits{Proven: milliseconds(m.GetProvenMs()), Dead: milliseconds(m.GetDeadMs()), State: m.GetState()}
 	}
-	c.tryLocked(l, milliseconds(t.GetTrialMs()))
+	c.startTrialLocked(l, milliseconds(t.GetTrialMs()))
 	c.wake() // manage's timer may have to fire earlier now
 }
 
@@ -92,13 +94,13 @@ func (l *connection) missedAt() time.Time {
 	return l.quietSince().Add(l.pace.watchdog)
 }
 
-// waits reports whether the ping after a missed heartbeat has not been answered yet.
-func (l *connection) waits() bool {
+// pingedAfterMiss reports whether the ping after a missed heartbeat has not been answered yet.
+func (l *connection) pingedAfterMiss() bool {
 	return l.unresponsive() && l.pace.missed.Equal(l.asked)
 }
 
-// watchLocked sends a ping because a heartbeat is missing.
-func (c *Client) watchLocked(l *connection, now time.Time) {
+// missedBeatLocked sends a ping because a heartbeat is missing.
+func (c *Client) missedBeatLocked(l *connection, now time.Time) {
 	if c.queue.full() {
 		l.heard = now // the client itself is not reading
 		return
@@ -114,7 +116,7 @@ func (c *Client) beatLocked(l *connection, b *wire.Heartbeat, quiet time.Duratio
 	if ack.Seq != 0 {
 		ack.LateMs = toMS(quiet - l.beat)
 	}
-	c.followLocked(l, b)
+	c.applyTermsLocked(l, b)
 	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: ack}}, answer{})
 }
 
@@ -127,9 +129,9 @@ func (c *Client) recordLossLocked(l *connection, err error) {
 	quiet := time.Since(l.quietSince())
 	end := &loss{server: l.pace.server, interval: l.beat, heard: l.heard}
 	switch {
-	case l.waits() && errors.Is(err, errSilent):
+	case l.pingedAfterMiss() && errors.Is(err, errSilent):
 		end.how = lossSilent
-	case l.waits():
+	case l.pingedAfterMiss():
 		end.how = lossReset
 	case quiet >= l.beat/2: // shorter silences are known to work: the server at most doubles the interval
 		end.how, end.interval = lossClosed, min(quiet, l.beat)
@@ -154,12 +156,12 @@ func (c *Client) helloLocked(now time.Time) *wire.HeartbeatHello {
 		hello.Memory = &wire.HeartbeatMemory{ProvenMs: toMS(c.known.Proven), DeadMs: toMS(c.known.Dead), State: c.known.State}
 	}
 	lost := c.lost
-	if l := c.current; lost == nil && l != nil && l.waits() {
+	if l := c.current; lost == nil && l != nil && l.pingedAfterMiss() {
 		lost = &loss{how: lossSilent, interval: l.beat, server: l.pace.server, heard: l.heard}
 	}
 	if lost != nil {
 		hello.Lost = &wire.HeartbeatLoss{
-			How: lost.how, IntervalMs: toMS(lost.interval), AwayMs: toMS(now.Sub(c.tryingSince)), Moved: c.crossed.After(lost.heard), Server: lost.server,
+			How: lost.how, IntervalMs: toMS(lost.interval), AwayMs: toMS(now.Sub(c.tryingSince)), Moved: c.networkChanged.After(lost.heard), Server: lost.server,
 		}
 	}
 	return hello
@@ -175,7 +177,7 @@ func (c *Client) beginPaceLocked(l *connection) {
 	if p, ok := l.conn.(transport.Path); ok {
 		p.LetIdle()
 	}
-	if l.said != c.background { // it has changed since the connect command
+	if l.saidBackground != c.background { // it has changed since the connect command
 		c.sendModeLocked(l)
 	}
 }

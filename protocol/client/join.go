@@ -137,7 +137,7 @@ func (r *Room) beginLocked(m *wire.Joined, since bool) (gap Gap, lost bool) {
 		gap = Gap{First: was.Seq + 1, Last: r.pos.Seq, Reason: "trimmed", Epoch: was.Epoch}
 		return gap, gap.Count() > 0
 	case m.GetGap() != nil:
-		return r.passLocked(m.GetGap())
+		return r.skipGapLocked(m.GetGap())
 	}
 	return Gap{}, false
 }

@@ -62,10 +62,10 @@ func (c *Client) tickLocked(now time.Time) {
 	}
 	for _, l := range c.connectionsLocked() {
 		if due(l.missedAt(), now) {
-			c.watchLocked(l, now)
+			c.missedBeatLocked(l, now)
 		}
-		if due(l.lookAt, now) {
-			c.askLocked(l, now)
+		if due(l.checkAt, now) {
+			c.checkAnswersLocked(l, now)
 		}
 	}
 	c.promoteLocked(now)
@@ -86,7 +86,7 @@ func (c *Client) tickLocked(now time.Time) {
 		c.hedging, c.dialAt = false, time.Time{} // current answers again, so no other edge is needed
 	}
 	if due(c.homeAt, now) {
-		c.homeAt = c.awayLocked(now)
+		c.homeAt = c.returnTimeLocked(now)
 		if c.next == nil && !c.dialing && c.dialAt.IsZero() {
 			c.hedging = true
 			c.dialLocked(c.cfg.Endpoints[0], false)
@@ -108,7 +108,7 @@ func (c *Client) alarmLocked() time.Time {
 	for _, l := range c.connectionsLocked() {
 		consider(l.silentAt())
 		consider(l.missedAt())
-		consider(l.lookAt)
+		consider(l.checkAt)
 	}
 	if c.next != nil {
 		consider(c.takeOverAt)
@@ -119,8 +119,8 @@ func (c *Client) alarmLocked() time.Time {
 	consider(c.renewAt)
 	consider(c.homeAt)
 	consider(c.deadlines.first())
-	for _, ln := range c.paused {
-		consider(ln.hold)
+	for _, rq := range c.paused {
+		consider(rq.hold)
 	}
 	for _, r := range c.rooms {
 		consider(r.retryAt)
@@ -151,7 +151,7 @@ func (c *Client) dialLocked(endpoint string, round bool) {
 			c.adoptLocked(l)
 		case c.err == nil:
 			c.log.Debug("connection attempt failed", "endpoint", endpoint, "err", err)
-			c.againLocked(endpoint, err, !round)
+			c.redialLocked(endpoint, err, !round)
 		}
 	})
 }
@@ -183,7 +183,7 @@ func (c *Client) takeOverLocked(l *connection, moved bool) {
 	}
 	c.homeAt = time.Time{}
 	if l.info.Region != c.home {
-		c.homeAt = c.awayLocked(time.Now())
+		c.homeAt = c.returnTimeLocked(time.Now())
 	}
 	if !c.everReady {
 		c.everReady = true
@@ -196,12 +196,12 @@ func (c *Client) takeOverLocked(l *connection, moved bool) {
 	}
 	c.restartQueuesLocked()
 	c.pumpLocked()
-	c.tryLocked(l, milliseconds(l.policy.GetTrialMs()))
+	c.startTrialLocked(l, milliseconds(l.policy.GetTrialMs()))
 }
 
-// awayLocked returns when a client in another region tries to return home. The time is
+// returnTimeLocked returns when a client in another region tries to return home. The time is
 // random, so that not all clients return at once.
-func (c *Client) awayLocked(now time.Time) time.Time {
+func (c *Client) returnTimeLocked(now time.Time) time.Time {
 	return now.Add(within(awayMin, awayMax, c.cfg.Rand))
 }
 
@@ -235,6 +235,7 @@ func (c *Client) hedgeLocked(l *connection, now time.Time) {
 	c.log.Debug("no answer; trying another edge", "endpoint", l.endpoint)
 }
 
+// hinted returns a random wait within the bounds of the server's hint.
 func (c *Client) hinted(hint *wire.Reconnect) time.Duration {
 	low := time.Duration(hint.GetWaitMinMs()) * time.Millisecond
 	return within(low, time.Duration(hint.GetWaitMaxMs())*time.Millisecond, c.cfg.Rand)
@@ -295,7 +296,7 @@ func (c *Client) lostLocked(l *connection) {
 			// now.
 			r.forgetLocked(l)
 		}
-		c.againLocked(l.endpoint, l.err, false)
+		c.redialLocked(l.endpoint, l.err, false)
 		if c.err == nil {
 			c.pumpLocked()
 		}
@@ -316,14 +317,14 @@ func (c *Client) lostLocked(l *connection) {
 			return
 		}
 		c.log.Debug("connection lost", "endpoint", l.endpoint, "err", l.err)
-		c.againLocked(l.endpoint, l.err, false)
+		c.redialLocked(l.endpoint, l.err, false)
 	}
 }
 
-// againLocked decides what to do after a connection or an attempt has ended: when and
+// redialLocked decides what to do after a connection or an attempt has ended: when and
 // where to dial next, or to give up. atOnce means that some endpoints were not tried in
 // this round.
-func (c *Client) againLocked(endpoint string, err error, atOnce bool) {
+func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 	wait := time.Duration(-1)
 	if closed, ok := errors.AsType[*closedError](err); ok {
 		switch code := closed.Err.Code; {

@@ -125,7 +125,7 @@ func (r *Room) Approve(ctx context.Context, seq uint64) (uint64, error) {
 // sanctionLocked notifies the application of a sanction. After a ban it also removes the
 // room.
 func (c *Client) sanctionLocked(l *connection, m *wire.Sanction) {
-	r := c.feedsLocked(l, m.GetRoom())
+	r := c.pushedRoomLocked(l, m.GetRoom())
 	if r == nil {
 		return
 	}

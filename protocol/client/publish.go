@@ -119,19 +119,19 @@ func (c *Client) enqueue(room string, m Message, callback func(Ack, error)) (*pu
 		}
 		return nil, c.space, nil
 	}
-	ln := c.roomQueues[room]
-	if ln == nil {
-		ln = &roomQueue{room: room}
-		c.roomQueues[room] = ln
+	rq := c.roomQueues[room]
+	if rq == nil {
+		rq = &roomQueue{room: room}
+		c.roomQueues[room] = rq
 	}
-	p.queue = ln
-	ln.queue = append(ln.queue, p)
+	p.queue = rq
+	rq.queue = append(rq.queue, p)
 	c.pending++
 	c.deadlines.add(p, c.pending)
 	if c.wakeAt.IsZero() || p.deadline.Before(c.wakeAt) {
 		c.wake()
 	}
-	c.listLocked(ln)
+	c.listLocked(rq)
 	c.pumpLocked()
 	return p, nil, nil
 }
@@ -161,7 +161,7 @@ func (c *Client) publishedLocked(f *wire.ServerFrame, a answer) {
 			Duplicate: m.GetDuplicate(), Key: a.publish.msg.Key, Verdict: m.GetVerdict(), Text: m.GetText(),
 		})
 	case *wire.ServerFrame_Error:
-		c.deniedLocked(f.GetId(), a, protocol.FromWire(body.Error))
+		c.publishErrorLocked(f.GetId(), a, protocol.FromWire(body.Error))
 	default: // an answer of a later version: the publish stays pending until it expires
 		a.closeLocked()
 		c.settleLocked(a.publish.queue)
@@ -169,16 +169,16 @@ func (c *Client) publishedLocked(f *wire.ServerFrame, a answer) {
 }
 
 func (c *Client) acceptedLocked(a answer, ack Ack) {
-	p, ln := a.publish, a.publish.queue
+	p, rq := a.publish, a.publish.queue
 	a.closeLocked()
-	ln.refusals = 0
-	ln.widen()
+	rq.refusals = 0
+	rq.widen()
 	c.finishLocked(p, ack, nil)
-	c.settleLocked(ln)
+	c.settleLocked(rq)
 }
 
-func (c *Client) deniedLocked(id uint64, a answer, e *protocol.Error) {
-	p, ln := a.publish, a.publish.queue
+func (c *Client) publishErrorLocked(id uint64, a answer, e *protocol.Error) {
+	p, rq := a.publish, a.publish.queue
 	a.closeLocked()
 	switch {
 	case !e.Code.Temporary():
@@ -191,9 +191,9 @@ func (c *Client) deniedLocked(id uint64, a answer, e *protocol.Error) {
 			c.limited++
 		}
 		p.refusal = e
-		c.refusedLocked(ln, a.order, e)
+		c.refusedLocked(rq, a.order, e)
 	}
-	c.settleLocked(ln)
+	c.settleLocked(rq)
 }
 
 // closeLocked counts an attempt as answered.
@@ -203,9 +203,9 @@ func (a answer) closeLocked() {
 }
 
 // settleLocked lets a room queue continue after an answer.
-func (c *Client) settleLocked(ln *roomQueue) {
-	ln.trim()
-	c.listLocked(ln)
+func (c *Client) settleLocked(rq *roomQueue) {
+	rq.trim()
+	c.listLocked(rq)
 	if c.next != nil {
 		c.promoteLocked(time.Now())
 	}

@@ -41,8 +41,8 @@ func (q *eventQueue) push(e event) {
 	}
 }
 
-// waitRoom blocks while more than queueBytes wait for the callbacks.
-func (q *eventQueue) waitRoom() {
+// waitForSpace blocks while more than queueBytes wait for the callbacks.
+func (q *eventQueue) waitForSpace() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for q.cost > queueBytes && !q.closed {

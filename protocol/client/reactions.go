@@ -78,7 +78,7 @@ type reactionTotals struct {
 }
 
 func (c *Client) reactionsLocked(l *connection, m *wire.Reactions, size int) {
-	r := c.feedsLocked(l, m.GetRoom())
+	r := c.pushedRoomLocked(l, m.GetRoom())
 	if r == nil || r.events.OnReactions == nil {
 		return
 	}

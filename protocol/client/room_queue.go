@@ -28,10 +28,10 @@ type roomQueue struct {
 	listed     bool      // in Client.sendable
 }
 
-func (c *Client) listLocked(ln *roomQueue) {
-	if !ln.listed && ln.sent < len(ln.queue) && ln.hold.IsZero() && !ln.full() {
-		ln.listed = true
-		c.sendable = append(c.sendable, ln)
+func (c *Client) listLocked(rq *roomQueue) {
+	if !rq.listed && rq.sent < len(rq.queue) && rq.hold.IsZero() && !rq.full() {
+		rq.listed = true
+		c.sendable = append(c.sendable, rq)
 	}
 }
 
@@ -44,23 +44,23 @@ func (c *Client) pumpLocked() {
 	}
 	now := time.Now()
 	for len(c.sendable) > 0 && l.inFlight < l.info.Limits.Outstanding && len(l.out) < outBytes {
-		ln := c.sendable[0]
+		rq := c.sendable[0]
 		c.sendable = c.sendable[1:]
-		ln.listed = false
-		if !ln.hold.IsZero() {
+		rq.listed = false
+		if !rq.hold.IsZero() {
 			continue
 		}
 		for range queueTurn {
-			if ln.sent == len(ln.queue) || l.inFlight >= l.info.Limits.Outstanding || ln.full() {
+			if rq.sent == len(rq.queue) || l.inFlight >= l.info.Limits.Outstanding || rq.full() {
 				break
 			}
-			p := ln.queue[ln.sent]
-			ln.sent++
+			p := rq.queue[rq.sent]
+			rq.sent++
 			if !p.done {
 				c.sendPublishLocked(l, p, now)
 			}
 		}
-		c.listLocked(ln)
+		c.listLocked(rq)
 	}
 	if len(l.out) > 0 {
 		l.flush()
@@ -68,9 +68,9 @@ func (c *Client) pumpLocked() {
 }
 
 func (c *Client) sendPublishLocked(l *connection, p *publish, now time.Time) {
-	ln := p.queue
+	rq := p.queue
 	left := max(p.deadline.Sub(now).Milliseconds(), 1)
-	out := l.codec.appendPublish(l.out, l.lastID+1, ln.room, &p.msg, ln.order+1, uint32(left))
+	out := l.codec.appendPublish(l.out, l.lastID+1, rq.room, &p.msg, rq.order+1, uint32(left))
 	if size := len(out) - len(l.out); size > l.frameBytes() {
 		// JSON may encode one byte as six. A server would close the connection for a
 		// frame above its limit.
@@ -79,42 +79,42 @@ func (c *Client) sendPublishLocked(l *connection, p *publish, now time.Time) {
 	}
 	l.out = out
 	l.lastID++
-	ln.order++
-	p.id, p.order = l.lastID, ln.order
+	rq.order++
+	p.id, p.order = l.lastID, rq.order
 	p.open++
-	ln.open++
+	rq.open++
 	l.inFlight++
 	c.expectLocked(l, p.id, answer{publish: p, order: p.order}, now)
 }
 
 // refusedLocked handles a temporary refusal of the publish with this order. The server
 // also refuses all later ones, so they become unsent and are numbered again from order.
-func (c *Client) refusedLocked(ln *roomQueue, order uint64, e *protocol.Error) {
-	first := ln.sent
-	for first > ln.head && (ln.queue[first-1].order >= order || ln.queue[first-1].order == 0) {
+func (c *Client) refusedLocked(rq *roomQueue, order uint64, e *protocol.Error) {
+	first := rq.sent
+	for first > rq.head && (rq.queue[first-1].order >= order || rq.queue[first-1].order == 0) {
 		first--
-		ln.queue[first].order = 0
+		rq.queue[first].order = 0
 	}
-	ln.sent, ln.order = first, order-1
-	ln.narrow()
+	rq.sent, rq.order = first, order-1
+	rq.narrow()
 
-	if ln.hold.IsZero() {
-		c.paused = append(c.paused, ln)
+	if rq.hold.IsZero() {
+		c.paused = append(c.paused, rq)
 	}
-	ln.hold = time.Now().Add(c.retryWait(e, ln.refusals))
-	ln.refusals++
+	rq.hold = time.Now().Add(c.retryWait(e, rq.refusals))
+	rq.refusals++
 	c.wake()
 }
 
 func (c *Client) resumeLocked(now time.Time) {
 	kept := c.paused[:0]
-	for _, ln := range c.paused {
-		if ln.hold.After(now) {
-			kept = append(kept, ln)
+	for _, rq := range c.paused {
+		if rq.hold.After(now) {
+			kept = append(kept, rq)
 			continue
 		}
-		ln.hold = time.Time{}
-		c.listLocked(ln)
+		rq.hold = time.Time{}
+		c.listLocked(rq)
 	}
 	clear(c.paused[len(kept):])
 	c.paused = kept
@@ -130,69 +130,71 @@ func (c *Client) unsendLocked(l *connection) {
 		}
 	}
 	l.inFlight = 0
-	for name, ln := range c.roomQueues {
-		for _, p := range ln.queue[ln.head:ln.sent] {
+	for name, rq := range c.roomQueues {
+		for _, p := range rq.queue[rq.head:rq.sent] {
 			p.order = 0
 		}
-		ln.sent, ln.order, ln.open = ln.head, 0, 0
-		ln.trim()
-		if len(ln.queue) == 0 && ln.hold.IsZero() {
+		rq.sent, rq.order, rq.open = rq.head, 0, 0
+		rq.trim()
+		if len(rq.queue) == 0 && rq.hold.IsZero() {
 			delete(c.roomQueues, name)
 		}
 	}
 }
 
+// full reports whether the queue's window allows no further publish.
+//
 // After a temporary refusal the server refuses all later publishes too. A queue that is
 // slowed down by a rate limit would therefore send all its publishes again and again. So
 // it restarts with one publish at a time, and the window grows with every
 // acknowledgement: fast up to half of its size at the refusal, then by one per round, as
 // in TCP.
 
-func (ln *roomQueue) full() bool { return ln.window > 0 && ln.open >= ln.window }
+func (rq *roomQueue) full() bool { return rq.window > 0 && rq.open >= rq.window }
 
-func (ln *roomQueue) narrow() {
-	reached := ln.window
+func (rq *roomQueue) narrow() {
+	reached := rq.window
 	if reached == 0 {
-		reached = max(ln.open, 1)
+		reached = max(rq.open, 1)
 	}
-	ln.window, ln.threshold, ln.grown = 1, max(reached/2, 1), 0
+	rq.window, rq.threshold, rq.grown = 1, max(reached/2, 1), 0
 }
 
-func (ln *roomQueue) widen() {
-	if ln.window == 0 {
+func (rq *roomQueue) widen() {
+	if rq.window == 0 {
 		return
 	}
-	if ln.grown++; ln.window < ln.threshold || ln.grown >= ln.window {
-		ln.window++
-		ln.grown = 0
+	if rq.grown++; rq.window < rq.threshold || rq.grown >= rq.window {
+		rq.window++
+		rq.grown = 0
 	}
-	if ln.window > protocol.MaxOutstanding {
-		ln.window = 0
+	if rq.window > protocol.MaxOutstanding {
+		rq.window = 0
 	}
 }
 
 // restartQueuesLocked lists the room queues with unsent publishes after a change of
 // connections.
 func (c *Client) restartQueuesLocked() {
-	for _, ln := range c.roomQueues {
-		c.listLocked(ln)
+	for _, rq := range c.roomQueues {
+		c.listLocked(rq)
 	}
 }
 
 // trim removes publishes from the head of the queue if they are finished and await no
 // answer.
-func (ln *roomQueue) trim() {
-	for ln.head < len(ln.queue) && ln.queue[ln.head].done && ln.queue[ln.head].open == 0 {
-		ln.queue[ln.head] = nil
-		ln.head++
+func (rq *roomQueue) trim() {
+	for rq.head < len(rq.queue) && rq.queue[rq.head].done && rq.queue[rq.head].open == 0 {
+		rq.queue[rq.head] = nil
+		rq.head++
 	}
-	ln.sent = max(ln.sent, ln.head)
+	rq.sent = max(rq.sent, rq.head)
 	switch {
-	case ln.head == len(ln.queue):
-		ln.queue, ln.head, ln.sent = ln.queue[:0], 0, 0
-	case ln.head > 64 && ln.head > len(ln.queue)/2:
-		n := copy(ln.queue, ln.queue[ln.head:])
-		clear(ln.queue[n:])
-		ln.queue, ln.sent, ln.head = ln.queue[:n], ln.sent-ln.head, 0
+	case rq.head == len(rq.queue):
+		rq.queue, rq.head, rq.sent = rq.queue[:0], 0, 0
+	case rq.head > 64 && rq.head > len(rq.queue)/2:
+		n := copy(rq.queue, rq.queue[rq.head:])
+		clear(rq.queue[n:])
+		rq.queue, rq.sent, rq.head = rq.queue[:n], rq.sent-rq.head, 0
 	}
 }

@@ -18,15 +18,15 @@ const (
 	trialLeast = 95
 )
 
-// tryLocked tests whether connections survive a silence in this network. It uses a
+// startTrialLocked tests whether connections survive a silence in this network. It uses a
 // separate connection, so that the one that carries messages is not at risk.
-func (c *Client) tryLocked(l *connection, silence time.Duration) {
+func (c *Client) startTrialLocked(l *connection, silence time.Duration) {
 	if silence <= 0 || c.trying || l != c.current || c.cfg.SingleConnection {
 		return
 	}
 	c.trying = true
 	c.wg.Go(func() {
-		outlived, known := c.outlives(l.endpoint, silence)
+		outlived, known := c.testSilence(l.endpoint, silence)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.trying = false
@@ -38,9 +38,9 @@ func (c *Client) tryLocked(l *connection, silence time.Duration) {
 	})
 }
 
-// outlives connects, sends nothing, and waits for the heartbeat at the end of the
+// testSilence connects, sends nothing, and waits for the heartbeat at the end of the
 // silence. known is false if the test could not be completed.
-func (c *Client) outlives(endpoint string, silence time.Duration) (outlived, known bool) {
+func (c *Client) testSilence(endpoint string, silence time.Duration) (outlived, known bool) {
 	l, err := c.connect(c.ctx, endpoint, "", silence)
 	if err != nil {
 		c.log.Debug("could not test a silence", "endpoint", endpoint, "err", err)

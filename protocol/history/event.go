@@ -1,7 +1,7 @@
 // Package history records what the clients of a run saw, and checks Barrage's promises
 // against it: messages have one order (C1), arrive exactly once without a silent gap
 // (C2), and are not lost once acknowledged (C4); everybody agrees on who is in a room
-// (C3). The numbers are those of the project's fault matrix.
+// (C3). The constants of Promise describe each of them.
 //
 // It keeps every event, so that it can compare clients with each other and with the log,
 // and show the evidence; the ledger of "barrage bench" only counts, for loads that are too

@@ -27,7 +27,7 @@ const (
 	idleTimeout   = 2 * time.Minute
 	closeTimeout  = 2 * time.Second  // time for a running scrape to finish
 	maxScrapes    = 4                // concurrent; further ones are refused with 503
-	startLasts    = 15 * time.Second // how long after it first becomes ready a process has finished starting up
+	startupTime   = 15 * time.Second // how long after it first becomes ready a process has finished starting up
 )
 
 // Config of the ops listener.
@@ -63,7 +63,7 @@ type Ops struct {
 
 	mu        sync.Mutex       // guards the fields below
 	started   sync.Once        // the process was ready once
-	forget    *time.Timer      // nil before that
+	release   *time.Timer      // calls releasePages after startupTime; nil until the process was ready
 	reasons   map[string]error // why parts are not ready, by part
 	elsewhere error            // why clients should use other endpoints, although the process is ready
 }
@@ -140,7 +140,7 @@ func (o *Ops) SetReady(part string, reason error) {
 	if reason == nil {
 		delete(o.reasons, part)
 		if len(o.reasons) == 0 {
-			o.started.Do(func() { o.forget = time.AfterFunc(startLasts, forgetPages) })
+			o.started.Do(func() { o.release = time.AfterFunc(startupTime, releasePages) })
 		}
 		return
 	}
@@ -160,8 +160,8 @@ func (o *Ops) SetElsewhere(reason error) {
 // Close stops the listener and waits for it.
 func (o *Ops) Close() error {
 	o.mu.Lock()
-	if o.forget != nil {
-		o.forget.Stop()
+	if o.release != nil {
+		o.release.Stop()
 	}
 	o.mu.Unlock()
 	if o.server == nil {
@@ -224,5 +224,5 @@ func (o *Ops) serveReady(w http.ResponseWriter, r *http.Request, clients bool) {
 	if !answer.Ready || clients && answer.Elsewhere != "" {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	_ = json.NewEncoder(w).Encode(answer) // the client has disconnected
+	_ = json.NewEncoder(w).Encode(answer) // fails only if the client has disconnected
 }

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// forgetPages removes the pages of the program's file from this process's memory. All
+// releasePages removes the pages of the program's file from this process's memory. All
 // subcommands are one program, and its start touches most of it; a process then needs a
 // small part, which the kernel maps again when it is used. The file stays in the page
 // cache, but the kernel may evict its unused pages first.
-func forgetPages() {
+func releasePages() {
 	programPages(func(begin, size uintptr) {
 		for _, advice := range []uintptr{unix.MADV_COLD, unix.MADV_DONTNEED} { // older kernels refuse MADV_COLD
 			_, _, _ = unix.Syscall(unix.SYS_MADVISE, begin, size, advice)

@@ -34,7 +34,7 @@ func TestPagesThatOnlyTheStartNeededAreGivenBack(t *testing.T) {
 		}
 	})
 	before := mapped(t)
-	forgetPages()
+	releasePages()
 	if after := mapped(t); after > before*2/3 {
 		t.Errorf("%d KiB of the program's file were in memory, and %d KiB are left", before, after)
 	}

@@ -2,5 +2,5 @@
 
 package ops
 
-// forgetPages does nothing on systems other than Linux.
-func forgetPages() {}
+// releasePages does nothing on systems other than Linux.
+func releasePages() {}

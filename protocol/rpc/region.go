@@ -13,8 +13,8 @@ const (
 	RegionLost     = "lost"
 )
 
-// Hearsay is how much later than the leader another core node may learn of a change, for
-// example after it was without power.
+// Hearsay is how long a core node may need to learn of a change that the leader has
+// made, for example after the node was without power.
 const Hearsay = 5 * time.Second
 
 // RegionOf returns the operators' decision about a region, or nil if there is none.

@@ -85,7 +85,7 @@ func TestSignRefusesWhatAnEdgeWould(t *testing.T) {
 }
 
 func TestRolesImplyVerbs(t *testing.T) {
-	all := []string{"join", "publish", "history", "members", "moderate"} // trace costs operators something
+	all := []string{"join", "publish", "history", "members", "moderate"} // no role implies trace
 	for why, c := range map[string]struct {
 		grants []token.Grant
 		role   string

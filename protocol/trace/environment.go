@@ -32,8 +32,9 @@ type settings struct {
 	service    string
 	attributes map[string]string // of the resource
 
-	queue, batch   int
-	every, patient time.Duration // between batches; for one batch, with all its attempts
+	queue, batch int
+	every        time.Duration // between batches
+	batchTimeout time.Duration // for one batch, with all its attempts
 
 	problems []string
 }
@@ -60,7 +61,7 @@ func readEnvironment(getenv func(string) string) settings {
 	s.queue = number("MAX_QUEUE_SIZE", 2048)
 	s.batch = min(number("MAX_EXPORT_BATCH_SIZE", 512), s.queue)
 	s.every = time.Duration(number("SCHEDULE_DELAY", 5000)) * time.Millisecond
-	s.patient = time.Duration(number("EXPORT_TIMEOUT", 30_000)) * time.Millisecond
+	s.batchTimeout = time.Duration(number("EXPORT_TIMEOUT", 30_000)) * time.Millisecond
 
 	if getenv("OTEL_TRACES_SAMPLER") != "" {
 		s.problems = append(s.problems, "OTEL_TRACES_SAMPLER is ignored; use tracing.share and tracing.rate")
@@ -73,7 +74,8 @@ func readEnvironment(getenv func(string) string) settings {
 }
 
 // address returns the URL of the collector. The variable for traces holds the whole URL;
-// the one for all signals holds it without the path.
+// the one for all signals holds it without the path. asked means that
+// OTEL_TRACES_EXPORTER is set: the address then defaults to this machine.
 func (s *settings) address(traces, all string, asked bool) string {
 	name, text := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", traces
 	if text == "" {

@@ -12,20 +12,20 @@ import (
 // An outlet sends spans in batches to a receiver that may be slow or down. Spans wait in
 // a queue of limited size; those that do not fit are counted and dropped.
 type outlet struct {
-	to      string
-	size    int           // spans in a batch
-	every   time.Duration // how long spans are collected for a batch
-	patient time.Duration // for one batch, with all its attempts
-	attempt time.Duration // for one attempt
-	send    func(context.Context, []*Span) error
-	close   func()
-	log     *slog.Logger
+	to           string
+	size         int           // spans in a batch
+	every        time.Duration // how long spans are collected for a batch
+	batchTimeout time.Duration // for one batch, with all its attempts
+	attempt      time.Duration // for one attempt
+	send         func(context.Context, []*Span) error
+	close        func()
+	log          *slog.Logger
 
 	queue  chan *Span
 	met    *metrics
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run has returned
-	away   bool          // the last batch could not be sent; owned by run
+	down   bool          // the last batch could not be sent; owned by run
 }
 
 const (
@@ -64,8 +64,8 @@ func (o *outlet) run(ctx context.Context) {
 	for {
 		ended := ctx.Err() != nil
 		batch = o.gather(ctx, batch[:0])
-		o.hand(ctx, batch)
-		if ended && (len(batch) < o.size || o.away) {
+		o.deliver(ctx, batch)
+		if ended && (len(batch) < o.size || o.down) {
 			return
 		}
 		clear(batch)
@@ -100,9 +100,9 @@ func (o *outlet) gather(ctx context.Context, batch []*Span) []*Span {
 	return batch
 }
 
-// hand sends a batch, with several attempts. It logs only the first failure and the
+// deliver sends a batch, with several attempts. It logs only the first failure and the
 // recovery.
-func (o *outlet) hand(ctx context.Context, batch []*Span) {
+func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 	if len(batch) == 0 {
 		return
 	}
@@ -110,28 +110,28 @@ func (o *outlet) hand(ctx context.Context, batch []*Span) {
 	n := float64(len(batch))
 	if err == nil {
 		o.met.sent.WithLabelValues(o.to).Add(n)
-		if o.away {
+		if o.down {
 			o.log.Info("traces can be sent again", "to", o.to)
 		}
-		o.away = false
+		o.down = false
 		return
 	}
 	o.met.dropped.WithLabelValues(o.to, "failed").Add(n)
-	if !o.away {
+	if !o.down {
 		o.log.Warn("could not send traces; they are dropped until sending works again. Messages are not affected", "to", o.to, "error", err)
 	}
-	o.away = true
+	o.down = true
 }
 
 func (o *outlet) try(ctx context.Context, batch []*Span) error {
-	sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.patient)
+	sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.batchTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeWait, cancel) })()
 	for wait := retryFirst; ; wait *= 2 {
 		one, end := context.WithTimeout(sending, o.attempt)
 		err := o.send(one, batch)
 		end()
-		if err == nil || errors.Is(err, ErrRefused) || o.away {
+		if err == nil || errors.Is(err, ErrRefused) || o.down {
 			return err // while the receiver is down, make only one attempt for each batch
 		}
 		select {

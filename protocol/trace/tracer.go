@@ -66,7 +66,7 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 	from := resource(o, s)
 	if o.Keep != nil {
 		t.add(&outlet{
-			to: "core", size: keepBatch, every: keepEvery, patient: keepWait, attempt: keepWait, log: log,
+			to: "core", size: keepBatch, every: keepEvery, batchTimeout: keepWait, attempt: keepWait, log: log,
 			send: func(ctx context.Context, spans []*Span) error { return o.Keep(ctx, from.each(spans)) },
 		}, keepQueue, met)
 	}
@@ -77,7 +77,7 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 			return t, nil
 		}
 		t.add(&outlet{
-			to: "collector", size: s.batch, every: s.every, patient: s.patient, attempt: s.timeout, log: log.With("endpoint", e.where),
+			to: "collector", size: s.batch, every: s.every, batchTimeout: s.batchTimeout, attempt: s.timeout, log: log.With("endpoint", e.where),
 			send: func(ctx context.Context, spans []*Span) error { return e.send(ctx, from.all(spans, o.Names)) }, close: e.close,
 		}, s.queue, met)
 		log.Info("exporting traces", "endpoint", e.where)

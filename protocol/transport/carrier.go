@@ -11,9 +11,9 @@ import (
 	"github.com/quic-go/webtransport-go"
 )
 
-// goodbye is how long a graceful close of a connection may take: one round trip on most
+// closeGrace is how long a graceful close of a connection may take: one round trip on most
 // networks.
-const goodbye = 250 * time.Millisecond
+const closeGrace = 250 * time.Millisecond
 
 // quicCarrier carries the two streams on a QUIC connection of their own.
 type quicCarrier struct{ *quic.Conn }
@@ -46,8 +46,8 @@ func (c webCarrier) shut() {
 
 func (c webCarrier) ended() <-chan struct{} { return c.Context().Done() }
 
-// theirEnd returns io.EOF if the other side ended the connection without an error.
-func theirEnd(err error) error {
+// eofIfClosed returns io.EOF if the other side ended the connection without an error.
+func eofIfClosed(err error) error {
 	var conn *quic.ApplicationError
 	var session *webtransport.SessionError
 	switch {

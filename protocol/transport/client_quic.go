@@ -100,7 +100,7 @@ func inTurns(ips []netip.Addr) []netip.Addr {
 }
 
 func newQUICClient(c carrier, u *url.URL) (*ClientConn, error) {
-	nc, err := newDuplex(c, goodbye)
+	nc, err := newDuplex(c, closeGrace)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", u.Redacted(), err)
 	}

@@ -115,8 +115,8 @@ func (c *conn) drain(image []byte) {
 	}
 }
 
-// attend sets the handler, and calls OnWritable if that was due earlier.
-func (c *conn) attend(handler Handler) {
+// setHandler sets the handler, and calls OnWritable if that was due earlier.
+func (c *conn) setHandler(handler Handler) {
 	c.mu.Lock()
 	c.handler = handler
 	missed := c.missed

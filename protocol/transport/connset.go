@@ -89,7 +89,7 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 		}
 	}
 	if handler := accept(c); handler != nil {
-		c.attend(handler)
+		c.setHandler(handler)
 		c.serve()
 		return
 	}
@@ -105,7 +105,7 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 func (c *conn) serve() {
 	switch err := c.read(); {
 	case errors.Is(err, errParked):
-	case errors.Is(err, errSettled):
+	case errors.Is(err, errFirstFrameRead):
 		go c.serve()
 	default:
 		c.handler.OnClose(c.finish(err))

@@ -14,7 +14,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// These tests check the contract of Conn and Handler for every transport.
+// These tests check the contract of Conn and Handler for every transport. Numbers such as
+// B26 name rows of the table in docs/security.md.
 
 func TestFramesArriveInOrderHoweverTheyAreCut(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {

@@ -40,7 +40,7 @@ type duplex struct {
 	out   sender
 	grace time.Duration // how long Close lets the other side read what was written
 
-	there chan struct{} // closed when the other side's stream has arrived, or cannot arrive any more
+	arrived chan struct{} // closed when the other side's stream has arrived, or cannot arrive any more
 
 	mu      sync.Mutex // guards the fields below
 	in      receiver   // the other side's stream; nil until it arrives
@@ -56,9 +56,9 @@ func newDuplex(c carrier, grace time.Duration) (*duplex, error) {
 		c.shut()
 		return nil, err
 	}
-	d := &duplex{carrier: c, out: out, grace: grace, there: make(chan struct{}), changed: make(chan struct{})}
+	d := &duplex{carrier: c, out: out, grace: grace, arrived: make(chan struct{}), changed: make(chan struct{})}
 	go func() {
-		defer close(d.there)
+		defer close(d.arrived)
 		in, err := c.accept()
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -75,10 +75,10 @@ func newDuplex(c carrier, grace time.Duration) (*duplex, error) {
 func (d *duplex) Read(b []byte) (int, error) {
 	in, err := d.incoming()
 	if err != nil {
-		return 0, theirEnd(err)
+		return 0, eofIfClosed(err)
 	}
 	n, err := in.Read(b)
-	return n, theirEnd(err)
+	return n, eofIfClosed(err)
 }
 
 // incoming waits for the other side's stream, until the read deadline.
@@ -105,7 +105,7 @@ func (d *duplex) await(by time.Time, changed <-chan struct{}) error {
 		late = timer.C
 	}
 	select {
-	case <-d.there:
+	case <-d.arrived:
 	case <-changed:
 	case <-late:
 		return os.ErrDeadlineExceeded
@@ -150,6 +150,6 @@ func (d *duplex) Close() error {
 		}
 	}
 	d.shut()
-	<-d.there
+	<-d.arrived
 	return nil
 }

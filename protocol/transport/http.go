@@ -44,8 +44,8 @@ func withoutBody(next http.Handler) http.Handler {
 			http.Error(rw, "requests to this server must not have a body", http.StatusBadRequest)
 			return
 		}
-		if heard, ok := r.Context().Value(heardKey{}).(*atomic.Bool); ok {
-			heard.Store(true)
+		if seen, ok := r.Context().Value(requestSeenKey{}).(*atomic.Bool); ok {
+			seen.Store(true)
 		}
 		next.ServeHTTP(rw, r)
 	})
@@ -53,9 +53,9 @@ func withoutBody(next http.Handler) http.Handler {
 
 func hasBody(r *http.Request) bool { return r.ContentLength != 0 || len(r.TransferEncoding) > 0 }
 
-// heardKey is the context key of a flag that is set once the connection has sent a valid
+// requestSeenKey is the context key of a flag that is set once the connection has sent a valid
 // request.
-type heardKey struct{}
+type requestSeenKey struct{}
 
 // CountRefused calls refused with "request" for each connection to a server of
 // NewHTTPServer that ended without one good request: a TLS handshake that
@@ -64,18 +64,18 @@ type heardKey struct{}
 func CountRefused(s *http.Server, refused func(reason string)) {
 	var open sync.Map // net.Conn → *atomic.Bool, until the connection is closed or hijacked
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		heard := new(atomic.Bool)
-		open.Store(c, heard)
+		seen := new(atomic.Bool)
+		open.Store(c, seen)
 		if tcp := tcpOf(c); tcp != nil {
 			limitUnacked(tcp) // the answer to a request may go on for hours
 		}
-		return context.WithValue(ctx, heardKey{}, heard)
+		return context.WithValue(ctx, requestSeenKey{}, seen)
 	}
 	s.ConnState = func(c net.Conn, state http.ConnState) {
 		if state != http.StateClosed && state != http.StateHijacked {
 			return
 		}
-		if heard, ok := open.LoadAndDelete(c); ok && !heard.(*atomic.Bool).Load() {
+		if seen, ok := open.LoadAndDelete(c); ok && !seen.(*atomic.Bool).Load() {
 			refused("request")
 		}
 	}

@@ -18,8 +18,7 @@ type Path interface {
 const (
 	// unackedLimit is how long data from a server may stay unacknowledged before the
 	// kernel closes the connection. The kernel's default is a quarter of an hour. The
-	// limit must allow for a client that asks for a missed heartbeat only after this
-	// long.
+	// limit must be longer than a client may wait before it asks about a missed heartbeat.
 	unackedLimit = 90 * time.Second
 	// resendLimit bounds the pause between two retransmissions, where the kernel supports
 	// it. When the network forwards packets again, the waiting data must arrive before

@@ -158,7 +158,8 @@ func (q *QUIC) start(c carrier, info Info) {
 	q.set.start(nc, info, q.accept, nil)
 }
 
-// A visit is an HTTP/3 connection without a session. It is closed after a short time.
+// A visit is an HTTP/3 connection. Its timer closes it if it opens no session within
+// HandshakeTimeout, and soon after its session has ended.
 type visit struct{ end *time.Timer }
 
 type visitKey struct{}
@@ -184,7 +185,7 @@ func (q *QUIC) upgrade(rw http.ResponseWriter, r *http.Request) {
 	}
 	v := r.Context().Value(visitKey{}).(visit)
 	v.end.Stop()
-	q.start(webCarrier{session, func() { v.end.Reset(goodbye) }}, Info{
+	q.start(webCarrier{session, func() { v.end.Reset(closeGrace) }}, Info{
 		Transport: "wt", Remote: session.RemoteAddr(), Origin: r.Header.Get("Origin"), Since: begin,
 	})
 }

@@ -48,10 +48,10 @@ func broken(code protocol.Code, status uint16, message string) *fault {
 var (
 	errPeerClosed = errors.New("transport: the client closed")
 	errStopped    = errors.New("transport: closing")
-	// errSettled ends the goroutine that has read the first frame. Verifying a token
+	// errFirstFrameRead ends the goroutine that has read the first frame. Verifying a token
 	// needs a deep stack, which the garbage collector would only halve once per cycle. A
 	// new goroutine, which may wait for hours, starts with a small stack.
-	errSettled = errors.New("transport: the first frame was read")
+	errFirstFrameRead = errors.New("transport: the first frame was read")
 )
 
 func (c *conn) Hold(d time.Duration) { c.in.hold = d }
@@ -87,7 +87,7 @@ func (c *conn) read() error {
 			return err
 		}
 		if first && c.in.frames > 0 && !c.parking.parks() {
-			return errSettled
+			return errFirstFrameRead
 		}
 	}
 }

@@ -61,7 +61,7 @@ func (l shortcutListener) upgrade(nc *net.TCPConn) bool {
 	defer hijackers.Put(h)
 	h.nc, h.taken = nc, false
 	r := h.peek()
-	if r == nil || !l.ws.origins.allow(r, withPort) || !offers(r) {
+	if r == nil || !l.ws.origins.allow(r, withPort) || !offersSubprotocol(r) {
 		return false
 	}
 	upgrader := l.ws.upgrader

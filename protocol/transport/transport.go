@@ -50,7 +50,7 @@ type Info struct {
 	Transport string // "tcp", "tls", "ws", "wss", "quic", "wt"
 	Format    Format
 	Remote    net.Addr
-	Origin    string // WebSocket only
+	Origin    string // WebSocket and WebTransport only
 	Since     time.Time
 }
 
@@ -65,7 +65,7 @@ type Conn interface {
 	Info() Info
 
 	// Send accepts a whole image, or returns ErrBusy and accepts nothing. An image is
-	// bytes made by Format.Append…; it must not be changed afterwards and may be shared
+	// bytes made by Format.AppendImage; it must not be changed afterwards and may be shared
 	// by thousands of connections. Send never blocks. If the socket does not accept all
 	// of it at once, the connection keeps a reference to the rest, writes it in the
 	// background and then calls OnWritable. If the rest makes no progress for the

@@ -54,7 +54,7 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, "this origin may not connect; the operator can add it to the allowed origins", http.StatusForbidden)
 		return
 	}
-	if websocket.IsWebSocketUpgrade(r) && !offers(r) {
+	if websocket.IsWebSocketUpgrade(r) && !offersSubprotocol(r) {
 		w.set.opts.Refused("subprotocol")
 		http.Error(rw, "ask for the WebSocket subprotocol "+SubprotocolProto+" or "+SubprotocolJSON, http.StatusBadRequest)
 		return
@@ -85,7 +85,7 @@ func (w *WebSocket) start(ws *websocket.Conn, r *http.Request, begin time.Time) 
 	w.set.start(nc, info, w.accept, nil)
 }
 
-func offers(r *http.Request) bool {
+func offersSubprotocol(r *http.Request) bool {
 	return slices.ContainsFunc(websocket.Subprotocols(r), func(p string) bool { return p == SubprotocolProto || p == SubprotocolJSON })
 }
 

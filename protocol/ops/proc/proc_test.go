@@ -8,6 +8,6 @@ func TestParseRollup(t *testing.T) {
 		t.Errorf("got %d, %v; want 2 MiB", rss, err)
 	}
 	if _, err := parseRollup([]byte("Pss: 1 kB\n")); err == nil {
-		t.Error("a rollup without Rss was accepted")
+		t.Error("a rollup without the line Anonymous was accepted")
 	}
 }

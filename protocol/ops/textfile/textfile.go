@@ -80,13 +80,13 @@ func detect(raw []byte) (Encoding, []byte) {
 	return Unknown, raw
 }
 
-// looked is how many bytes of a file are searched for zeros.
-const looked = 4096
+// sampleBytes is how many bytes of a file are searched for zeros.
+const sampleBytes = 4096
 
 // unmarked recognises UTF-16 without a byte-order mark: in digits, Latin letters and line
 // ends every other byte is 0. Text in UTF-8 contains no 0.
 func unmarked(raw []byte) Encoding {
-	sample := raw[:min(len(raw), looked)&^1]
+	sample := raw[:min(len(raw), sampleBytes)&^1]
 	var zeros [2]int
 	for i, b := range sample {
 		if b == 0 {

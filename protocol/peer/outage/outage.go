@@ -168,9 +168,9 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 func (s *Switch) conn(c net.Conn) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	made := &conn{Conn: c, s: s, born: s.outages.Load()}
+	made := &conn{Conn: c, s: s, earlier: s.outages.Load()}
 	if s.active.Load() {
-		made.born-- // so that this outage applies to it too
+		made.earlier-- // so that this outage applies to it too
 	}
 	if s.conns == nil {
 		s.conns = map[*conn]struct{}{}
@@ -183,11 +183,11 @@ func (s *Switch) conn(c net.Conn) net.Conn {
 // discarded, and the conn is closed when the outage ends.
 type conn struct {
 	net.Conn
-	s    *Switch
-	born uint64 // number of outages before it was opened
+	s       *Switch
+	earlier uint64 // number of outages before it was opened
 }
 
-func (c *conn) cut() bool { return c.s.outages.Load() != c.born }
+func (c *conn) cut() bool { return c.s.outages.Load() != c.earlier }
 
 func (c *conn) Read(p []byte) (int, error) {
 	for {

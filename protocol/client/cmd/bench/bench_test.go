@@ -129,9 +129,9 @@ func TestFanoutAccountsForEveryDelivery(t *testing.T) {
 	if report.Sent == 0 || report.Delivered != report.Sent*21 || report.Expected != report.Delivered {
 		t.Errorf("sent %d, delivered %d, expected %d; want 21 deliveries a message", report.Sent, report.Delivered, report.Expected)
 	}
-	// On a busy machine the warm-up may be over before the first message.
+	// Latencies are recorded only after the warm-up.
 	if report.Delivery.Count == 0 || report.Delivery.Count > report.Delivered {
-		t.Errorf("%d latencies of %d deliveries; want those behind the warm-up", report.Delivery.Count, report.Delivered)
+		t.Errorf("%d latencies of %d deliveries; want those after the warm-up", report.Delivery.Count, report.Delivered)
 	}
 }
 

@@ -36,8 +36,8 @@ type run struct {
 	clients    []*client.Client
 
 	began    time.Time
-	before   span // at the end of the warm-up
-	after    span // at the end of the load
+	before   reading // at the end of the warm-up
+	after    reading // at the end of the load
 	idleRSS  uint64
 	joinCPU  []float64 // µs for each member, by server process
 	recovery *Recovery
@@ -47,8 +47,8 @@ type run struct {
 	why  string     // the error of the first of them
 }
 
-// span has the values that are read at the start and the end of the measured period.
-type span struct {
+// A reading has the values that are read at the start and the end of the measured period.
+type reading struct {
 	at     time.Time
 	usage  proc.Usage
 	self   proc.Usage
@@ -220,8 +220,8 @@ func (r *run) settle(ctx context.Context, done func() bool) error {
 	return nil
 }
 
-func (r *run) measure() (span, error) {
-	s := span{at: time.Now(), counts: r.ledger.Progress()}
+func (r *run) measure() (reading, error) {
+	s := reading{at: time.Now(), counts: r.ledger.Progress()}
 	var err error
 	if s.usage, err = proc.Read(r.opt.pids); err != nil {
 		return s, err

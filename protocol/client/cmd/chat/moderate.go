@@ -14,7 +14,7 @@ import (
 )
 
 // moderate executes a moderator's command in the current room. In a moderation feed it
-// applies to the room that the feed belongs to.
+// applies to the room that the moderation feed belongs to.
 func (t *talk) moderate(ctx context.Context, action, rest string) error {
 	room, err := t.current()
 	if err != nil {
@@ -35,7 +35,7 @@ func (t *talk) moderate(ctx context.Context, action, rest string) error {
 	if err != nil {
 		return err
 	}
-	switch end := forHow(done.Until); action {
+	switch end := untilText(done.Until); action {
 	case protocol.Mute:
 		t.screen.note("%s is muted%s", clean(m.User), end)
 	case protocol.Ban:
@@ -106,13 +106,13 @@ func parse(action, rest string) (client.Moderation, error) {
 func (t *talk) sanction(s client.Sanction) {
 	switch s.Action {
 	case protocol.Mute:
-		t.screen.note("you are muted in this room%s%s", forHow(s.Until), because(s.Reason))
+		t.screen.note("you are muted in this room%s%s", untilText(s.Until), because(s.Reason))
 	case protocol.Unmute:
 		t.screen.note("you are no longer muted")
 	}
 }
 
-func forHow(end time.Time) string {
+func untilText(end time.Time) string {
 	if end.IsZero() {
 		return ""
 	}

@@ -40,7 +40,7 @@ func newScreen(in io.Reader, out io.Writer, plain bool) (*screen, error) {
 	}{in, out}, "> ")
 	s.term.SetBracketedPasteMode(true)
 	if w, h, err := term.GetSize(int(outFile.Fd())); err == nil && w > 0 && h > 0 {
-		_ = s.term.SetSize(w, h) // the next line tries again
+		_ = s.term.SetSize(w, h) // print sets the size again
 	}
 	s.restore = func() {
 		s.term.SetBracketedPasteMode(false)

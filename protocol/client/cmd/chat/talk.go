@@ -162,7 +162,7 @@ func (t *talk) messages(ms []client.Message) {
 	}
 }
 
-// line shows one message: 14:05 alice: hello. Moderators see its number too.
+// line formats one message: 14:05 alice: hello. Moderators see its number too.
 func (t *talk) line(m client.Message, own string, mod bool, now time.Time) string {
 	name := cmp.Or(clean(m.Name), clean(m.Sender))
 	mine := m.Sender == own && own != ""

@@ -88,7 +88,7 @@ func write(w io.Writer, format string, settings []ops.Setting) error {
 		return ops.WriteJSON(w, settings)
 	case "table":
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		_, _ = fmt.Fprintln(t, "KEY\tVALUE\tFROM") // Flush reports
+		_, _ = fmt.Fprintln(t, "KEY\tVALUE\tFROM") // Flush returns any error
 		for _, s := range settings {
 			_, _ = fmt.Fprintf(t, "%s\t%s\t%s\n", s.Key, s.Value, s.Origin)
 		}

@@ -83,7 +83,7 @@ type run struct {
 
 	mu      sync.Mutex // guards the fields below
 	errors  []string
-	unnamed int // number of errors that are not in the report
+	omitted int // number of errors that are not in the report
 }
 
 // A home is the group of clients that first connected to one server.
@@ -209,7 +209,7 @@ func (m *member) roomState(s client.RoomState) {
 		m.run.record.Add(history.Event{Kind: history.Reconnect, Client: m.name, Room: m.room})
 	}
 	if s.Err != nil {
-		m.run.wrong("%s can no longer stay in %s: %v", m.name, m.room, s.Err)
+		m.run.noteError("%s can no longer stay in %s: %v", m.name, m.room, s.Err)
 	}
 }
 
@@ -221,18 +221,18 @@ func (m *member) receive(list []client.Message) {
 }
 
 func (m *member) gap(g client.Gap) {
-	m.run.wrong("%s has a gap of %d messages in %s: %s", m.name, g.Count(), m.room, g.Reason)
+	m.run.noteError("%s has a gap of %d messages in %s: %s", m.name, g.Count(), m.room, g.Reason)
 	m.run.record.Add(history.Event{Kind: history.Gap, Client: m.name, Room: m.room, Epoch: g.Epoch, First: g.First, Last: g.Last, Reason: g.Reason})
 }
 
-// wrong records an error that an application would have noticed.
-func (r *run) wrong(format string, args ...any) {
+// noteError records an error that an application would have noticed.
+func (r *run) noteError(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.errors) < maxErrors {
 		r.errors = append(r.errors, fmt.Sprintf("%.1fs: ", r.age())+fmt.Sprintf(format, args...))
 	} else {
-		r.unnamed++
+		r.omitted++
 	}
 }
 
@@ -290,7 +290,7 @@ func (m *member) settle(id string, began time.Time, ack client.Ack, err error) {
 		r.record.Add(history.Event{Kind: history.Ack, Client: m.name, Room: m.room, User: m.name, Key: id, ID: id, Seq: ack.Seq, Epoch: ack.Epoch})
 		return
 	}
-	r.wrong("%s was not acknowledged after %.1f s: %v", id, time.Since(began).Seconds(), err)
+	r.noteError("%s was not acknowledged after %.1f s: %v", id, time.Since(began).Seconds(), err)
 	kind := history.Unknown
 	var refused *protocol.Error
 	if !errors.Is(err, client.ErrOutcomeUnknown) && (errors.As(err, &refused) || errors.Is(err, client.ErrNotSent) || errors.Is(err, client.ErrFull)) {
@@ -312,7 +312,7 @@ func (h *home) acknowledged(began time.Time) {
 func (r *run) open() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.sent.Load() - r.acked.Load() - int64(len(r.errors)) - int64(r.unnamed)
+	return r.sent.Load() - r.acked.Load() - int64(len(r.errors)) - int64(r.omitted)
 }
 
 // finish waits for pending results, lets all clients catch up, and reads the logs.
@@ -326,26 +326,26 @@ func (r *run) finish(ctx context.Context) {
 		}
 	}
 	for _, m := range first {
-		m.lastWords(ctx, heads)
+		m.publishLast(ctx, heads)
 	}
 	catching, cancel := context.WithTimeout(ctx, catchUp)
 	defer cancel()
 	for _, m := range r.members {
 		if !poll(catching, func() bool { return m.in.Position().Seq >= heads[m.room] }) {
-			r.wrong("%s has only received messages up to %d of %d in %s, %s after the end", m.name, m.in.Position().Seq, heads[m.room], m.room, catchUp)
+			r.noteError("%s has only received messages up to %d of %d in %s, %s after the end", m.name, m.in.Position().Seq, heads[m.room], m.room, catchUp)
 		}
 		r.record.Add(history.Event{Kind: history.End, Client: m.name, Room: m.room})
 	}
 	for room, m := range first {
 		if err := r.readLog(ctx, m.conn, room, heads[room]); err != nil {
-			r.wrong("read the log of %s: %v", room, err)
+			r.noteError("read the log of %s: %v", room, err)
 		}
 	}
 }
 
-// lastWords publishes one more message, whose seq is the head of the log. Replicas may
+// publishLast publishes one more message, whose seq is the head of the log. Replicas may
 // lag, so they cannot be asked for it.
-func (m *member) lastWords(ctx context.Context, heads map[string]uint64) {
+func (m *member) publishLast(ctx context.Context, heads map[string]uint64) {
 	msg := m.nextMessage()
 	began := time.Now()
 	ack, err := m.in.Publish(ctx, msg)
@@ -399,8 +399,8 @@ func (r *run) report(elapsed time.Duration) *Report {
 	}
 	r.mu.Lock()
 	rep.Errors = append(rep.Errors, r.errors...)
-	if r.unnamed > 0 {
-		rep.Errors = append(rep.Errors, fmt.Sprintf("and %d more", r.unnamed))
+	if r.omitted > 0 {
+		rep.Errors = append(rep.Errors, fmt.Sprintf("and %d more", r.omitted))
 	}
 	r.mu.Unlock()
 	if !checked.OK() {
