@@ -101,14 +101,26 @@ func (n *nat) forget(t *testing.T) {
 	})
 }
 
+// send waits until the session's connection accepts an image. It can still be busy after
+// the client has received the image before.
+func send(t *testing.T, s *recorder, image []byte) {
+	t.Helper()
+	err := s.conn.Send(image)
+	for errors.Is(err, ErrBusy) {
+		wait(t, "the write before", s.writable)
+		err = s.conn.Send(image)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // roundTrip sends a ping to the session and its answer to the client.
 func roundTrip(t *testing.T, c *ClientConn, s *recorder, id uint64) {
 	t.Helper()
 	sendPing(t, c, id)
 	expectFrame(t, s, id)
-	if err := s.conn.Send(pong(Stream, id)); err != nil {
-		t.Fatal(err)
-	}
+	send(t, s, pong(Stream, id))
 	_ = c.SetReadDeadline(time.Now().Add(patience))
 	if _, err := c.ReadFrame(); err != nil {
 		t.Fatalf("answer %d: %v", id, err)
@@ -240,14 +252,7 @@ func TestAWebTransportSessionOutlivesItsFirstLimits(t *testing.T) {
 	}
 	answer := pong(Stream, 1)
 	for sent := 0; sent < 2*theirs; sent += len(answer) {
-		err := s.conn.Send(answer)
-		for errors.Is(err, ErrBusy) {
-			wait(t, "the write before", s.writable)
-			err = s.conn.Send(answer)
-		}
-		if err != nil {
-			t.Fatalf("after %d bytes to the client: %v", sent, err)
-		}
+		send(t, s, answer)
 		if _, err := c.ReadFrame(); err != nil {
 			t.Fatalf("after %d bytes to the client: %v", sent, err)
 		}
