@@ -79,6 +79,9 @@ func (c *conn) write(image []byte) error {
 // drain writes the rest of an image, and then any waiting pong and last image.
 func (c *conn) drain(image []byte) {
 	defer c.writers.Done()
+	// ending is read together with busy. If CloseWith comes later, it ends the writes itself,
+	// and may have started another goroutine for its image.
+	ending := false
 	for image != nil {
 		if err := c.push(image); err != nil {
 			c.mu.Lock()
@@ -97,13 +100,15 @@ func (c *conn) drain(image []byte) {
 		case c.last != nil:
 			image, c.last = c.last, nil
 		default:
-			image, c.busy = nil, false
+			image, c.busy, ending = nil, false, c.closing.Load()
 			_ = c.nc.SetWriteDeadline(time.Time{}) // otherwise an expired deadline would fail the next Send
 		}
 		c.mu.Unlock()
 	}
-	if c.closing.Load() {
+	if ending {
 		c.endWrites()
+	}
+	if c.closing.Load() {
 		return
 	}
 	c.mu.Lock()

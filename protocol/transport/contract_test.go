@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -399,4 +400,43 @@ func TestAnAnnouncedLengthTakesNoMemory(t *testing.T) {
 	if len(p.rest) != 104 || cap(p.rest) > 256 {
 		t.Errorf("%d bytes are stored in a buffer of %d", len(p.rest), cap(p.rest))
 	}
+}
+
+// onIdle calls do once, when a background write has finished and removes its deadline.
+type onIdle struct {
+	net.Conn
+	do func()
+}
+
+func (c *onIdle) SetWriteDeadline(at time.Time) error {
+	if do := c.do; at.IsZero() && do != nil {
+		c.do = nil
+		do()
+	}
+	return c.Conn.SetWriteDeadline(at)
+}
+
+// CloseWith may be called after a background write has finished, but before its goroutine
+// has ended. That goroutine must not close the connection while another writes the last image.
+func TestCloseWithDirectlyAfterAWriteSendsItsImage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		c := &conn{opts: Options{}.withDefaults()}
+		c.nc = &onIdle{near, func() {
+			c.mu.Unlock() // as the writer does in its next step
+			defer c.mu.Lock()
+			c.CloseWith([]byte("last"), protocol.CloseDraining)
+		}}
+		if err := c.Send([]byte("first")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadFull(far, make([]byte, len("first"))); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if rest, err := io.ReadAll(far); err != nil || string(rest) != "last" {
+			t.Errorf("the client got %q, %v; want the last image", rest, err)
+		}
+	})
 }
