@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 // listener is the output of a command. It calls a function when an expected text
@@ -102,25 +103,15 @@ func TestBadInput(t *testing.T) {
 		set(false)
 		w.mu.Unlock()
 	}
-	config, err := os.ReadFile(w.kubeconfig)
-	if err != nil {
-		t.Fatal(err)
-	}
 	up := w.kubeconfig
-	w.kubeconfig = filepath.Join(t.TempDir(), "down")
-	if err := os.WriteFile(w.kubeconfig, []byte(strings.Replace(string(config), `"server":"http://127.0.0.1:`, `"server":"http://127.0.0.1:1/`, 1)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	w.kubeconfig = gittest.Write(t, t.TempDir(), "down", strings.Replace(contentOf(t, up), `"server":"http://127.0.0.1:`, `"server":"http://127.0.0.1:1/`, 1))
 	if err := w.rollUntil("eu-1 is unknown: the API server does not answer"); !errors.Is(err, context.Canceled) {
 		t.Errorf("an API server that is down: %v", err)
 	}
 	same("an API server that is down")
 	w.kubeconfig = up
 
-	hook := filepath.Join(w.remote, "hooks/pre-receive")
-	if err := os.WriteFile(hook, []byte("#!/bin/sh\necho commits must be signed >&2\nexit 1\n"), 0o700); err != nil { //nolint:gosec // a hook is a program
-		t.Fatal(err)
-	}
+	hook := gittest.RefusePushes(t, w.remote)
 	if _, err := w.run("rollout"); !errors.Is(err, rollout.ErrRefused) || !strings.Contains(err.Error(), "commits must be signed") {
 		t.Errorf("a push that is refused: %v", err)
 	}
@@ -131,12 +122,9 @@ func TestBadInput(t *testing.T) {
 
 	// Another user has changed the description since ours was made.
 	other := filepath.Join(t.TempDir(), "other")
-	git(t, w.work(), "clone", "--quiet", w.remote, other)
-	if err := os.WriteFile(filepath.Join(other, "fleet/fleet.yaml"), []byte(text+"# by somebody else\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	git(t, other, "commit", "--quiet", "-am", "another")
-	git(t, other, "push", "--quiet", "origin", "HEAD:main")
+	gittest.Git(t, w.work, "clone", "--quiet", w.remote, other)
+	gittest.Write(t, other, rollout.Description, text+"# by somebody else\n")
+	gittest.Push(t, other, "another")
 	before = w.head()
 	if _, err := w.run("rollout"); !errors.Is(err, rollout.ErrOutdated) {
 		t.Errorf("an older description: %v", err)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 func run(t *testing.T, args ...string) (string, error) {
@@ -31,11 +33,7 @@ func must(t *testing.T, args ...string) string {
 func TestARepositoryIsWritten(t *testing.T) {
 	dir := t.TempDir()
 	desc := filepath.Join(dir, "fleet.yaml")
-	save := func(text string) {
-		if err := os.WriteFile(desc, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	save := func(text string) { gittest.Write(t, dir, "fleet.yaml", text) }
 	text := must(t, "init", "--name", "party")
 	save(text)
 	if _, err := run(t, "validate", desc); err == nil || !strings.Contains(err.Error(), "edge.keys[0].pem: want a public key") || strings.Contains(err.Error(), "\n") {
@@ -65,10 +63,7 @@ func TestARepositoryIsWritten(t *testing.T) {
 	must(t, "render", desc, "--out", dir)
 
 	// Files that do not belong to the description are only removed with --prune.
-	mine := filepath.Join(dir, "clusters/eu/eu-1/mine.yaml")
-	if err := os.WriteFile(mine, []byte("a: b\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	mine := gittest.Write(t, dir, "clusters/eu/eu-1/mine.yaml", "a: b\n")
 	if _, err := run(t, "render", desc, "--out", dir); err == nil || !strings.Contains(err.Error(), "clusters/eu/eu-1/mine.yaml") || !strings.Contains(err.Error(), "--prune") {
 		t.Error(err)
 	}
@@ -82,10 +77,7 @@ func TestARepositoryIsWritten(t *testing.T) {
 
 func TestInvalidArguments(t *testing.T) {
 	dir := t.TempDir()
-	bad := filepath.Join(dir, "bad.yaml")
-	if err := os.WriteFile(bad, []byte("nam: x\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	bad := gittest.Write(t, dir, "bad.yaml", "nam: x\n")
 	for _, c := range []struct {
 		args []string
 		says string

@@ -2,12 +2,12 @@ package cmd
 
 import (
 	"errors"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 // A user changes the version and rolls it out.
@@ -55,7 +55,7 @@ func TestABadVersion(t *testing.T) {
 			if w.runs("eu-1") != good || w.show("fleet/fleet.yaml") != strings.TrimSpace(before) {
 				t.Errorf("eu-1 runs %s; the description:\n%s", w.runs("eu-1"), w.show("fleet/fleet.yaml"))
 			}
-			if got := git(t, w.remote, "log", "--format=%s", "main", "--", "clusters/us"); got != "the fleet" {
+			if got := gittest.Git(t, w.remote, "log", "--format=%s", "main", "--", "clusters/us"); got != "the fleet" {
 				t.Errorf("us saw %q", got)
 			}
 		})
@@ -64,11 +64,7 @@ func TestABadVersion(t *testing.T) {
 
 // Image automation does not sign its commits, but may still write a new version.
 func TestOnlyTheVersionMayChangeUnsigned(t *testing.T) {
-	b, err := os.ReadFile("../spec/testdata/fleet.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(b)
+	text := contentOf(t, example)
 	for _, c := range []struct {
 		old, new string
 		want     bool
@@ -83,7 +79,7 @@ func TestOnlyTheVersionMayChangeUnsigned(t *testing.T) {
 		if after == text {
 			t.Errorf("%q is not there", c.old)
 		}
-		if got := onlyVersion(b, []byte(after)); got != c.want {
+		if got := onlyVersion([]byte(text), []byte(after)); got != c.want {
 			t.Errorf("%q for %q: %v", c.new, c.old, got)
 		}
 	}

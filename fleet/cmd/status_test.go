@@ -4,31 +4,20 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/observe"
 	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 // Clusters that cannot be reached are unknown, not healthy, and the command fails.
 func TestUnreachableIsUnknown(t *testing.T) {
-	text, err := os.ReadFile("../spec/testdata/fleet.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	desc, config := filepath.Join(dir, "fleet.yaml"), filepath.Join(dir, "kubeconfig")
 	// eu-1 refuses connections; us-1 and ap-1 have no context.
 	kubeconfig := `{"apiVersion":"v1","kind":"Config","clusters":[{"name":"eu-1","cluster":{"server":"http://127.0.0.1:1"}}],"contexts":[{"name":"eu-1","context":{"cluster":"eu-1"}}]}`
-	for path, b := range map[string][]byte{desc: text, config: []byte(kubeconfig)} {
-		if err := os.WriteFile(path, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	out, err := run(t, "status", desc, "--kubeconfig", config)
+	config := gittest.Write(t, t.TempDir(), "kubeconfig", kubeconfig)
+	out, err := run(t, "status", example, "--kubeconfig", config)
 	if err == nil || err.Error() != "3 of 3 clusters are unknown" {
 		t.Error(err)
 	}
@@ -37,10 +26,10 @@ func TestUnreachableIsUnknown(t *testing.T) {
 			t.Errorf("without %s:\n%s", want, out)
 		}
 	}
-	if _, err := run(t, "status", desc, "--kubeconfig", config, "--wait", "10ms"); err == nil || err.Error() != "3 of 3 clusters are unknown" {
+	if _, err := run(t, "status", example, "--kubeconfig", config, "--wait", "10ms"); err == nil || err.Error() != "3 of 3 clusters are unknown" {
 		t.Errorf("after a wait: %v", err)
 	}
-	out, _ = run(t, "status", desc, "--kubeconfig", config, "-o", "json")
+	out, _ = run(t, "status", example, "--kubeconfig", config, "-o", "json")
 	var rows []struct {
 		Cluster string
 		Known   bool
@@ -55,14 +44,8 @@ func TestUnreachableIsUnknown(t *testing.T) {
 // one of them.
 func TestAnotherClusterIsUnknown(t *testing.T) {
 	w := newWorld(t)
-	config, err := os.ReadFile(w.kubeconfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	wrong := strings.NewReplacer("/us-1", "/eu-1", "/ap-1", "/eu-1").Replace(string(config))
-	if err := os.WriteFile(w.kubeconfig, []byte(wrong), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	wrong := strings.NewReplacer("/us-1", "/eu-1", "/ap-1", "/eu-1").Replace(contentOf(t, w.kubeconfig))
+	w.kubeconfig = gittest.Write(t, t.TempDir(), "wrong", wrong)
 	out, err := run(t, "status", w.desc, "--kubeconfig", w.kubeconfig)
 	if err == nil || err.Error() != "2 of 3 clusters are unknown" || !strings.Contains(out, "this is another cluster: Flux applies clusters/eu/eu-1 there, not clusters/us/us-1") {
 		t.Errorf("%v\n%s", err, out)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 // A user or image automation pushes a description, and it is rolled out in waves. A
@@ -47,14 +48,14 @@ func TestWatch(t *testing.T) {
 	w.push("fleet: a new image")
 	wait("every wave runs it and is healthy")
 
-	git(t, w.work(), "pull", "--quiet", "--rebase", "origin", "main")
+	gittest.Git(t, w.work, "pull", "--quiet", "--rebase", "origin", "main")
 	w.edit(bad, "1.6.0")
 	w.push("fleet: a new image")
 	wait("rolled back by")
 	if w.runs("eu-1") != next || !strings.Contains(w.show("fleet/fleet.yaml"), next) {
 		t.Errorf("eu-1 runs %s", w.runs("eu-1"))
 	}
-	git(t, w.work(), "pull", "--quiet", "--rebase", "origin", "main")
+	gittest.Git(t, w.work, "pull", "--quiet", "--rebase", "origin", "main")
 	w.edit(bad, "1.6.0") // as image automation does, because it is still the newest image
 	w.push("fleet: a new image")
 	wait("try again with --again")
@@ -148,8 +149,8 @@ func TestNoRollbackToAVersionBelowTheLevel(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	// From now on, the previous version understands the same level.
-	git(t, w.work(), "checkout", "--quiet", "fleet")
-	git(t, w.work(), "pull", "--quiet", "origin", "main")
+	gittest.Git(t, w.work, "checkout", "--quiet", "fleet")
+	gittest.Git(t, w.work, "pull", "--quiet", "origin", "main")
 	w.edit(good, "1.5.1")
 	if _, err := w.run("rollout"); err != nil {
 		t.Fatal(err)

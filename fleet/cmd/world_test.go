@@ -3,7 +3,6 @@ package cmd
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/observe/observetest"
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 const (
@@ -24,12 +25,15 @@ const (
 	bad  = "sha256:bad0000000000000000000000000000000000000000000000000000000000000"
 )
 
+const example = "../spec/testdata/fleet.yaml"
+
 // A world is a repository and the API servers of three clusters, which report what
 // Flux would have applied. The tests of fleet/lab use real ones.
 type world struct {
 	t          *testing.T
 	remote     string // bare repository
-	desc       string // path of the description, in a clone of remote
+	work       string // clone of remote
+	desc       string // path of the description, in work
 	kubeconfig string
 
 	digests sync.Map // by head and cluster
@@ -39,48 +43,30 @@ type world struct {
 	code     map[string]int    // HTTP status of all answers, by cluster
 	stuck    map[string]bool   // clusters whose edge part is suspended
 	deaf     map[string]bool   // clusters whose source is suspended
-	faults   map[string]int    // digest → refused publishes for each reading
 	level    int               // level that core nodes report; 0: none
 	readings int
 }
 
-func git(t *testing.T, dir string, args ...string) string {
+// contentOf returns the content of a file.
+func contentOf(t *testing.T, path string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "git", args...)
-	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
+	b, err := os.ReadFile(path)
 	if err != nil {
-		t.Fatalf("git %s: %v: %s", strings.Join(args, " "), err, out)
+		t.Fatal(err)
 	}
-	return strings.TrimSpace(string(out))
+	return string(b)
 }
 
 // newWorld sets up three clusters that run the described version.
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	for _, v := range [][2]string{
-		{"GIT_AUTHOR_NAME", "t"},
-		{"GIT_AUTHOR_EMAIL", "t@example.com"},
-		{"GIT_COMMITTER_NAME", "t"},
-		{"GIT_COMMITTER_EMAIL", "t@example.com"},
-		{"GIT_CONFIG_GLOBAL", "/dev/null"},
-		{"GIT_CONFIG_SYSTEM", "/dev/null"},
-	} {
-		t.Setenv(v[0], v[1])
-	}
-	dir := t.TempDir()
+	remote, work := gittest.New(t)
 	w := &world{
-		t: t, remote: filepath.Join(dir, "fleet.git"), desc: filepath.Join(dir, "work/fleet/fleet.yaml"), kubeconfig: filepath.Join(dir, "kubeconfig"),
-		broken: map[string]string{bad: "timeout waiting for Deployment/barrage/edge"}, code: map[string]int{}, stuck: map[string]bool{}, deaf: map[string]bool{}, faults: map[string]int{},
+		t: t, remote: remote, work: work, desc: filepath.Join(work, rollout.Description),
+		broken: map[string]string{bad: "timeout waiting for Deployment/barrage/edge"}, code: map[string]int{}, stuck: map[string]bool{}, deaf: map[string]bool{},
 	}
-	git(t, dir, "init", "--quiet", "--bare", "--initial-branch=main", w.remote)
-	git(t, dir, "clone", "--quiet", w.remote, "work")
-	text, err := os.ReadFile("../spec/testdata/fleet.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.save(strings.NewReplacer("soak: 10m", "soak: 50ms", "soak: 30m", "soak: 0s", ", canary: true", "").Replace(string(text)))
-	must(t, "render", w.desc, "--out", w.work())
+	w.save(strings.NewReplacer("soak: 10m", "soak: 50ms", "soak: 30m", "soak: 0s", ", canary: true", "").Replace(contentOf(t, example)))
+	must(t, "render", w.desc, "--out", w.work)
 	w.push("the fleet")
 
 	api := httptest.NewServer(http.HandlerFunc(w.serve))
@@ -91,29 +77,13 @@ func newWorld(t *testing.T) *world {
 		parts[1] = append(parts[1], fmt.Sprintf(`{"name":%q,"context":{"cluster":%q}}`, c, c))
 	}
 	config := fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","clusters":[%s],"contexts":[%s]}`, strings.Join(parts[0], ","), strings.Join(parts[1], ","))
-	if err := os.WriteFile(w.kubeconfig, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	w.kubeconfig = gittest.Write(t, t.TempDir(), "kubeconfig", config)
 	return w
 }
 
-func (w *world) work() string { return filepath.Dir(filepath.Dir(w.desc)) }
+func (w *world) text() string { return contentOf(w.t, w.desc) }
 
-func (w *world) text() string {
-	w.t.Helper()
-	b, err := os.ReadFile(w.desc)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return string(b)
-}
-
-func (w *world) save(text string) {
-	w.t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(w.desc), 0o755), os.WriteFile(w.desc, []byte(text), 0o600)); err != nil {
-		w.t.Fatal(err)
-	}
-}
+func (w *world) save(text string) { gittest.Write(w.t, w.work, rollout.Description, text) }
 
 // edit changes the version in the description.
 func (w *world) edit(digest, tag string) {
@@ -127,15 +97,10 @@ func (w *world) edit(digest, tag string) {
 	w.save(text)
 }
 
-func (w *world) push(message string) {
-	w.t.Helper()
-	git(w.t, w.work(), "add", "--all")
-	git(w.t, w.work(), "commit", "--quiet", "-m", message)
-	git(w.t, w.work(), "push", "--quiet", "origin", "HEAD:main")
-}
+func (w *world) push(message string) { gittest.Push(w.t, w.work, message) }
 
 // show returns a file at the remote's head.
-func (w *world) show(name string) string { return git(w.t, w.remote, "show", "main:"+name) }
+func (w *world) show(name string) string { return gittest.Git(w.t, w.remote, "show", "main:"+name) }
 
 // head returns the remote's newest commit.
 func (w *world) head() string {
@@ -164,9 +129,8 @@ func (w *world) runs(cluster string) string {
 	return digest
 }
 
-func (w *world) subjects() []string {
-	return strings.Split(git(w.t, w.remote, "log", "--reverse", "--format=%s", "main"), "\n")[1:]
-}
+// subjects returns the subjects of all commits after the first one.
+func (w *world) subjects() []string { return gittest.Subjects(w.t, w.remote)[1:] }
 
 // run runs a command against the world.
 func (w *world) run(command string, more ...string) (string, error) {
@@ -213,6 +177,11 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 	workload := func(name string) object {
 		return object{"metadata": object{"name": name}, "spec": object{"replicas": 2, "template": object{"spec": object{"containers": []object{{"image": "registry.example.com/barrage@" + runs}}}}}, "status": object{"readyReplicas": 2}}
 	}
+	forward := func(page string) {
+		w.mu.Unlock() // other requests are answered meanwhile
+		defer w.mu.Lock()
+		observetest.Forward(out, r, func(out io.Writer) { _, _ = io.WriteString(out, page) })
+	}
 	var answer any
 	switch {
 	case strings.HasSuffix(path, "gitrepositories/flux-system"):
@@ -235,15 +204,11 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 		if w.level > 0 {
 			page += fmt.Sprintf("# TYPE barrage_core_level gauge\nbarrage_core_level %d\n# TYPE barrage_core_level_understood gauge\nbarrage_core_level_understood 2\n", w.level)
 		}
-		w.mu.Unlock()
-		observetest.Forward(out, r, func(out io.Writer) { _, _ = io.WriteString(out, page) })
-		w.mu.Lock()
+		forward(page)
 		return
 	case strings.HasSuffix(path, "pods/edge-1/portforward"):
-		page := fmt.Sprintf("# TYPE barrage_edge_published_total counter\nbarrage_edge_published_total %d\n# TYPE barrage_edge_refused_total counter\nbarrage_edge_refused_total{reason=\"timeout\"} %d\n", 1000*w.readings, w.faults[runs]*w.readings)
-		w.mu.Unlock()
-		observetest.Forward(out, r, func(out io.Writer) { _, _ = io.WriteString(out, page) })
-		w.mu.Lock()
+		page := fmt.Sprintf("# TYPE barrage_edge_published_total counter\nbarrage_edge_published_total %d\n# TYPE barrage_edge_refused_total counter\nbarrage_edge_refused_total{reason=\"timeout\"} 0\n", 1000*w.readings)
+		forward(page)
 		return
 	default:
 		w.t.Errorf("asked for %s", r.URL.Path)

@@ -121,9 +121,6 @@ func (r *Repo) Fetch(ctx context.Context) error {
 	return err
 }
 
-// Dir is the work tree.
-func (r *Repo) Dir() string { return r.dir }
-
 // Head is the commit of the work tree.
 func (r *Repo) Head(ctx context.Context) (string, error) { return r.git(ctx, "rev-parse", "HEAD") }
 

@@ -9,48 +9,18 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 // remote is a bare repository with one commit on main.
 func remote(t *testing.T) string {
 	t.Helper()
-	for _, v := range [][2]string{
-		{"GIT_AUTHOR_NAME", "t"},
-		{"GIT_AUTHOR_EMAIL", "t@example.com"},
-		{"GIT_COMMITTER_NAME", "t"},
-		{"GIT_COMMITTER_EMAIL", "t@example.com"},
-		{"GIT_CONFIG_GLOBAL", "/dev/null"},
-		{"GIT_CONFIG_SYSTEM", "/dev/null"},
-	} {
-		t.Setenv(v[0], v[1])
-	}
-	dir := t.TempDir()
-	bare, work := filepath.Join(dir, "fleet.git"), filepath.Join(dir, "work")
-	sh(t, dir, "init", "--quiet", "--bare", "--initial-branch=main", bare)
-	sh(t, dir, "init", "--quiet", "--initial-branch=main", work)
-	put(t, work, "clusters/eu/eu-1/a.yaml", "v1\n")
-	put(t, work, "clusters/us/us-1/a.yaml", "v1\n")
-	sh(t, work, "add", ".")
-	sh(t, work, "commit", "--quiet", "-m", "first")
-	sh(t, work, "push", "--quiet", bare, "main")
+	bare, work := gittest.New(t)
+	gittest.Write(t, work, "clusters/eu/eu-1/a.yaml", "v1\n")
+	gittest.Write(t, work, "clusters/us/us-1/a.yaml", "v1\n")
+	gittest.Push(t, work, "first")
 	return bare
-}
-
-func sh(t *testing.T, dir string, args ...string) string {
-	t.Helper()
-	out, err := git(t.Context(), dir, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
-func put(t *testing.T, dir, name, text string) {
-	t.Helper()
-	at := filepath.Join(dir, name)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, []byte(text), 0o600)); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func clone(t *testing.T, url, sign string) *Repo {
@@ -80,13 +50,12 @@ func TestWavesAreCommitsAndComeBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := sh(t, r.Dir(), "diff", "--name-status", base, one); got != "R100\tclusters/eu/eu-1/a.yaml\tclusters/eu/eu-1/b.yaml" && got != "D\tclusters/eu/eu-1/a.yaml\nA\tclusters/eu/eu-1/b.yaml" {
+	if got := gittest.Git(t, r.dir, "diff", "--name-status", base, one); got != "R100\tclusters/eu/eu-1/a.yaml\tclusters/eu/eu-1/b.yaml" && got != "D\tclusters/eu/eu-1/a.yaml\nA\tclusters/eu/eu-1/b.yaml" {
 		t.Errorf("the commit: %s", got)
 	}
 	// Another user changes another region. Our region stays the same.
-	put(t, r.Dir(), "clusters/us/us-1/a.yaml", "by hand\n")
-	sh(t, r.Dir(), "commit", "--quiet", "-am", "other")
-	sh(t, r.Dir(), "push", "--quiet", "origin", "HEAD:main")
+	gittest.Write(t, r.dir, "clusters/us/us-1/a.yaml", "by hand\n")
+	gittest.Push(t, r.dir, "other")
 	other, _ := r.Head(t.Context())
 	if got, err := r.Revisions(t.Context(), one, []string{"clusters/eu/eu-1"}); err != nil || !slices.Equal(got, []string{"main@sha1:" + one, "main@sha1:" + other}) {
 		t.Errorf("%v %v", got, err)
@@ -109,11 +78,11 @@ func TestWavesAreCommitsAndComeBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sh(t, again.Dir(), "diff", "--quiet", base, undone, "--", "clusters/eu")
-	if text := sh(t, again.Dir(), "log", "-1", "--format=%B"); !strings.Contains(text, "12 % of publishes") {
+	gittest.Git(t, again.dir, "diff", "--quiet", base, undone, "--", "clusters/eu")
+	if text := gittest.Git(t, again.dir, "log", "-1", "--format=%B"); !strings.Contains(text, "12 % of publishes") {
 		t.Error(text)
 	}
-	if got := sh(t, again.Dir(), "show", undone+":clusters/us/us-1/a.yaml"); got != "by hand" {
+	if got := gittest.Git(t, again.dir, "show", undone+":clusters/us/us-1/a.yaml"); got != "by hand" {
 		t.Errorf("the other user's change is %q", got)
 	}
 	if records, err = again.Rollouts(t.Context()); err != nil || records[0].Reverted != undone || records[0].UnderWay() || records[0].Evidence != "eu-1: 12 % of publishes are refused" {
@@ -167,19 +136,16 @@ func TestWhatGitSays(t *testing.T) {
 	if _, err := r.Commit(t.Context(), same); !errors.Is(err, ErrNothing) {
 		t.Errorf("the same again: %v", err)
 	}
-	hook := filepath.Join(url, "hooks/pre-receive")
-	if err := os.WriteFile(hook, []byte("#!/bin/sh\necho commits must be signed >&2\nexit 1\n"), 0o700); err != nil { //nolint:gosec // a hook is a program
-		t.Fatal(err)
-	}
+	gittest.RefusePushes(t, url)
 	if _, err := r.Commit(t.Context(), first("v2")); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "commits must be signed") {
 		t.Errorf("a hook: %v", err)
 	}
-	if out := sh(t, r.Dir(), "status", "--porcelain"); out != "" {
+	if out := gittest.Git(t, r.dir, "status", "--porcelain"); out != "" {
 		t.Errorf("a part of the change is left: %s", out)
 	}
-	put(t, r.Dir(), "clusters/x", "y")
-	sh(t, r.Dir(), "add", ".")
-	sh(t, r.Dir(), "commit", "--quiet", "-m", "by hand\n\nFleet-Rollout: r9\nFleet-Wave: three\n")
+	gittest.Write(t, r.dir, "clusters/x", "y")
+	gittest.Git(t, r.dir, "add", ".")
+	gittest.Git(t, r.dir, "commit", "--quiet", "-m", "by hand\n\nFleet-Rollout: r9\nFleet-Wave: three\n")
 	if _, err := r.Rollouts(t.Context()); err == nil || !strings.Contains(err.Error(), "it may have been written by hand") {
 		t.Errorf("%v", err)
 	}
@@ -206,17 +172,14 @@ func TestCommitsAreSigned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	signers := filepath.Join(t.TempDir(), "signers")
-	if err := os.WriteFile(signers, append([]byte("t@example.com "), public...), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	signers := gittest.Write(t, t.TempDir(), "signers", "t@example.com "+string(public))
 	r := clone(t, url, key)
 	commit, err := r.Commit(t.Context(), first("v2"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	sh(t, r.Dir(), "-c", "gpg.ssh.allowedSignersFile="+signers, "verify-commit", commit)
-	if _, err := git(t.Context(), r.Dir(), "-c", "gpg.ssh.allowedSignersFile="+signers, "verify-commit", commit+"^"); err == nil {
+	gittest.Git(t, r.dir, "-c", "gpg.ssh.allowedSignersFile="+signers, "verify-commit", commit)
+	if _, err := git(t.Context(), r.dir, "-c", "gpg.ssh.allowedSignersFile="+signers, "verify-commit", commit+"^"); err == nil {
 		t.Error("a commit without a signature is verified")
 	}
 }
@@ -240,10 +203,8 @@ func TestNothingIsSignedOnTopOfUnsignedChanges(t *testing.T) {
 		if err := other.Fetch(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		put(t, other.Dir(), name, text)
-		sh(t, other.Dir(), "add", ".")
-		sh(t, other.Dir(), append(sign, "commit", "--quiet", "-m", "by "+name)...)
-		sh(t, other.Dir(), "push", "--quiet", "origin", "HEAD:main")
+		gittest.Write(t, other.dir, name, text)
+		gittest.Push(t, other.dir, "by "+name, sign...)
 	}
 	by := func(key string) []string {
 		return []string{"-c", "gpg.format=ssh", "-c", "user.signingkey=" + key, "-c", "commit.gpgsign=true"}
@@ -257,7 +218,7 @@ func TestNothingIsSignedOnTopOfUnsignedChanges(t *testing.T) {
 		version++
 		before, _ := r.Head(t.Context())
 		_, err := r.Commit(t.Context(), first("v"+strconv.Itoa(version)))
-		if head, _ := r.Head(t.Context()); err != nil && (head != before || sh(t, r.Dir(), "status", "--porcelain") != "") {
+		if head, _ := r.Head(t.Context()); err != nil && (head != before || gittest.Git(t, r.dir, "status", "--porcelain") != "") {
 			t.Error("a part of the change is left")
 		}
 		return err
@@ -292,10 +253,7 @@ func TestNothingIsSignedOnTopOfUnsignedChanges(t *testing.T) {
 	}
 
 	for text, says := range map[string]string{"": "no public SSH key", "# one\n-----BEGIN OPENSSH PRIVATE KEY-----\n": ":2: this is not a public SSH key"} {
-		bad := filepath.Join(t.TempDir(), "bad")
-		if err := os.WriteFile(bad, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		bad := gittest.Write(t, t.TempDir(), "bad", text)
 		if err := r.RequireSignatures(bad, tagged); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: %v", text, err)
 		}

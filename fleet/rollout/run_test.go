@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 )
 
 // A world is a set of clusters that do what the repository says, as Flux would.
@@ -32,7 +34,7 @@ func (w *world) look(ctx context.Context, _ []Moved) map[string]Observation {
 	seen := map[string]Observation{}
 	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
 		p := Part{Name: "barrage-edge", Applied: "main@sha1:" + head, Attempted: "main@sha1:" + head, Ready: true}
-		b, _ := os.ReadFile(filepath.Join(w.repo.Dir(), folder(c), "a.yaml"))
+		b, _ := os.ReadFile(filepath.Join(w.repo.dir, folder(c), "a.yaml"))
 		if w.broken[c] && strings.Contains(string(b), "v2") {
 			p.Ready, p.Failed, p.Applied, p.Message = false, true, "main@sha1:before", "0 of 3 pods are ready"
 		}
@@ -75,12 +77,6 @@ func until(t *testing.T, j *Job, what string) context.Context {
 	return ctx
 }
 
-// subjects of the commits, oldest first.
-func subjects(t *testing.T, url string) []string {
-	t.Helper()
-	return strings.Split(sh(t, url, "log", "--reverse", "--format=%s", "main"), "\n")
-}
-
 func content(t *testing.T, url, cluster string) string {
 	t.Helper()
 	out, err := git(t.Context(), url, "show", "main:"+folder(cluster)+"/a.yaml")
@@ -95,7 +91,7 @@ func TestAVersionGoesThroughTheWaves(t *testing.T) {
 	if err := job(t, url, "v2", &world{}).Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	got := subjects(t, url)[1:]
+	got := gittest.Subjects(t, url)[1:]
 	for i, want := range []string{"v2 for wave 1 of 3 (eu-1)", "v2 for wave 2 of 3 (us-1)", "v2 for wave 3 of 3 (ap-1)", "v2 runs everywhere and is healthy"} {
 		if i >= len(got) || !strings.Contains(got[i], want) {
 			t.Fatalf("%q, want %s", got, want)
@@ -108,7 +104,7 @@ func TestAVersionGoesThroughTheWaves(t *testing.T) {
 	if err := job(t, url, "v2", &world{}).Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(subjects(t, url)); n != 5 {
+	if n := len(gittest.Subjects(t, url)); n != 5 {
 		t.Errorf("%d commits", n)
 	}
 }
@@ -121,10 +117,10 @@ func TestABadVersionIsRolledBack(t *testing.T) {
 	if !errors.Is(err, ErrReverted) || !strings.Contains(err.Error(), "eu-1: barrage-edge failed at main@sha1:") {
 		t.Fatal(err)
 	}
-	if got := subjects(t, url); len(got) != 3 || !strings.Contains(got[2], "v2 was rolled back from eu-1") {
+	if got := gittest.Subjects(t, url); len(got) != 3 || !strings.Contains(got[2], "v2 was rolled back from eu-1") {
 		t.Errorf("%q", got)
 	}
-	if text := sh(t, url, "log", "-1", "--format=%B", "main"); !strings.Contains(text, "0 of 3 pods are ready") {
+	if text := gittest.Git(t, url, "log", "-1", "--format=%B", "main"); !strings.Contains(text, "0 of 3 pods are ready") {
 		t.Error(text)
 	}
 	for _, c := range []string{"eu-1", "us-1"} {
@@ -132,7 +128,7 @@ func TestABadVersionIsRolledBack(t *testing.T) {
 			t.Errorf("%s has %s", c, content(t, url, c))
 		}
 	}
-	if got := sh(t, url, "log", "--format=%s", "main", "--", "clusters/us"); got != "first" {
+	if got := gittest.Git(t, url, "log", "--format=%s", "main", "--", "clusters/us"); got != "first" {
 		t.Errorf("us saw %q", got)
 	}
 	// The same description is not tried again; another one is.
@@ -154,7 +150,7 @@ func TestAnotherProcessContinues(t *testing.T) {
 	if err := j.Run(until(t, j, "us-1 is unknown")); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "run the same command again") {
 		t.Fatal(err)
 	}
-	if got := subjects(t, url); len(got) != 2 {
+	if got := gittest.Subjects(t, url); len(got) != 2 {
 		t.Fatalf("an unreachable region was moved: %q", got)
 	}
 	if err := job(t, url, "v3", &world{}).Run(t.Context()); !errors.Is(err, ErrUnderWay) {
@@ -163,7 +159,7 @@ func TestAnotherProcessContinues(t *testing.T) {
 	if err := job(t, url, "v2", &world{}).Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got := subjects(t, url); len(got) != 5 || content(t, url, "ap-1") != "v2" {
+	if got := gittest.Subjects(t, url); len(got) != 5 || content(t, url, "ap-1") != "v2" {
 		t.Errorf("%q, ap-1 has %s", got, content(t, url, "ap-1"))
 	}
 }
@@ -204,7 +200,7 @@ func TestPaused(t *testing.T) {
 	if err := j.Run(until(t, j, "paused: a match is on")); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if n := len(subjects(t, url)); n != 2 {
+	if n := len(gittest.Subjects(t, url)); n != 2 {
 		t.Errorf("%d commits", n)
 	}
 	if _, err := other.Resume(t.Context()); err != nil {
@@ -225,7 +221,7 @@ func TestPausedWithoutAReasonThatCanBeRead(t *testing.T) {
 	if why := r.Paused(); why != "" {
 		t.Fatal(why)
 	}
-	put(t, r.Dir(), pausedFile+"/by-hand", "")
+	gittest.Write(t, r.dir, pausedFile+"/by-hand", "")
 	if why := r.Paused(); !strings.Contains(why, "cannot be read") {
 		t.Errorf("%q", why)
 	}
@@ -299,9 +295,9 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 			t.Errorf("at the end %s has %q", c, got)
 		}
 	}
-	before := subjects(t, url)
-	if err := began("v2", &world{}).Run(t.Context()); err != nil || len(subjects(t, url)) != len(before) {
-		t.Errorf("the same again: %v, %q", err, subjects(t, url))
+	before := gittest.Subjects(t, url)
+	if err := began("v2", &world{}).Run(t.Context()); err != nil || len(gittest.Subjects(t, url)) != len(before) {
+		t.Errorf("the same again: %v, %q", err, gittest.Subjects(t, url))
 	}
 	if err := began("v2 with a fault", &world{broken: map[string]bool{"eu-1": true}}).Run(t.Context()); !errors.Is(err, ErrReverted) {
 		t.Fatal(err)
