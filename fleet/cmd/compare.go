@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,23 +53,20 @@ func compare(dir string, made render.Files) (*comparison, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the repository: %w", err)
 	}
-	for name, b := range made {
+	for _, name := range slices.Sorted(maps.Keys(made)) {
 		old, there := c.had[name]
 		switch {
 		case !there:
 			c.added = append(c.added, name)
-		case !bytes.Equal(old, b):
+		case !bytes.Equal(old, made[name]):
 			c.changed = append(c.changed, name)
 		}
 	}
-	for name := range c.had {
+	for _, name := range slices.Sorted(maps.Keys(c.had)) {
 		if _, is := made[name]; !is {
 			c.stale = append(c.stale, name)
 		}
 	}
-	slices.Sort(c.added)
-	slices.Sort(c.changed)
-	slices.Sort(c.stale)
 	return c, nil
 }
 
@@ -112,10 +110,8 @@ func (c *comparison) show(w io.Writer) error {
 		if len(lines) > maxDiff {
 			lines = append(lines[:maxDiff:maxDiff], fmt.Sprintf("… %d more lines of %s\n", len(lines)-maxDiff, name))
 		}
-		for _, l := range lines {
-			if _, err := io.WriteString(w, l); err != nil {
-				return err
-			}
+		if _, err := io.WriteString(w, strings.Join(lines, "")); err != nil {
+			return err
 		}
 	}
 	_, err := fmt.Fprintf(w, "%d files new, %d changed, %d not rendered any more\n", len(c.added), len(c.changed), len(c.stale))

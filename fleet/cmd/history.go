@@ -60,15 +60,19 @@ func history(ctx context.Context, args []string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	repo, remove, err := o.Remote.open(ctx, f)
-	if err != nil {
-		return err
-	}
-	defer remove()
-	records, err := repo.Rollouts(ctx)
-	if err != nil {
-		return err
-	}
+	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+		records, err := repo.Rollouts(ctx)
+		if err != nil {
+			return err
+		}
+		if o.Output == "json" {
+			return ops.WriteJSON(stdout, historyRows(records))
+		}
+		return timeline(stdout, historyRows(records), repo.Paused())
+	})
+}
+
+func historyRows(records []*rollout.Record) []historyRow {
 	list := make([]historyRow, 0, len(records))
 	for _, r := range records {
 		p := historyRow{ID: r.ID, Version: r.Title, Outcome: outcome(r), Of: r.Waves, Commit: r.Moved[len(r.Moved)-1].Commit}
@@ -83,15 +87,12 @@ func history(ctx context.Context, args []string, stdout io.Writer) error {
 		}
 		list = append(list, p)
 	}
-	if o.Output == "json" {
-		return ops.WriteJSON(stdout, list)
-	}
-	return timeline(stdout, list, repo.Paused())
+	return list
 }
 
 func timeline(stdout io.Writer, list []historyRow, paused string) error {
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
-	_, err := fmt.Fprintln(w, "BEGAN\tVERSION\tWAVES\tOUTCOME\tTOOK\tEVIDENCE")
+	fmt.Fprintln(w, "BEGAN\tVERSION\tWAVES\tOUTCOME\tTOOK\tEVIDENCE")
 	for _, p := range list {
 		took, evidence := "-", "-"
 		if p.Ended != nil {
@@ -103,31 +104,13 @@ func timeline(stdout io.Writer, list []historyRow, paused string) error {
 		if len(p.Evidence) > 1 {
 			evidence += fmt.Sprintf(" (and %d more lines: git show %s)", len(p.Evidence)-1, p.Commit[:12])
 		}
-		if err == nil {
-			_, err = fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", ops.Time(p.Waves[0]), p.Version, len(p.Waves), p.Of, p.Outcome, took, evidence)
-		}
+		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", ops.Time(p.Waves[0]), p.Version, len(p.Waves), p.Of, p.Outcome, took, evidence)
 	}
-	if err == nil {
-		err = w.Flush()
-	}
+	err := w.Flush()
 	if err == nil && paused != "" {
 		_, err = fmt.Fprintf(stdout, "\npaused: %s\n", paused)
 	}
 	return err
-}
-
-// openForCommand parses the arguments of a command that takes a description and a
-// text, and opens the repository.
-func openForCommand(ctx context.Context, args []string, command, words string) (repo *rollout.Repo, said string, remove func(), err error) {
-	var o struct {
-		Remote remote `yaml:",inline"`
-	}
-	f, said, err := parseArgs(args, command, words, &o)
-	if err != nil {
-		return nil, "", nil, err
-	}
-	repo, remove, err = o.Remote.open(ctx, f)
-	return repo, said, remove, err
 }
 
 // parseArgs parses a command's flags, its description and its text. words names the
@@ -148,23 +131,27 @@ func parseArgs(args []string, command, words string, flags any) (f *spec.Fleet, 
 }
 
 func pause(ctx context.Context, args []string, stdout io.Writer) error {
-	repo, why, remove, err := openForCommand(ctx, args, "pause", "REASON ")
+	var o remote
+	f, why, err := parseArgs(args, "pause", "REASON ", &o)
 	if err != nil {
 		return err
 	}
-	defer remove()
-	commit, err := repo.Pause(ctx, why)
-	return printResult(stdout, commit, err, "rollouts are already paused for this reason", "rollouts are paused by %s; nothing is moved or rolled back until: barrage fleet resume")
+	return o.with(ctx, f, func(repo *rollout.Repo) error {
+		commit, err := repo.Pause(ctx, why)
+		return printResult(stdout, commit, err, "rollouts are already paused for this reason", "rollouts are paused by %s; nothing is moved or rolled back until: barrage fleet resume")
+	})
 }
 
 func resume(ctx context.Context, args []string, stdout io.Writer) error {
-	repo, _, remove, err := openForCommand(ctx, args, "resume", "")
+	var o remote
+	f, _, err := parseArgs(args, "resume", "", &o)
 	if err != nil {
 		return err
 	}
-	defer remove()
-	commit, err := repo.Resume(ctx)
-	return printResult(stdout, commit, err, "rollouts are not paused", "rollouts are resumed by %s")
+	return o.with(ctx, f, func(repo *rollout.Repo) error {
+		commit, err := repo.Resume(ctx)
+		return printResult(stdout, commit, err, "rollouts are not paused", "rollouts are resumed by %s")
+	})
 }
 
 // printResult prints what a commit has done, or that there was nothing to do.
@@ -188,31 +175,28 @@ func rollback(ctx context.Context, args []string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	repo, remove, err := o.Remote.open(ctx, f)
-	if err != nil {
-		return err
-	}
-	defer remove()
-	records, err := repo.Rollouts(ctx)
-	if err != nil {
-		return err
-	}
-	if len(records) == 0 {
-		return errors.New("there was no rollout yet: nothing to roll back")
-	}
-	newest := records[0]
-	if newest.Reverted != "" {
-		return fmt.Errorf("%s was already rolled back by %s; to run an older version, change the description and roll it out", newest.Title, newest.Reverted[:12])
-	}
-	if !o.Unchecked {
-		if err := newest.Returnable(levels(ctx, f, o.Kubeconfig)); err != nil {
+	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+		records, err := repo.Rollouts(ctx)
+		if err != nil {
 			return err
 		}
-	}
-	commit, err := repo.Revert(ctx, newest, fmt.Sprintf("fleet: %s was rolled back by hand", newest.Title), why)
-	if err != nil {
+		if len(records) == 0 {
+			return errors.New("there was no rollout yet: nothing to roll back")
+		}
+		newest := records[0]
+		if newest.Reverted != "" {
+			return fmt.Errorf("%s was already rolled back by %s; to run an older version, change the description and roll it out", newest.Title, newest.Reverted[:12])
+		}
+		if !o.Unchecked {
+			if err := newest.Returnable(levels(ctx, f, o.Kubeconfig)); err != nil {
+				return err
+			}
+		}
+		commit, err := repo.Revert(ctx, newest, fmt.Sprintf("fleet: %s was rolled back by hand", newest.Title), why)
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(stdout, "%s was rolled back from %d waves by %s\n", newest.Title, len(newest.Moved), commit[:12])
 		return err
-	}
-	_, err = fmt.Fprintf(stdout, "%s was rolled back from %d waves by %s\n", newest.Title, len(newest.Moved), commit[:12])
-	return err
+	})
 }

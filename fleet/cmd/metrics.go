@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"strconv"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -55,7 +56,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		if !r.Known {
 			continue // the last known values may be wrong by now
 		}
-		put(gaugeVersion, 1, r.Region, r.Cluster, r.wave(), r.Desired, r.applied())
+		put(gaugeVersion, 1, r.Region, r.Cluster, strconv.Itoa(r.Wave), r.Desired, r.applied())
 		put(gaugeRuns, one(r.asDescribed()), r.Region, r.Cluster)
 		put(gaugeParts, float64(len(r.Parts)), r.Region, r.Cluster)
 		put(gaugeReady, float64(r.ready()), r.Region, r.Cluster)

@@ -28,35 +28,31 @@ type remote struct {
 	Signers string `yaml:"signers" help:"file with the public SSH keys of git.signers; refuses to commit on top of unsigned changes, except for a new version of the image"`
 }
 
-// open clones the repository into a temporary folder, which the function remove
-// deletes.
-func (o remote) open(ctx context.Context, f *spec.Fleet) (repo *rollout.Repo, remove func(), err error) {
+// with clones the repository into a temporary folder, calls use, and removes the clone.
+func (o remote) with(ctx context.Context, f *spec.Fleet, use func(*rollout.Repo) error) error {
 	dir, err := os.MkdirTemp("", "barrage-fleet-")
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	remove = func() { _ = os.RemoveAll(dir) } // it is only a clone
+	defer os.RemoveAll(dir)
 	if o.Sign != "" {
 		if o.Sign, err = filepath.Abs(o.Sign); err == nil {
 			_, err = os.Stat(o.Sign)
 		}
 		if err != nil {
-			remove()
-			return nil, nil, ops.Usagef("--sign: %w", err)
+			return ops.Usagef("--sign: %w", err)
 		}
 	}
-	repo, err = rollout.Clone(ctx, cmp.Or(o.Repo, f.Git.URL), f.Git.Branch, filepath.Join(dir, "fleet"), o.Sign)
+	repo, err := rollout.Clone(ctx, cmp.Or(o.Repo, f.Git.URL), f.Git.Branch, filepath.Join(dir, "fleet"), o.Sign)
 	if err != nil {
-		remove()
-		return nil, nil, err
+		return err
 	}
 	if o.Signers != "" {
 		if err := repo.RequireSignatures(o.Signers, onlyVersion); err != nil {
-			remove()
-			return nil, nil, ops.Usagef("--signers: %w", err)
+			return ops.Usagef("--signers: %w", err)
 		}
 	}
-	return repo, remove, nil
+	return use(repo)
 }
 
 // onlyVersion reports whether two descriptions differ only in the image's tag and
@@ -112,15 +108,12 @@ func roll(ctx context.Context, args []string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	repo, remove, err := o.Remote.open(ctx, f)
-	if err != nil {
-		return err
-	}
-	defer remove()
-	if o.Watch {
-		return o.watch(ctx, repo, stdout)
-	}
-	return o.once(ctx, repo, f, text, filepath.Dir(rest[0]), stdout)
+	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+		if o.Watch {
+			return o.watch(ctx, repo, stdout)
+		}
+		return o.once(ctx, repo, f, text, filepath.Dir(rest[0]), stdout)
+	})
 }
 
 // once rolls out a description from a local file in dir.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -27,8 +26,6 @@ type row struct {
 	Desired string `json:"desired"`
 	observe.Status
 }
-
-func (r *row) wave() string { return strconv.Itoa(r.Wave) }
 
 // applied returns the revision that all parts have applied, or "several".
 func (r *row) applied() (revision string) {
@@ -184,14 +181,10 @@ func markDuplicates(rows []row) {
 func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	var notes []string
-	if _, err := fmt.Fprintf(w, "WAVE\tREGION\tCLUSTER\tVERSION\tREVISION\tREADY\tCORE\tEDGES\tPROBLEM\n"); err != nil {
-		return err
-	}
+	fmt.Fprintf(w, "WAVE\tREGION\tCLUSTER\tVERSION\tREVISION\tREADY\tCORE\tEDGES\tPROBLEM\n")
 	for _, r := range rows {
 		if !r.Known {
-			if _, err := fmt.Fprintf(w, "%d\t%s\t%s\t?\t?\tunknown\t?\t?\t%s\n", r.Wave, r.Region, r.Cluster, r.Why); err != nil {
-				return err
-			}
+			fmt.Fprintf(w, "%d\t%s\t%s\t?\t?\tunknown\t?\t?\t%s\n", r.Wave, r.Region, r.Cluster, r.Why)
 			continue
 		}
 		problem := r.Source
@@ -200,7 +193,7 @@ func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 				problem = p.Name + ": " + p.Message
 			}
 			if p.Suspended {
-				problem = p.Name + " is suspended by hand; flux resume kustomization " + p.Name
+				problem = p.SuspendedText()
 			}
 		}
 		if r.Held != "" {
@@ -213,10 +206,8 @@ func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 		if !r.asDescribed() {
 			version = "another"
 		}
-		if _, err := fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d/%d\t%d/%d\t%d/%d\t%s\n", r.Wave, r.Region, r.Cluster, version, cmp.Or(short(r.applied()), "-"), r.ready(), len(r.Parts),
-			core.Ready, core.Wanted, edge.Ready, edge.Wanted, cmp.Or(problem, "-")); err != nil {
-			return err
-		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d/%d\t%d/%d\t%d/%d\t%s\n", r.Wave, r.Region, r.Cluster, version, cmp.Or(short(r.applied()), "-"), r.ready(), len(r.Parts),
+			core.Ready, core.Wanted, edge.Ready, edge.Wanted, cmp.Or(problem, "-"))
 		if r.Event != "" {
 			notes = append(notes, "last event of "+r.Cluster+": "+r.Event+"\n")
 		}

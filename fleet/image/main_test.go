@@ -7,6 +7,7 @@ import (
 	"debug/elf"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -75,16 +76,10 @@ func TestTheSameSourceGivesTheSameDigest(t *testing.T) {
 // not exist.
 func TestAProgramKnowsItsVersion(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "image")
-	digest, err := build(t, "--program", "./testdata/version", "--tag", "1.2.3", "--platforms", "linux/"+runtime.GOARCH, "--out", dir)
-	if err != nil {
+	if _, err := build(t, "--program", "./testdata/version", "--tag", "1.2.3", "--platforms", "linux/"+runtime.GOARCH, "--out", dir); err != nil {
 		t.Fatal(err)
 	}
-	index := indexOf(t, dir, digest)
-	manifest, err := index.IndexManifest()
-	if err != nil {
-		t.Fatal(err)
-	}
-	image, err := index.Image(manifest.Manifests[0].Digest)
+	image, err := imageFor(dir, runtime.GOARCH)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,11 +114,7 @@ func TestWhatAnImageHolds(t *testing.T) {
 			t.Errorf("%s: %+v", d.Platform, config)
 		}
 		files := filesOf(t, image)
-		var names []string
-		for name := range files {
-			names = append(names, name)
-		}
-		slices.Sort(names)
+		names := slices.Sorted(maps.Keys(files))
 		if want := []string{"barrage", "data", "etc", "etc/ssl", "etc/ssl/certs", "etc/ssl/certs/ca-certificates.crt", "tmp"}; !slices.Equal(names, want) {
 			t.Errorf("%s holds %q", d.Platform, names)
 		}
@@ -178,13 +169,8 @@ func TestContentsAreListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]int{digest: 2, images.Manifests[0].Digest.String(): 1, images.Manifests[1].Digest.String(): 1}
-	if len(subjects) != len(want) {
+	if !maps.Equal(subjects, want) {
 		t.Errorf("lists of %v, want %v", subjects, want)
-	}
-	for subject, n := range want {
-		if subjects[subject] != n {
-			t.Errorf("%s has %d lists, want %d", subject, subjects[subject], n)
-		}
 	}
 }
 

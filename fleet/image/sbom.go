@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/url"
 	"runtime/debug"
 	"strings"
@@ -153,9 +154,5 @@ func blob(path layout.Path, kind types.MediaType, content []byte) (v1.Descriptor
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
-	return v1.Descriptor{MediaType: kind, Digest: digest, Size: size}, path.WriteBlob(digest, readCloser{bytes.NewReader(content)})
+	return v1.Descriptor{MediaType: kind, Digest: digest, Size: size}, path.WriteBlob(digest, io.NopCloser(bytes.NewReader(content)))
 }
-
-type readCloser struct{ *bytes.Reader }
-
-func (readCloser) Close() error { return nil }

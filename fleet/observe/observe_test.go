@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -12,11 +13,23 @@ import (
 	"github.com/barrage-im/barrage/fleet/observe/observetest"
 )
 
+// served is a cluster whose API server is a function.
+func served(t *testing.T, serve http.HandlerFunc) *Cluster {
+	t.Helper()
+	s := httptest.NewServer(serve)
+	t.Cleanup(s.Close)
+	c, err := New(&rest.Config{Host: s.URL}, "barrage", "clusters/eu/eu-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
 // api answers as an API server does, by path. Unknown paths return 404. The tests of
 // fleet/lab use a real API server.
 func api(t *testing.T, answers map[string]string, code int) *Cluster {
 	t.Helper()
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return served(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		body, is := answers[r.URL.Path]
 		switch {
@@ -28,13 +41,7 @@ func api(t *testing.T, answers map[string]string, code int) *Cluster {
 			body = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"not found","reason":"NotFound","code":404}`
 		}
 		_, _ = w.Write([]byte(body))
-	}))
-	t.Cleanup(s.Close)
-	c, err := New(&rest.Config{Host: s.URL}, "barrage", "clusters/eu/eu-1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
+	})
 }
 
 const (
@@ -44,8 +51,8 @@ const (
 
 func answers() map[string]string {
 	kustomization := func(name, ready, reason, message string, observed int) string {
-		return `{"apiVersion":"kustomize.toolkit.fluxcd.io/v1","kind":"Kustomization","metadata":{"name":"` + name + `","generation":2},"spec":{"path":"./clusters/eu/eu-1/` + strings.TrimPrefix(name, "barrage-") + `","suspend":` + map[bool]string{true: "true", false: "false"}[name == "barrage-base"] + `},
-			"status":{"lastAppliedRevision":"main@sha1:a","lastAttemptedRevision":"main@sha1:b","observedGeneration":` + string(rune('0'+observed)) + `,"conditions":[{"type":"Healthy","status":"True"},{"type":"Ready","status":"` + ready + `","reason":"` + reason + `","message":"` + message + `"}]}}`
+		return `{"apiVersion":"kustomize.toolkit.fluxcd.io/v1","kind":"Kustomization","metadata":{"name":"` + name + `","generation":2},"spec":{"path":"./clusters/eu/eu-1/` + strings.TrimPrefix(name, "barrage-") + `","suspend":` + strconv.FormatBool(name == "barrage-base") + `},
+			"status":{"lastAppliedRevision":"main@sha1:a","lastAttemptedRevision":"main@sha1:b","observedGeneration":` + strconv.Itoa(observed) + `,"conditions":[{"type":"Healthy","status":"True"},{"type":"Ready","status":"` + ready + `","reason":"` + reason + `","message":"` + message + `"}]}}`
 	}
 	return map[string]string{
 		repo: `{"apiVersion":"source.toolkit.fluxcd.io/v1","kind":"GitRepository","metadata":{"name":"flux-system"},"status":{"artifact":{"revision":"main@sha1:b"},"conditions":[{"type":"Ready","status":"True"}]}}`,
@@ -184,18 +191,12 @@ func TestAPageIsBounded(t *testing.T) {
 // edge is a cluster with one edge, which serves a page of metrics.
 func edge(t *testing.T, page func(io.Writer)) *Cluster {
 	t.Helper()
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return served(t, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/pods/edge-1/portforward") {
 			observetest.Forward(w, r, page)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write([]byte(`{"kind":"PodList","apiVersion":"v1","items":[{"metadata":{"name":"edge-1","uid":"1"},"status":{"podIP":"10.0.0.1"}}]}`))
-	}))
-	t.Cleanup(s.Close)
-	c, err := New(&rest.Config{Host: s.URL}, "barrage", "clusters/eu/eu-1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
+	})
 }

@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -151,13 +152,12 @@ func (c *cluster) publicCertificate() []object {
 	if c.f.Secrets.Certificates != spec.ByCertManager {
 		return nil
 	}
-	seen, hosts := map[string]bool{}, list{}
+	hosts := []string{}
 	for _, e := range c.region.Endpoints {
-		host := e[strings.Index(e, "://")+3:]
+		_, host, _ := strings.Cut(e, "://")
 		host, _, _ = strings.Cut(host, "/")
 		host, _, _ = strings.Cut(host, ":")
-		if !seen[host] {
-			seen[host] = true
+		if !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
 	}

@@ -35,11 +35,8 @@ func sum(of ...any) string {
 // flux writes Flux itself, its source, and the parts in their order.
 func (c *cluster) flux(parts []part, components []byte) {
 	dir := Dir(c.region.Name, c.c.Name)
-	kustomization := func(resources ...any) object {
-		return object{"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": resources}
-	}
-	c.put(path.Join(dir, "kustomization.yaml"), kustomization("flux-system", "barrage.yaml"))
-	own := kustomization("gotk-components.yaml", "gotk-sync.yaml")
+	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile("flux-system", "barrage.yaml"))
+	own := kustomizeFile("gotk-components.yaml", "gotk-sync.yaml")
 	own["patches"] = lockdown()
 	c.put(path.Join(dir, "flux-system/kustomization.yaml"), own)
 	c.files[path.Join(dir, "flux-system/gotk-components.yaml")] = components
@@ -52,38 +49,38 @@ func (c *cluster) flux(parts []part, components []byte) {
 		git["verify"] = object{"mode": "HEAD", "secretRef": object{"name": c.f.Git.Signers}}
 	}
 	sync := []object{
-		{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": named("flux-system"), "spec": git},
-		{"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization", "metadata": named("flux-system"), "spec": object{
+		fluxObject("source.toolkit.fluxcd.io/v1", "GitRepository", "flux-system", git),
+		fluxObject("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "flux-system", object{
 			"interval": driftInterval.String(), "retryInterval": retryInterval.String(), "timeout": c.f.Flux.Timeout.String(), "path": "./" + dir, "prune": true, "wait": false,
 			"sourceRef": object{"kind": "GitRepository", "name": "flux-system"},
-		}},
+		}),
 	}
 	if c.f.Flux.Webhook != "" {
 		notified := list{object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "name": "flux-system"}}
 		if c.watches() { // the registry may call the webhook too
 			notified = append(notified, object{"apiVersion": "image.toolkit.fluxcd.io/v1", "kind": "ImageRepository", "name": "barrage"})
 		}
-		sync = append(sync, object{"apiVersion": "notification.toolkit.fluxcd.io/v1", "kind": "Receiver", "metadata": named("fleet"), "spec": object{
+		sync = append(sync, fluxObject("notification.toolkit.fluxcd.io/v1", "Receiver", "fleet", object{
 			"type": "generic", "secretRef": object{"name": c.f.Flux.Webhook}, "resources": notified,
-		}},
+		}),
 			// Flux's own policy only allows requests from pods, but those of a Git
 			// server arrive through a load balancer.
-			object{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": named("fleet-webhook"), "spec": networkingv1.NetworkPolicySpec{
+			fluxObject("networking.k8s.io/v1", "NetworkPolicy", "fleet-webhook", networkingv1.NetworkPolicySpec{
 				PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"app": "notification-controller"}},
 				PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 				Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: []networkingv1.NetworkPolicyPort{{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromString("http-webhook"))}}}},
-			}})
+			}))
 	}
 	if c.f.Flux.Alerts != "" {
 		sync = append(sync,
-			object{"apiVersion": "notification.toolkit.fluxcd.io/v1beta3", "kind": "Provider", "metadata": named("fleet"), "spec": object{
+			fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Provider", "fleet", object{
 				"type": "generic-hmac", "address": c.f.Flux.Alerts, "secretRef": object{"name": c.f.Flux.AlertKey},
-			}},
-			object{"apiVersion": "notification.toolkit.fluxcd.io/v1beta3", "kind": "Alert", "metadata": named("fleet"), "spec": object{
+			}),
+			fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Alert", "fleet", object{
 				"providerRef": object{"name": "fleet"}, "eventSeverity": "info",
 				"eventSources":  list{object{"kind": "Kustomization", "name": "*"}, object{"kind": "GitRepository", "name": "*"}},
 				"eventMetadata": object{"fleet": c.f.Name, "region": c.region.Name, "cluster": c.c.Name},
-			}},
+			}),
 		)
 	}
 	if c.watches() {
@@ -123,7 +120,7 @@ func (c *cluster) kustomization(name, folder string, after []string, more object
 		s["dependsOn"] = depends
 	}
 	maps.Copy(s, more)
-	return object{"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization", "metadata": named("barrage-" + name), "spec": s}
+	return fluxObject("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "barrage-"+name, s)
 }
 
 // watches reports whether this cluster looks for new images. At most one cluster
@@ -142,16 +139,16 @@ func (c *cluster) images() []object {
 	author := object{"name": "barrage fleet", "email": "fleet@" + c.f.Name + ".invalid"}
 	commit := object{"author": author, "messageTemplate": "fleet: a new image\n\n{{ range .Changed.Changes }}{{ .OldValue }} -> {{ .NewValue }}\n{{ end }}"}
 	return []object{
-		{"apiVersion": "image.toolkit.fluxcd.io/v1", "kind": "ImageRepository", "metadata": named("barrage"), "spec": repository},
-		{"apiVersion": "image.toolkit.fluxcd.io/v1", "kind": "ImagePolicy", "metadata": named("barrage"), "spec": object{
+		fluxObject("image.toolkit.fluxcd.io/v1", "ImageRepository", "barrage", repository),
+		fluxObject("image.toolkit.fluxcd.io/v1", "ImagePolicy", "barrage", object{
 			"imageRepositoryRef": object{"name": "barrage"}, "policy": object{"semver": object{"range": c.f.Flux.Policy}},
 			"digestReflectionPolicy": "Always", "interval": c.f.Git.Interval.String(),
-		}},
-		{"apiVersion": "image.toolkit.fluxcd.io/v1", "kind": "ImageUpdateAutomation", "metadata": named("barrage"), "spec": object{
+		}),
+		fluxObject("image.toolkit.fluxcd.io/v1", "ImageUpdateAutomation", "barrage", object{
 			"interval": c.f.Git.Interval.String(), "sourceRef": object{"kind": "GitRepository", "name": "flux-system"},
 			"git":    object{"checkout": object{"ref": object{"branch": c.f.Git.Branch}}, "commit": commit, "push": object{"branch": c.f.Git.Branch}},
 			"update": object{"path": "./fleet", "strategy": "Setters"},
-		}},
+		}),
 	}
 }
 
@@ -173,16 +170,12 @@ func lockdown() list {
 	}
 }
 
-func named(name string) object { return object{"name": name, "namespace": fluxNamespace} }
+// fluxObject returns an object in Flux's namespace.
+func fluxObject(apiVersion, kind, name string, spec any) object {
+	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name, "namespace": fluxNamespace}, "spec": spec}
+}
 
 // put writes objects as a YAML stream.
 func (c *cluster) put(name string, objects ...object) {
-	var b []byte
-	for i, o := range objects {
-		if i > 0 {
-			b = append(b, "---\n"...)
-		}
-		b = append(b, text(o)...)
-	}
-	c.files[name] = b
+	c.files[name] = appendObjects(nil, objects)
 }

@@ -139,12 +139,7 @@ func (c *cluster) build(p part) error {
 		}}},
 	}
 	if len(p.objects) > 0 {
-		var b []byte
-		for _, o := range p.objects {
-			b = append(b, "---\n"...)
-			b = append(b, text(o)...)
-		}
-		if err := mem.WriteFile(at+"/objects.yaml", b); err != nil {
+		if err := mem.WriteFile(at+"/objects.yaml", appendObjects(nil, p.objects)); err != nil {
 			return err
 		}
 		k["resources"] = append(k["resources"].(list), "objects.yaml")
@@ -171,18 +166,31 @@ func (c *cluster) build(p part) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range p.outside {
-		y = append(append(y, "---\n"...), text(o)...)
-	}
 	dir := path.Join(Dir(c.region.Name, c.c.Name), p.name)
-	c.files[path.Join(dir, "objects.yaml")] = y
+	c.files[path.Join(dir, "objects.yaml")] = appendObjects(y, p.outside)
 	names := list{"objects.yaml"}
 	for _, name := range slices.Sorted(maps.Keys(p.beside)) {
 		c.files[path.Join(dir, name)] = text(p.beside[name])
 		names = append(names, name)
 	}
-	c.files[path.Join(dir, "kustomization.yaml")] = text(object{"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": names})
+	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile(names...))
 	return nil
+}
+
+// kustomizeFile is the content of a kustomization.yaml.
+func kustomizeFile(resources ...any) object {
+	return object{"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": resources}
+}
+
+// appendObjects appends objects to a YAML stream, which may be empty.
+func appendObjects(stream []byte, objects []object) []byte {
+	for _, o := range objects {
+		if len(stream) > 0 {
+			stream = append(stream, "---\n"...)
+		}
+		stream = append(stream, text(o)...)
+	}
+	return stream
 }
 
 // text returns an object as YAML, with sorted keys.

@@ -18,7 +18,6 @@ import (
 
 // A Plan is what one rollout does.
 type Plan struct {
-	ID      string // of the rollout, in the trailers of its commits
 	Waves   []Wave
 	Timeout time.Duration // how long a moved wave may take to be applied and ready
 }
@@ -63,6 +62,11 @@ type Part struct {
 	Failed     bool   `json:"failed"` // not ready, and not because Flux is still working on it
 	Suspended  bool   `json:"suspended"`
 	Message    string `json:"message"`
+}
+
+// SuspendedText says that the part is suspended, and how to resume it.
+func (p Part) SuspendedText() string {
+	return p.Name + " is suspended by hand; flux resume kustomization " + p.Name
 }
 
 // Gate is the result of comparing the service's metrics with the bounds of a wave.
@@ -124,18 +128,16 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	if again.Reason != "" {
 		return again
 	}
+	next := 0
 	if len(moved) > 0 {
 		m := moved[len(moved)-1]
+		next = m.Wave + 1
 		if healthySince.IsZero() || healthySince.Before(m.At) {
 			healthySince = now
 		}
 		if left := p.Waves[m.Wave].Soak - now.Sub(healthySince); left > 0 {
 			return Action{Kind: Wait, Wave: m.Wave, HealthySince: healthySince, Reason: fmt.Sprintf("wave %d is healthy; soaking for another %s, until %s", m.Wave+1, p.Waves[m.Wave].Soak, now.Add(left).Format(time.RFC3339))}
 		}
-	}
-	next := 0
-	if len(moved) > 0 {
-		next = moved[len(moved)-1].Wave + 1
 	}
 	if next == len(p.Waves) {
 		return Action{Kind: Done, Wave: next - 1, Reason: "every wave runs it and is healthy"}
@@ -148,7 +150,7 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 		}
 		for _, part := range o.Parts {
 			if part.Suspended {
-				return Action{Kind: Wait, Wave: next, HealthySince: healthySince, Reason: fmt.Sprintf("%s: %s is suspended by hand; flux resume kustomization %s", c, part.Name, part.Name)}
+				return Action{Kind: Wait, Wave: next, HealthySince: healthySince, Reason: c + ": " + part.SuspendedText()}
 			}
 		}
 	}
@@ -223,7 +225,7 @@ func (m Moved) Unsettled(cluster string, parts []Part) string {
 	for _, p := range parts {
 		switch {
 		case p.Suspended:
-			return fmt.Sprintf("%s: %s is suspended by hand; flux resume kustomization %s", cluster, p.Name, p.Name)
+			return cluster + ": " + p.SuspendedText()
 		case p.Observed != p.Generation:
 			return fmt.Sprintf("%s: the status of %s is of an older generation", cluster, p.Name)
 		case !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -8,7 +9,7 @@ import (
 
 var (
 	start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	plan  = Plan{ID: "r1", Timeout: 5 * time.Minute, Waves: []Wave{
+	plan  = Plan{Timeout: 5 * time.Minute, Waves: []Wave{
 		{Clusters: []string{"eu-1"}, Soak: 10 * time.Minute}, {Clusters: []string{"us-1", "us-2"}}, {Clusters: []string{"ap-1"}},
 	}}
 )
@@ -38,7 +39,7 @@ func with(cluster string, o Observation) map[string]Observation {
 }
 
 func change(o Observation, f func(o *Observation)) Observation {
-	o.Parts = append([]Part(nil), o.Parts...)
+	o.Parts = slices.Clone(o.Parts)
 	f(&o)
 	return o
 }

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,10 +24,7 @@ func (r *Repo) Paused() string {
 	if err != nil {
 		return fmt.Sprintf("%s cannot be read: %v", pausedFile, err)
 	}
-	if s := strings.TrimSpace(string(why)); s != "" {
-		return s
-	}
-	return "no reason is given"
+	return cmp.Or(strings.TrimSpace(string(why)), "no reason is given")
 }
 
 // Pause stops every rollout, by one commit.

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -204,10 +205,7 @@ func (r *Repo) described(ctx context.Context, rec *Record) (string, error) {
 			return touched, err
 		}
 		before := records[i+1]
-		last := before.Reverted
-		if last == "" {
-			last = before.Moved[len(before.Moved)-1].Commit
-		}
+		last := cmp.Or(before.Reverted, before.Moved[len(before.Moved)-1].Commit)
 		if _, err := r.git(ctx, "merge-base", "--is-ancestor", touched, last); touched != "" && err != nil {
 			return touched, nil // rendered by hand since then
 		}

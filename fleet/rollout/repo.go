@@ -233,10 +233,8 @@ func (r *Repo) commit(ctx context.Context, c Change) (string, error) {
 		return "", err
 	}
 	undo := func(err error) (string, error) {
-		if _, e := git(context.WithoutCancel(ctx), r.dir, "reset", "--quiet", "--hard", before); e != nil {
-			err = errors.Join(err, e)
-		}
-		return "", err
+		_, e := r.git(context.WithoutCancel(ctx), "reset", "--quiet", "--hard", before)
+		return "", errors.Join(err, e)
 	}
 	if err := r.checkSignatures(ctx); err != nil {
 		return undo(err)

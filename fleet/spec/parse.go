@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -65,9 +66,7 @@ func fill(f *Fleet) {
 	for i := range f.Regions {
 		for j := range f.Regions[i].Clusters {
 			c := &f.Regions[i].Clusters[j]
-			if c.Context == "" {
-				c.Context = c.Name
-			}
+			c.Context = cmp.Or(c.Context, c.Name)
 			if c.Min == 0 && c.Max == 0 {
 				c.Min, c.Max = 2, 20
 			}
@@ -119,10 +118,7 @@ func (c *checker) fleet() {
 
 func (c *checker) name(key, value, hint string) {
 	if !label.MatchString(value) {
-		if hint == "" {
-			hint = "use a to z, 0 to 9 and -, 40 at most"
-		}
-		c.bad(key, "%q: %s", value, hint)
+		c.bad(key, "%q: %s", value, cmp.Or(hint, "use a to z, 0 to 9 and -, 40 at most"))
 	}
 }
 
@@ -187,7 +183,7 @@ func (c *checker) core() {
 		c.bad("core.storage", "use 1GiB or more")
 	}
 	c.resources("core", o.CPU, o.Memory)
-	if o.Bootstrap != "" && !slices.ContainsFunc(c.f.nodes(), func(n Node) bool { return n.Name == o.Bootstrap && n.Votes }) {
+	if o.Bootstrap != "" && !slices.ContainsFunc(c.f.Nodes(), func(n Node) bool { return n.Name == o.Bootstrap && n.Votes }) {
 		c.bad("core.bootstrap", "there is no voting node %q; the first one is core-CLUSTER-0", o.Bootstrap)
 	}
 }
@@ -381,7 +377,7 @@ func (c *checker) waves() {
 	}
 	in, votes := map[string]int{}, map[string]int{}
 	total := 0
-	for _, n := range f.nodes() {
+	for _, n := range f.Nodes() {
 		if n.Votes {
 			votes[n.Region]++
 			total++
@@ -443,9 +439,7 @@ type Node struct {
 }
 
 // Nodes are all core nodes, in the order of the description.
-func (f *Fleet) Nodes() []Node { return f.nodes() }
-
-func (f *Fleet) nodes() (list []Node) {
+func (f *Fleet) Nodes() (list []Node) {
 	for _, r := range f.Regions {
 		for _, c := range r.Clusters {
 			for i := range max(c.Voters, 0) + max(c.Learner, 0) {
