@@ -4,14 +4,13 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/arima"
+	"github.com/barrage-im/barrage/predictor/study/shared"
 )
 
 func TestUnitRootsAgainstR(t *testing.T) {
-	dir := sharedDir(t)
 	var r struct {
 		Meta map[string]struct{ Frequency float64 }
 		Root []struct {
@@ -22,10 +21,10 @@ func TestUnitRootsAgainstR(t *testing.T) {
 			Seasonal *int    `json:"nsdiffs_seas"`
 		} `json:"unit_root"`
 	}
-	readJSON(t, filepath.Join(dir, "reference_R.json"), &r)
+	shared.ReadJSON(t, shared.Path(t, "reference_R.json"), &r)
 	seen := 0
 	for _, ref := range r.Root {
-		y := readValues(t, filepath.Join(dir, "classic", ref.Series+".csv"))
+		y := shared.Values(t, "classic/"+ref.Series)
 		if ref.Series == "presidents" {
 			continue // R uses only the longest part without a missing sample
 		}

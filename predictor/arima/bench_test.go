@@ -2,10 +2,10 @@ package arima_test
 
 import (
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/arima"
+	"github.com/barrage-im/barrage/predictor/study/shared"
 )
 
 // simulated returns n samples of a series with the order (2,1,2).
@@ -120,7 +120,6 @@ func BenchmarkAuto(b *testing.B) {
 
 // Measures real load. It needs the forecasting data beside the project.
 func BenchmarkAutoOnLoad(b *testing.B) {
-	dir := sharedDir(b)
 	for _, c := range []struct {
 		file     string
 		from, to int
@@ -131,7 +130,7 @@ func BenchmarkAutoOnLoad(b *testing.B) {
 		{"taylor_elec_30min", 0, 1008, 48},
 		{"ped_southern_cross_1h", 0, 1008, 24},
 	} {
-		y := readValues(b, filepath.Join(dir, c.file+".csv"))[c.from:c.to]
+		y := shared.Values(b, c.file)[c.from:c.to]
 		b.Run(c.file, func(b *testing.B) {
 			for b.Loop() {
 				if _, err := arima.Auto(y, arima.Options{Season: c.season}); err != nil {

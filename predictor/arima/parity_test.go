@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/arima"
+	"github.com/barrage-im/barrage/predictor/study/shared"
 )
 
 var nan = math.NaN()
@@ -73,8 +73,8 @@ func named(m *arima.Model) map[string]float64 {
 	return out
 }
 
-func classic(t testing.TB, dir, name string, logged bool) []float64 {
-	y := readValues(t, filepath.Join(dir, "classic", name+".csv"))
+func classic(t testing.TB, name string, logged bool) []float64 {
+	y := shared.Values(t, "classic/"+name)
 	if name == "treering" {
 		y = y[len(y)-4000:]
 	}
@@ -87,11 +87,10 @@ func classic(t testing.TB, dir, name string, logged bool) []float64 {
 }
 
 func TestFixedOrdersAgainstRAndStatsmodels(t *testing.T) {
-	dir := sharedDir(t)
 	var r struct{ Fixed []json.RawMessage }
-	readJSON(t, filepath.Join(dir, "reference_R.json"), &r)
+	shared.ReadJSON(t, shared.Path(t, "reference_R.json"), &r)
 	var sm struct{ Fits []modelsRef }
-	readJSON(t, filepath.Join(dir, "reference_statsmodels.json"), &sm)
+	shared.ReadJSON(t, shared.Path(t, "reference_statsmodels.json"), &sm)
 	other := map[string]modelsRef{}
 	for _, f := range sm.Fits {
 		other[f.key()] = f
@@ -103,7 +102,7 @@ func TestFixedOrdersAgainstRAndStatsmodels(t *testing.T) {
 		if err := json.Unmarshal(raw, &ref); err != nil {
 			t.Fatal(err)
 		}
-		y := classic(t, dir, ref.Series, ref.Log)
+		y := classic(t, ref.Series, ref.Log)
 		compareFixed(t, y, ref, other[ref.key()])
 	}
 }
@@ -306,9 +305,8 @@ func TestAutoAgainstR(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
-	dir := sharedDir(t)
 	var r struct{ Auto []autoRef }
-	readJSON(t, filepath.Join(dir, "reference_R.json"), &r)
+	shared.ReadJSON(t, shared.Path(t, "reference_R.json"), &r)
 	type key struct {
 		series string
 		log    bool
@@ -324,7 +322,7 @@ func TestAutoAgainstR(t *testing.T) {
 		m := found[k]
 		if m == nil {
 			var err error
-			if m, err = arima.Auto(classic(t, dir, k.series, k.log), arima.Options{Season: int(ref.Seasonal[3])}); err != nil {
+			if m, err = arima.Auto(classic(t, k.series, k.log), arima.Options{Season: int(ref.Seasonal[3])}); err != nil {
 				t.Errorf("%s: %v", ref.Series, err)
 				continue
 			}
@@ -347,7 +345,7 @@ func TestFixedOrdersAgainstCommittedReference(t *testing.T) {
 			Y                 []*float64
 		}
 	}
-	readJSON(t, filepath.Join("testdata", "reference.json"), &r)
+	shared.ReadJSON(t, "testdata/reference.json", &r)
 	if len(r.Fixed) < 8 {
 		t.Fatalf("%d cases", len(r.Fixed))
 	}
@@ -372,7 +370,7 @@ func TestFixedOrdersAgainstCommittedReference(t *testing.T) {
 // For a week of minutes, R stops at 16646.28 from its default start, but reaches 16649.66
 // from another one.
 func TestAWeekOfMinutesIsClimbedToTheTop(t *testing.T) {
-	y := readValues(t, filepath.Join(sharedDir(t), "wc98_group_1min.csv"))[7999:18079]
+	y := shared.Values(t, "wc98_group_1min")[7999:18079]
 	for i, v := range y {
 		y[i] = math.Log(v)
 	}

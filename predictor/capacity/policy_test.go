@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -317,21 +316,12 @@ func TestPublicTraces(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
-	dir, ok := shared.Dir()
-	if !ok {
-		t.Skip("SKIPPED: the public forecasting set is not there")
-	}
-	cfg, err := shared.ReadConfig(filepath.Join(dir, "config.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	var cfg shared.Config
+	shared.ReadJSON(t, shared.Path(t, "config.json"), &cfg)
 	for _, startup := range cfg.Settings.Startup {
 		product, n := 1.0, 0
 		for name, c := range cfg.Traces {
-			trace, err := shared.Trace(dir, name, c)
-			if err != nil {
-				t.Fatal(err)
-			}
+			trace := shared.Trace(t, name, c)
 			s := sim.Settings{StartupSeconds: startup, DrainSeconds: cfg.Settings.Drain, Min: cfg.Settings.Min}
 			hpa, own := frontiers(t, trace, s)
 			level := 0.5

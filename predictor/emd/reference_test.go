@@ -1,11 +1,6 @@
 package emd_test
 
 import (
-	"encoding/csv"
-	"encoding/json"
-	"os"
-	"path/filepath"
-	"strconv"
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/emd"
@@ -44,19 +39,13 @@ func better(t *testing.T, s signal, of []peer) {
 }
 
 func TestAnalyticSignals(t *testing.T) {
-	file, err := os.ReadFile("testdata/pyemd.json")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var reference struct {
 		Signals []struct {
 			Signal     string
 			Components []peer
 		}
 	}
-	if err := json.Unmarshal(file, &reference); err != nil {
-		t.Fatal(err)
-	}
+	shared.ReadJSON(t, "testdata/pyemd.json", &reference)
 	signals := analytic()
 	if len(signals) != len(reference.Signals) {
 		t.Fatalf("%d signals, %d references", len(signals), len(reference.Signals))
@@ -70,51 +59,11 @@ func TestAnalyticSignals(t *testing.T) {
 	}
 }
 
-// sharedDir returns the folder of the reference data, which is too large for the
-// repository.
-func sharedDir(t *testing.T) string {
-	t.Helper()
-	dir, _ := shared.Dir() // a wrong BARRAGE_SHARED fails the test later
-	if dir == "" {
-		t.Skip("SKIPPED: no shared/data/forecast above this folder, and BARRAGE_SHARED is not set")
-	}
-	return dir
-}
-
-func columns(t *testing.T, path string) [][]float64 {
-	t.Helper()
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	rows, err := csv.NewReader(f).ReadAll()
-	if err != nil {
-		t.Fatal(err)
-	}
-	x := make([][]float64, len(rows[0]))
-	for _, row := range rows[1:] {
-		for c, text := range row {
-			v, err := strconv.ParseFloat(text, 64)
-			if err != nil {
-				t.Fatal(path, err)
-			}
-			x[c] = append(x[c], v)
-		}
-	}
-	return x
-}
-
 // TestSharedSignals checks all analytic signals of the shared data for which a
 // decomposition without noise can work. Three kinds must only be no worse inside than
 // PyEMD's result: tones with frequencies 1.4 apart are below the resolution, bursts
 // always mix modes, and without knowledge of the load no method can separate its noise.
 func TestSharedSignals(t *testing.T) {
-	dir := filepath.Join(sharedDir(t), "emd")
-	file, err := os.ReadFile(filepath.Join(dir, "reference_emd.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	var reference struct {
 		Signals map[string]struct {
 			PyEMD map[string]struct {
@@ -125,15 +74,13 @@ func TestSharedSignals(t *testing.T) {
 			}
 		}
 	}
-	if err := json.Unmarshal(file, &reference); err != nil {
-		t.Fatal(err)
-	}
+	shared.ReadJSON(t, shared.Path(t, "emd/reference_emd.json"), &reference)
 	for name, separable := range map[string]bool{
 		"two_tone_trend": true, "am_fm": true, "chirp_tone": true, "ratio_2_5": true,
 		"ratio_1_4": false, "intermittent": false,
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := columns(t, filepath.Join(dir, name+".csv"))
+			c := shared.Columns(t, "emd/"+name)
 			var of []peer
 			for _, m := range reference.Signals[name].PyEMD["cubic"].Match {
 				p := peer{m.Interior, m.End}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -149,22 +147,15 @@ func (c constant) Forecast(f *backtest.Forecast) error {
 
 // The simple methods have the same scores as in the reference programs.
 func TestScoresEqualTheReferences(t *testing.T) {
-	dir, ok := shared.Dir()
-	if !ok {
-		t.Skip("SKIPPED: the public forecasting set is not there")
-	}
 	var cfg struct {
 		Series map[string]struct{ M, W, Test, Stride, H int }
 	}
 	var anchors map[string]map[string]struct{ MAE, MASE, RMSSE, SMAPE float64 }
-	read(t, filepath.Join(dir, "config.json"), &cfg)
-	read(t, filepath.Join(dir, "anchor_scores.json"), &anchors)
+	shared.ReadJSON(t, shared.Path(t, "config.json"), &cfg)
+	shared.ReadJSON(t, shared.Path(t, "anchor_scores.json"), &anchors)
 	compared := 0
 	for name, c := range cfg.Series {
-		y, err := shared.Values(filepath.Join(dir, name+".csv"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		y := shared.Values(t, name)
 		o := backtest.Options{Horizon: c.H, Seasons: []int{c.M, c.W}, Test: c.Test, Stride: c.Stride}
 		r, err := backtest.Run(y, o, []backtest.Method{backtest.Naive(), backtest.SeasonalNaive("day", c.M), backtest.SeasonalNaive("week", c.W)})
 		if err != nil {
@@ -186,17 +177,6 @@ func TestScoresEqualTheReferences(t *testing.T) {
 	}
 	if compared < 20 {
 		t.Errorf("only %d methods were compared", compared)
-	}
-}
-
-func read(t *testing.T, path string, into any) {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(b, into); err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -3,7 +3,6 @@ package backtest_test
 import (
 	"math"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -84,16 +83,12 @@ func TestPublicTraces(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
-	dir, ok := shared.Dir()
-	if !ok {
-		t.Skip("SKIPPED: the public forecasting set is not there")
-	}
 	var cfg struct {
 		Series map[string]struct{ M, W, Test, Stride, H int }
 	}
 	var anchors map[string]map[string]struct{ MAE, SPL float64 }
-	read(t, filepath.Join(dir, "config.json"), &cfg)
-	read(t, filepath.Join(dir, "anchor_scores.json"), &anchors)
+	shared.ReadJSON(t, shared.Path(t, "config.json"), &cfg)
+	shared.ReadJSON(t, shared.Path(t, "anchor_scores.json"), &anchors)
 	var names []string
 	for name := range cfg.Series {
 		names = append(names, name)
@@ -103,10 +98,7 @@ func TestPublicTraces(t *testing.T) {
 	t.Log("trace                  MAE    SPL  of auto.arima, MAE   SPL  of the best anchor; inside 80 %, 95 % at the reference study's origins; at all origins")
 	for _, name := range names {
 		c := cfg.Series[name]
-		y, err := shared.Values(filepath.Join(dir, name+".csv"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		y := shared.Values(t, name)
 		run := func(stride int, m backtest.Method) backtest.Row {
 			o := backtest.Options{Horizon: c.H, Seasons: []int{c.M, c.W}, Test: c.Test, Stride: stride, Keep: c.Test}
 			r, err := backtest.Run(y, o, []backtest.Method{m})

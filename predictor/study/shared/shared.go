@@ -1,41 +1,39 @@
-// Package shared reads the public forecasting data for tests and studies. The data is not
-// part of the project; tests that need it are skipped without it.
+// Package shared reads the public forecasting data for tests. The data is too large for
+// the repository; tests that need it are skipped without it. Any other error ends the test.
 package shared
 
 import (
-	"bufio"
+	"encoding/csv"
 	"encoding/json"
-	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
+	"testing"
 
 	"github.com/barrage-im/barrage/predictor/study/sim"
 )
 
-// Dir returns the folder of the data: below BARRAGE_SHARED, or in ../shared of this
-// folder or one above it. ok is false if it does not exist.
-func Dir() (dir string, ok bool) {
+// Path returns the path of a file of the data. The data is in data/forecast: below
+// BARRAGE_SHARED, or below a folder "shared" in this folder or one above it.
+func Path(t testing.TB, name string) string {
+	t.Helper()
 	const inside = "data/forecast"
 	if root := os.Getenv("BARRAGE_SHARED"); root != "" {
-		dir = filepath.Join(root, inside)
-		_, err := os.Stat(dir)
-		return dir, err == nil
+		return filepath.Join(root, inside, name) // a wrong folder fails the test later
 	}
 	at, err := os.Getwd()
-	for err == nil {
-		dir = filepath.Join(at, "shared", inside)
+	for ; err == nil; at = filepath.Dir(at) {
+		dir := filepath.Join(at, "shared", inside)
 		if _, err := os.Stat(dir); err == nil {
-			return dir, true
+			return filepath.Join(dir, name)
 		}
-		up := filepath.Dir(at)
-		if up == at {
+		if filepath.Dir(at) == at {
 			break
 		}
-		at = up
 	}
-	return "", false
+	t.Skip("SKIPPED: there is no shared/data/forecast above this folder, and BARRAGE_SHARED is not set")
+	return ""
 }
 
 // Config is the part of config.json about autoscaling.
@@ -56,47 +54,57 @@ type TraceConfig struct {
 	Test int `json:"test"`
 }
 
-// ReadConfig reads a config.json.
-func ReadConfig(path string) (Config, error) {
-	var c Config
+// ReadJSON reads any JSON file, also one of testdata.
+func ReadJSON(t testing.TB, path string, into any) {
+	t.Helper()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		return c, err
+	if err == nil {
+		err = json.Unmarshal(b, into)
 	}
-	return c, json.Unmarshal(b, &c)
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
-// Values reads the second column of a CSV file with a header.
-func Values(path string) ([]float64, error) {
-	f, err := os.Open(path)
+// Columns reads a CSV file of the data, without its header. Cells that are not numbers,
+// such as times and R's NA, become NaN.
+func Columns(t testing.TB, name string) [][]float64 {
+	t.Helper()
+	f, err := os.Open(Path(t, name+".csv"))
 	if err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
 	defer f.Close()
-	var values []float64
-	lines := bufio.NewScanner(f)
-	for n := 0; lines.Scan(); n++ {
-		if n == 0 {
-			continue
-		}
-		_, field, ok := strings.Cut(lines.Text(), ",")
-		if !ok {
-			return nil, fmt.Errorf("%s:%d: one column, but two are needed", path, n+1)
-		}
-		v, err := strconv.ParseFloat(field, 64)
-		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", path, n+1, err)
-		}
-		values = append(values, v)
+	rows, err := csv.NewReader(f).ReadAll()
+	if err != nil {
+		t.Fatal(name, err)
 	}
-	return values, lines.Err()
+	columns := make([][]float64, len(rows[0]))
+	for _, row := range rows[1:] {
+		for c, cell := range row {
+			v, err := strconv.ParseFloat(cell, 64)
+			if err != nil {
+				v = math.NaN()
+			}
+			columns[c] = append(columns[c], v)
+		}
+	}
+	return columns
+}
+
+// Values returns the last of the Columns.
+func Values(t testing.TB, name string) []float64 {
+	t.Helper()
+	columns := Columns(t, name)
+	return columns[len(columns)-1]
 }
 
 // Trace reads one trace.
-func Trace(dir, name string, c TraceConfig) (*sim.Trace, error) {
-	values, err := Values(filepath.Join(dir, name+".csv"))
+func Trace(t testing.TB, name string, c TraceConfig) *sim.Trace {
+	t.Helper()
+	trace, err := sim.NewTrace(name, Values(t, name), c.Step, c.Test, []int{c.Day, c.Week})
 	if err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
-	return sim.NewTrace(name, values, c.Step, c.Test, []int{c.Day, c.Week})
+	return trace
 }

@@ -1,11 +1,8 @@
 package sim_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/study/shared"
@@ -28,26 +25,17 @@ type baseline struct {
 // For the public traces, the oracle, the HPA and the frontier are the same as in the
 // reference program.
 func TestBaselines(t *testing.T) {
-	dir, ok := shared.Dir()
-	if !ok {
-		t.Skip("SKIPPED: no shared/data/forecast above this folder (or BARRAGE_SHARED): the results are not compared with the reference program")
-	}
 	var want struct {
 		Traces map[string]baseline `json:"traces"`
 	}
-	read(t, filepath.Join(dir, "autoscale_baselines.json"), &want)
-	config, err := shared.ReadConfig(filepath.Join(dir, "config.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	shared.ReadJSON(t, shared.Path(t, "autoscale_baselines.json"), &want)
+	var config shared.Config
+	shared.ReadJSON(t, shared.Path(t, "config.json"), &config)
 	if len(want.Traces) != len(config.Traces)*len(config.Settings.Startup) {
 		t.Fatalf("%d baselines of %d traces", len(want.Traces), len(config.Traces))
 	}
 	for name, c := range config.Traces {
-		trace, err := shared.Trace(dir, name, c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		trace := shared.Trace(t, name, c)
 		for _, startup := range config.Settings.Startup {
 			key := fmt.Sprintf("%s@%ds", name, startup)
 			s := sim.Settings{StartupSeconds: startup, DrainSeconds: config.Settings.Drain, Min: config.Settings.Min}
@@ -93,15 +81,4 @@ func levelKey(pct float64) string {
 		return "cost_at_1.0%"
 	}
 	return fmt.Sprintf("cost_at_%v%%", pct)
-}
-
-func read(t *testing.T, path string, into any) {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(b, into)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
 }
