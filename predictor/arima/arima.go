@@ -25,6 +25,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // Limits. Larger values are refused before any memory is allocated.
@@ -142,10 +143,7 @@ type Model struct {
 
 // Coef returns all estimates, in the order of StdErr.
 func (m *Model) Coef() []float64 {
-	var c []float64
-	for _, part := range [][]float64{m.AR, m.MA, m.SAR, m.SMA} {
-		c = append(c, part...)
-	}
+	c := slices.Concat(m.AR, m.MA, m.SAR, m.SMA)
 	if m.HasConstant {
 		c = append(c, m.Constant)
 	}

@@ -4,18 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/arima"
 )
 
-func repeat(v float64, n int) []float64 {
-	out := make([]float64, n)
-	for i := range out {
-		out[i] = v
-	}
-	return out
-}
+func repeat(v float64, n int) []float64 { return slices.Repeat([]float64{v}, n) }
 
 func line(n int) []float64 {
 	out := make([]float64, n)
@@ -69,13 +64,7 @@ func TestBadInputIsRefused(t *testing.T) {
 	}
 }
 
-func rows(n int, v float64) [][]float64 {
-	out := make([][]float64, n)
-	for i := range out {
-		out[i] = []float64{v}
-	}
-	return out
-}
+func rows(n int, v float64) [][]float64 { return slices.Repeat([][]float64{{v}}, n) }
 
 func TestSeriesWithoutNoiseAreContinuedExactly(t *testing.T) {
 	gappy := line(60)

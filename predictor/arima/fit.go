@@ -25,9 +25,6 @@ func Fit(y []float64, order Order, o Options) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(y) == 0 {
-		return nil, ErrEmpty
-	}
 	constant := s.nconst > 0
 	if need := order.params() + s.nreg + 1; s.nobs < need {
 		return nil, fmt.Errorf("%w %v: %d after differencing, at least %d", ErrShort, order, s.nobs, need)
@@ -319,11 +316,8 @@ func (f *fitting) assemble(y []float64, o Options, beta []float64, sigma2 float6
 // the likelihood in the unconstrained parameters (with the regression concentrated out)
 // and the delta method.
 func (f *fitting) errors() []float64 {
-	l := f.lik
-	k := len(f.u)
-	out := make([]float64, k, k+l.ncol)
-	copy(out, f.arma())
-	l.value(f.u)
+	out := f.arma()
+	f.lik.value(f.u) // arma has left the likelihood at other parameters
 	return append(out, f.regression()...)
 }
 
@@ -331,10 +325,7 @@ const maxErrors = 24 // maximum number of parameters; the Hessian needs twice it
 
 func (f *fitting) arma() []float64 {
 	k := len(f.u)
-	out := make([]float64, k)
-	for i := range out {
-		out[i] = math.NaN()
-	}
+	out := slices.Repeat([]float64{math.NaN()}, k)
 	if k == 0 || k > maxErrors {
 		return out
 	}

@@ -23,16 +23,11 @@ func Fourier(from, n int, terms ...Term) ([][]float64, error) {
 	}
 	out := make([][]float64, max(n, 0))
 	for i := range out {
-		out[i] = fourierRow(nil, from+i, freq)
+		for _, f := range freq {
+			out[i] = harmonic(out[i], from+i, f)
+		}
 	}
 	return out, nil
-}
-
-func fourierRow(dst []float64, step int, freq []float64) []float64 {
-	for _, f := range freq {
-		dst = harmonic(dst, step, f)
-	}
-	return dst
 }
 
 func harmonic(dst []float64, step int, freq float64) []float64 {

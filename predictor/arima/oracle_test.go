@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"gonum.org/v1/gonum/floats"
+
 	"github.com/barrage-im/barrage/predictor/arima"
 )
 
@@ -40,6 +42,22 @@ func spaced(c []float64, step int, sign float64) []float64 {
 		out[(i+1)*step] = sign * v
 	}
 	return out
+}
+
+// polynomials returns the expanded polynomials of a model, lag 0 first.
+func polynomials(m *arima.Model) (ar, ma, diff []float64) {
+	o := m.Order
+	season := max(o.Season, 1)
+	ar = convolve(spaced(m.AR, 1, -1), spaced(m.SAR, season, -1))
+	ma = convolve(spaced(m.MA, 1, 1), spaced(m.SMA, season, 1))
+	diff = []float64{1}
+	for range o.D {
+		diff = convolve(diff, []float64{1, -1})
+	}
+	for range o.SD {
+		diff = convolve(diff, spaced([]float64{1}, season, -1))
+	}
+	return ar, ma, diff
 }
 
 // autocovariance sums the products of the responses to noise until they are negligible.
@@ -94,27 +112,10 @@ func whiten(l [][]float64, b []float64) []float64 {
 	return x
 }
 
-func dot(a, b []float64) float64 {
-	s := 0.0
-	for i, v := range a {
-		s += v * b[i]
-	}
-	return s
-}
-
 // consult evaluates the coefficients of m on y and on the h steps after it.
 func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
 	o := m.Order
-	season := max(o.Season, 1)
-	ar := convolve(spaced(m.AR, 1, -1), spaced(m.SAR, season, -1))
-	ma := convolve(spaced(m.MA, 1, 1), spaced(m.SMA, season, 1))
-	diff := []float64{1}
-	for range o.D {
-		diff = convolve(diff, []float64{1, -1})
-	}
-	for range o.SD {
-		diff = convolve(diff, spaced([]float64{1}, season, -1))
-	}
+	ar, ma, diff := polynomials(m)
 	n, ds := len(y), len(diff)-1
 	gamma := autocovariance(ar, ma, n+h)
 
@@ -142,7 +143,7 @@ func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
 			}
 		}
 	}
-	cov := func(s, t int) float64 { return dot(rows[s], level[t][ds:]) }
+	cov := func(s, t int) float64 { return floats.Dot(rows[s], level[t][ds:]) }
 
 	regress := func(t int) float64 {
 		v := 0.0
@@ -153,7 +154,7 @@ func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
 			}
 		}
 		if xreg != nil {
-			v += dot(m.Beta, xreg[t])
+			v += floats.Dot(m.Beta, xreg[t])
 		}
 		return v
 	}
@@ -187,18 +188,18 @@ func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
 	for i := range info {
 		info[i] = make([]float64, ds)
 		for j := range i + 1 {
-			info[i][j] = dot(drift[i], drift[j])
+			info[i][j] = floats.Dot(drift[i], drift[j])
 		}
 	}
 	logdet += cholesky(info)
 	b := make([]float64, ds)
 	for k := range b {
-		b[k] = dot(drift[k], data)
+		b[k] = floats.Dot(drift[k], data)
 	}
 	b = whiten(info, b)
 	nobs := float64(len(there) - ds)
 	var out oracle
-	out.sigma2 = (dot(data, data) - dot(b, b)) / nobs
+	out.sigma2 = (floats.Dot(data, data) - floats.Dot(b, b)) / nobs
 	out.loglik = -0.5*nobs*(math.Log(2*math.Pi*out.sigma2)+1) - 0.5*logdet
 
 	// kriging with levels that have a flat prior
@@ -208,14 +209,14 @@ func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
 			c[i] = cov(s, t)
 		}
 		c = whiten(v, c)
-		mean, variance := regress(t)+dot(c, data), cov(t, t)-dot(c, c)
+		mean, variance := regress(t)+floats.Dot(c, data), cov(t, t)-floats.Dot(c, c)
 		left := make([]float64, ds)
 		for k := range left {
-			left[k] = level[t][k] - dot(drift[k], c)
+			left[k] = level[t][k] - floats.Dot(drift[k], c)
 		}
 		left = whiten(info, left)
-		mean += dot(left, b)
-		variance += dot(left, left)
+		mean += floats.Dot(left, b)
+		variance += floats.Dot(left, left)
 		out.mean = append(out.mean, mean)
 		out.sd = append(out.sd, math.Sqrt(variance*m.Sigma2Unbiased))
 	}
@@ -291,6 +292,19 @@ func (c oracleCase) sample(seed uint64) (y []float64, xreg [][]float64) {
 
 func close2(a, b, tol float64) bool { return math.Abs(a-b) <= tol*max(1, math.Abs(b)) }
 
+// checkForecast compares the forecast of m with that of the oracle.
+func (c oracleCase) checkForecast(t *testing.T, m *arima.Model, ahead [][]float64, want oracle) {
+	t.Helper()
+	mean, sd := m.Forecast(len(want.mean), ahead)
+	for k := range mean {
+		// the filter assumes that levels before the first known sample are known
+		if !close2(mean[k], want.mean[k], 1e-4) || !close2(sd[k], want.sd[k], 1e-3) {
+			t.Errorf("%v: step %d: %.7f ± %.7f, by definition %.7f ± %.7f", c, k+1, mean[k], sd[k], want.mean[k], want.sd[k])
+			return
+		}
+	}
+}
+
 func TestLikelihoodAndForecastsAreThoseOfTheDefinition(t *testing.T) {
 	for i, c := range oracleCases {
 		for seed := range uint64(3) {
@@ -311,14 +325,7 @@ func TestLikelihoodAndForecastsAreThoseOfTheDefinition(t *testing.T) {
 			if !close2(m.LogLik, want.loglik, 1e-7) || !close2(m.Sigma2, want.sigma2, 1e-6) {
 				t.Errorf("%v: log-likelihood %.9f, sigma2 %.9f; by definition %.9f, %.9f", c, m.LogLik, m.Sigma2, want.loglik, want.sigma2)
 			}
-			mean, sd := m.Forecast(h, ahead)
-			for k := range mean {
-				// the filter assumes that levels before the first known sample are known
-				if !close2(mean[k], want.mean[k], 1e-4) || !close2(sd[k], want.sd[k], 1e-3) {
-					t.Errorf("%v: step %d: %.7f ± %.7f, by definition %.7f ± %.7f", c, k+1, mean[k], sd[k], want.mean[k], want.sd[k])
-					break
-				}
-			}
+			c.checkForecast(t, m, ahead, want)
 		}
 	}
 }
@@ -389,14 +396,7 @@ func TestUpdateContinues(t *testing.T) {
 				ahead = append(ahead, []float64{1, 2})
 			}
 		}
-		want := consult(m, all, append(allX, ahead...), h)
-		mean, sd := m.Forecast(h, ahead)
-		for k := range mean {
-			if !close2(mean[k], want.mean[k], 1e-4) || !close2(sd[k], want.sd[k], 1e-3) {
-				t.Errorf("%v: step %d: %.7f ± %.7f, by definition %.7f ± %.7f", c, k+1, mean[k], sd[k], want.mean[k], want.sd[k])
-				break
-			}
-		}
+		c.checkForecast(t, m, ahead, consult(m, all, append(allX, ahead...), h))
 	}
 }
 

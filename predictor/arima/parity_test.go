@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"gonum.org/v1/gonum/floats"
+
 	"github.com/barrage-im/barrage/predictor/arima"
 	"github.com/barrage-im/barrage/predictor/study/shared"
 )
@@ -180,17 +182,7 @@ func setNamed(m *arima.Model, c map[string]float64) {
 // series: with a dense Kalman filter over the ARMA state and the levels, whose prior
 // variance is 1e6 sigma2. Innovations with a variance above 1e4 sigma2 are ignored.
 func criterionOfR(m *arima.Model, y []float64) float64 {
-	o := m.Order
-	season := max(o.Season, 1)
-	phi := convolve(spaced(m.AR, 1, -1), spaced(m.SAR, season, -1))
-	theta := convolve(spaced(m.MA, 1, 1), spaced(m.SMA, season, 1))
-	diff := []float64{1}
-	for range o.D {
-		diff = convolve(diff, []float64{1, -1})
-	}
-	for range o.SD {
-		diff = convolve(diff, spaced([]float64{1}, season, -1))
-	}
+	phi, theta, diff := polynomials(m)
 	r := max(len(phi)-1, len(theta))
 	n := r + len(diff) - 1
 	at := func(c []float64, i int) float64 {
@@ -213,7 +205,7 @@ func criterionOfR(m *arima.Model, y []float64) float64 {
 			}
 		}
 		if n > r {
-			dst[r] = dot(z, a)
+			dst[r] = floats.Dot(z, a)
 			copy(dst[r+1:], a[r:n-1])
 		}
 	}
@@ -270,11 +262,11 @@ func criterionOfR(m *arima.Model, y []float64) float64 {
 	ssq, logs, used := 0.0, 0.0, 0
 	gain := make([]float64, n)
 	for _, v := range y {
-		v -= dot(z, a)
+		v -= floats.Dot(z, a)
 		for i := range gain {
-			gain[i] = dot(p[i], z)
+			gain[i] = floats.Dot(p[i], z)
 		}
-		f := dot(z, gain)
+		f := floats.Dot(z, gain)
 		if f < 1e4 {
 			used++
 			ssq += v * v / f

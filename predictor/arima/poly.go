@@ -17,12 +17,16 @@ const maxPacf = 1 - 1e-10
 // infinity.
 func fromPacf(dst, u []float64) {
 	for k, v := range u {
-		r := min(max(math.Sin(v), -maxPacf), maxPacf)
-		dst[k] = r
-		for i, j := 0, k-1; i <= j; i, j = i+1, j-1 {
-			a, b := dst[i], dst[j]
-			dst[i], dst[j] = a-r*b, b-r*a
-		}
+		stepUp(dst, k, min(max(math.Sin(v), -maxPacf), maxPacf))
+	}
+}
+
+// stepUp is one step of the Durbin-Levinson recursion. It turns the coefficients c[:k] of
+// an autoregression into c[:k+1], whose last partial autocorrelation is r.
+func stepUp(c []float64, k int, r float64) {
+	c[k] = r
+	for i, j := 0, k-1; i <= j; i, j = i+1, j-1 {
+		c[i], c[j] = c[i]-r*c[j], c[j]-r*c[i]
 	}
 }
 
@@ -50,14 +54,11 @@ type lagPoly struct {
 	val []float64
 }
 
-// reset clears the polynomial and prepares the lags that set will use.
-func (p *lagPoly) reset() { p.lag, p.val = p.lag[:0], p.val[:0] }
-
 // gather copies the lags of a dense polynomial (index 0 is lag 1). It keeps the lags in
 // structure even if their coefficient is 0, so that neighbouring parameters are computed
 // in the same way and the result does not jump.
 func (p *lagPoly) gather(dense []float64, structure []int) {
-	p.reset()
+	p.lag, p.val = p.lag[:0], p.val[:0]
 	for _, l := range structure {
 		p.lag = append(p.lag, l)
 		p.val = append(p.val, dense[l-1])

@@ -136,7 +136,7 @@ func (p *polys) moments() bool {
 		s := p.auto[0] * p.gu[k]
 		for l := 1; l <= p.nMA; l++ {
 			if c := p.auto[l]; c != 0 {
-				s += c * (p.gu[k+l] + p.gu[abs(k-l)])
+				s += c * (p.gu[k+l] + p.gu[max(k-l, l-k)])
 			}
 		}
 		p.gamma[k] = s
@@ -159,13 +159,6 @@ func (p *polys) moments() bool {
 		p.psi[k] = s
 	}
 	return true
-}
-
-func abs(k int) int {
-	if k < 0 {
-		return -k
-	}
-	return k
 }
 
 // first writes the first column of the stationary covariance of the state a_i =

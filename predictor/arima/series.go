@@ -3,6 +3,7 @@ package arima
 import (
 	"fmt"
 	"math"
+	"slices"
 )
 
 // A series has the samples, the regressors and the missing samples, prepared for all
@@ -18,7 +19,6 @@ type series struct {
 	delta    []float64 // y_t = w_t + sum delta_j y_{t-1-j}
 	scale    float64   // samples are divided by it, a power of two
 	lead     int       // number of missing samples at the beginning, which have no information
-	tail     int       // number of missing samples at the end
 
 	levels  [][]float64 // columns for y, the missing samples, the regressors, the constant
 	missing []bool      // samples that the filter for gaps leaves out
@@ -96,7 +96,7 @@ func newSeries(y []float64, xreg [][]float64, d, sd, m int, constant bool) (*ser
 	if err != nil {
 		return nil, err
 	}
-	s := &series{d: d, sd: sd, m: m, lead: first, tail: len(y) - 1 - last}
+	s := &series{d: d, sd: sd, m: m, lead: first}
 	c := difference(d, sd, m)
 	for _, v := range c[1:] {
 		s.delta = append(s.delta, -v)
@@ -243,8 +243,7 @@ func (s *series) regressors(xreg [][]float64, from int, constant bool) error {
 
 func (s *series) differenced(level []float64) []float64 {
 	lost := len(s.delta)
-	out := make([]float64, len(level)-lost)
-	copy(out, level[lost:])
+	out := slices.Clone(level[lost:])
 	for j, c := range s.delta {
 		if c == 0 {
 			continue
@@ -271,16 +270,21 @@ func (s *series) original(beta []float64) []float64 {
 	return out
 }
 
+// slot is the index of a result in rest, innov and auto.
+func slot(constant bool) int {
+	if constant {
+		return 1
+	}
+	return 0
+}
+
 // detrended returns y after differencing and regression by least squares.
 func (s *series) detrended(constant bool) []float64 {
-	which := 0
-	if constant {
-		which = 1
-	}
+	which := slot(constant)
 	if s.rest[which] != nil {
 		return s.rest[which]
 	}
-	out := append([]float64(nil), s.cols[0]...)
+	out := slices.Clone(s.cols[0])
 	last := len(s.cols)
 	if !constant {
 		last -= s.nconst

@@ -4,33 +4,35 @@ import "math"
 
 // longAR is the order of the autoregression whose innovations replace the unknown true
 // ones when the start values are computed.
-func longAR(n, m int, seasonal bool) int {
+func longAR(n, m int) int {
 	l := int(10 * math.Log10(float64(n)))
-	if seasonal {
+	if m > 1 {
 		l = max(l, m+m/2)
 	}
 	return max(min(l, n/3), 1)
 }
 
+// laggedProducts returns the sums of w_t w_{t-k} for the lags k from 0 to most, which must
+// not be above len(w).
+func laggedProducts(w []float64, most int) []float64 {
+	c := make([]float64, most+1)
+	for k := range c {
+		c[k] = weighted(w[k:], w[:len(w)-k], nil)
+	}
+	return c
+}
+
 // innovations returns the innovations of a long autoregression, fitted by Yule-Walker.
 // The first ones are 0.
 func (s *series) innovations(constant bool) []float64 {
-	which := 0
-	if constant {
-		which = 1
-	}
+	which := slot(constant)
 	if s.innov[which] != nil {
 		return s.innov[which]
 	}
 	w := s.detrended(constant)
 	n := len(w)
-	order := longAR(n, s.m, s.m > 1)
-	c := make([]float64, order+1)
-	for k := range c {
-		if k < n {
-			c[k] = weighted(w[k:], w[:n-k], nil)
-		}
-	}
+	order := longAR(n, s.m)
+	c := laggedProducts(w, order)
 	phi := make([]float64, order)
 	left := c[0]
 	for k := range order {
@@ -42,11 +44,7 @@ func (s *series) innovations(constant bool) []float64 {
 			v -= phi[i] * c[k-i]
 		}
 		r := v / left
-		phi[k] = r
-		for i, j := 0, k-1; i <= j; i, j = i+1, j-1 {
-			a, b := phi[i], phi[j]
-			phi[i], phi[j] = a-r*b, b-r*a
-		}
+		stepUp(phi, k, r)
 		left *= 1 - r*r
 	}
 	e := make([]float64, n)
@@ -67,26 +65,14 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	w, e := s.detrended(constant), s.innovations(constant)
 	n := len(w)
 	k := o.params()
-	from := longAR(n, s.m, s.m > 1)
-	var lagged [][]float64
-	add := func(x []float64, count, step int) {
-		for j := 1; j <= count; j++ {
-			from = max(from, j*step)
-			lagged = append(lagged, x)
-		}
-	}
-	add(w, o.P, 1)
-	add(e, o.Q, 1)
-	add(w, o.SP, o.Season)
-	add(e, o.SQ, o.Season)
+	from := max(longAR(n, s.m), o.P, o.Q, o.SP*o.Season, o.SQ*o.Season)
 	if n-from < 2*k+2 {
 		return nil, false
 	}
-	i := 0
+	var lagged [][]float64
 	cut := func(x []float64, count, step int) {
 		for j := 1; j <= count; j++ {
-			lagged[i] = x[from-j*step : n-j*step]
-			i++
+			lagged = append(lagged, x[from-j*step:n-j*step])
 		}
 	}
 	cut(w, o.P, 1)

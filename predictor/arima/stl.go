@@ -29,13 +29,16 @@ func SeasonalStrength(x []float64, m int) float64 {
 	return min(max(1-variance(rest)/all, 0), 1)
 }
 
-func variance(x []float64) float64 {
-	mean := 0.0
+func meanOf(x []float64) float64 {
+	sum := 0.0
 	for _, v := range x {
-		mean += v
+		sum += v
 	}
-	mean /= float64(len(x))
-	s := 0.0
+	return sum / float64(len(x))
+}
+
+func variance(x []float64) float64 {
+	mean, s := meanOf(x), 0.0
 	for _, v := range x {
 		s += (v - mean) * (v - mean)
 	}

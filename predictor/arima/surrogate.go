@@ -56,18 +56,10 @@ func newSurrogate(l *likelihood, constant bool) *surrogate {
 
 // autocovariances returns those of the detrended series, times n.
 func (s *series) autocovariances(constant bool) []float64 {
-	which := 0
-	if constant {
-		which = 1
-	}
+	which := slot(constant)
 	if s.auto[which] == nil {
 		w := s.detrended(constant)
-		n := len(w)
-		c := make([]float64, min(whittleLags, n/4)+1)
-		for k := range c {
-			c[k] = weighted(w[k:], w[:n-k], nil)
-		}
-		s.auto[which] = c
+		s.auto[which] = laggedProducts(w, min(whittleLags, len(w)/4))
 	}
 	return s.auto[which]
 }
@@ -154,11 +146,7 @@ func (q *surrogate) whittle() float64 {
 			s += pred[i] * inv[k-1-i]
 		}
 		inv[k] = s
-		pred[k-1] = r
-		for i, j := 0, k-2; i <= j; i, j = i+1, j-1 {
-			a, b := pred[i], pred[j]
-			pred[i], pred[j] = a-r*b, b-r*a
-		}
+		stepUp(pred[:], k-1, r)
 		left *= 1 - r*r
 	}
 	th := q.th[:nq]

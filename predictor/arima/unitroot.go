@@ -1,6 +1,9 @@
 package arima
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // kpss5 is the critical value at 5 % of the KPSS statistic for a level (Kwiatkowski,
 // Phillips, Schmidt and Shin 1992, table 1).
@@ -17,11 +20,7 @@ func KPSS(x []float64) float64 {
 	if n == 0 {
 		return 0
 	}
-	mean := 0.0
-	for _, v := range e {
-		mean += v
-	}
-	mean /= float64(n)
+	mean := meanOf(e)
 	sum, paths := 0.0, 0.0
 	for t := range e {
 		e[t] -= mean
@@ -40,15 +39,7 @@ func KPSS(x []float64) float64 {
 }
 
 // present returns a copy of the known samples.
-func present(x []float64) []float64 {
-	out := make([]float64, 0, len(x))
-	for _, v := range x {
-		if !math.IsNaN(v) {
-			out = append(out, v)
-		}
-	}
-	return out
-}
+func present(x []float64) []float64 { return slices.DeleteFunc(slices.Clone(x), math.IsNaN) }
 
 func constant(x []float64) bool {
 	for _, v := range x {

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -38,12 +39,9 @@ type decider struct {
 }
 
 func newDecider(cfg Config) *decider {
-	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cfg.ShortageCost}
-	if c.price == 0 {
-		c.price = firstPrice
-	}
+	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice)}
 	for i := range c.trials {
-		c.trials[i] = newTrial(c.in(cfg.Startup), c.in(cfg.Drain))
+		c.trials[i] = newTrial(cfg.ticks(cfg.Startup), cfg.ticks(cfg.Drain))
 	}
 	return c
 }
@@ -96,11 +94,8 @@ func (c *decider) try(b *PolicySet, load float64) {
 	}
 }
 
-// in converts a time to ticks, rounded up.
-func (c *decider) in(d time.Duration) int { return int((d + c.cfg.Tick - 1) / c.cfg.Tick) }
-
 // need is the number of pods for the load of the last minute.
-func (c *decider) need(b *PolicySet) int { return c.whole(b.f.recent(c.in(time.Minute))) }
+func (c *decider) need(b *PolicySet) int { return c.whole(b.f.recent(c.cfg.ticks(time.Minute))) }
 
 // whole is the number of pods for a load, within the limits.
 func (c *decider) whole(load float64) int {

@@ -53,6 +53,9 @@ func Default() Config {
 	}
 }
 
+// ticks converts a time to ticks, rounded up.
+func (c *Config) ticks(d time.Duration) int { return int((d + c.Tick - 1) / c.Tick) }
+
 // Validate returns an error that says what is wrong, and what to use instead.
 func (c *Config) Validate() error {
 	bad := func(format string, args ...any) error {

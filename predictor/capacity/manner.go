@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -45,7 +46,7 @@ const (
 func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *float64) int {
 	most := maxReplicas
 	if m.most > 0 {
-		most = c.whole(m.most * max(b.f.highest(c.in(usualWindow)), b.up.quantile(0.5)))
+		most = c.whole(m.most * max(b.f.highest(c.cfg.ticks(usualWindow)), b.up.quantile(0.5)))
 	}
 	want := max(need, min(most, c.zoned(c.cheapest(&b.up, m.start))))
 	if want < have {
@@ -141,10 +142,7 @@ func (t *trial) scale(replicas int) {
 	t.n++
 	at := t.n % len(t.wanted)
 	t.wanted[at] = math.MaxInt
-	served := math.MaxInt
-	for _, n := range t.wanted {
-		served = min(served, n)
-	}
+	served := slices.Min(t.wanted)
 	t.wanted[at] = replicas
 	t.removed[t.n%len(t.removed)] = max(0, served-replicas)
 	t.before, t.replicas, t.ready = t.replicas, replicas, min(served, replicas)

@@ -74,8 +74,8 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	lead := int((cfg.Startup + cfg.Tick - 1) / cfg.Tick)
-	back := lead + int((cfg.Drain+cfg.Tick-1)/cfg.Tick)
+	lead := cfg.ticks(cfg.Startup)
+	back := lead + cfg.ticks(cfg.Drain)
 	b := &PolicySet{f: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
 	b.deciders = append(b.deciders, newDecider(cfg))
 	for _, price := range prices {

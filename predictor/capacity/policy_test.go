@@ -75,7 +75,7 @@ func TestNeverBelowTheReactiveNeed(t *testing.T) {
 func TestPodsGoSlowly(t *testing.T) {
 	c := config()
 	load := slices.Concat(day(3000, 1), make([]float64, 400)) // then all users leave at once
-	n, least := 0, math.Inf(1)
+	n := 0
 	var minute []int
 	for i, d := range drive(newPolicy(t, c), load) {
 		minute = append(minute, d.Replicas)
@@ -87,7 +87,6 @@ func TestPodsGoSlowly(t *testing.T) {
 			}
 		}
 		n = d.Replicas
-		least = min(least, float64(n))
 	}
 	if n != c.MinReplicas {
 		t.Errorf("%d pods stay without load, want %d", n, c.MinReplicas)

@@ -25,10 +25,7 @@ type Noise struct {
 // sifts. There are o.Trials noises; one half is the negative of the other.
 func NewNoise(n int, o Options, seed uint64) *Noise {
 	o = o.withDefaults()
-	v := &Noise{samples: n, pairs: (o.Trials + 1) / 2, sifts: o.Sifts, seed: seed}
-	if v.sifts <= 0 {
-		v.sifts = noiseSifts
-	}
+	v := &Noise{samples: n, pairs: (o.Trials + 1) / 2, sifts: positiveOr(o.Sifts, noiseSifts), seed: seed}
 	var w Workspace
 	white := make([]float64, n+2*room(n))
 	for i := range v.pairs {
@@ -87,9 +84,7 @@ func (w *Workspace) CEEMDAN(x []float64, o Options, seed uint64) (modes [][]floa
 		return nil, nil, err
 	}
 	o = o.withDefaults()
-	if o.Sifts <= 0 {
-		o.Sifts = noiseSifts
-	}
+	o.Sifts = positiveOr(o.Sifts, noiseSifts)
 	n := len(x)
 	if cap(w.noisy) < len(w.ext) {
 		w.noisy = make([]float64, len(w.ext))

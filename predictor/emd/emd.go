@@ -78,23 +78,18 @@ func (o Options) withDefaults() Options {
 	if o.MaxModes <= 0 || o.MaxModes > MaxModes {
 		o.MaxModes = MaxModes
 	}
-	for _, d := range []struct {
-		v       *int
-		instead int
-	}{{&o.MaxSifts, 10}, {&o.Trials, 100}} {
-		if *d.v <= 0 {
-			*d.v = d.instead
-		}
-	}
-	for _, d := range []struct {
-		v       *float64
-		instead float64
-	}{{&o.Theta1, 0.05}, {&o.Theta2, 0.5}, {&o.Alpha, 0.05}, {&o.Noise, 0.2}} {
-		if !(*d.v > 0) {
-			*d.v = d.instead
-		}
-	}
+	o.MaxSifts, o.Trials = positiveOr(o.MaxSifts, 10), positiveOr(o.Trials, 100)
+	o.Theta1, o.Theta2 = positiveOr(o.Theta1, 0.05), positiveOr(o.Theta2, 0.5)
+	o.Alpha, o.Noise = positiveOr(o.Alpha, 0.05), positiveOr(o.Noise, 0.2)
 	return o
+}
+
+// positiveOr returns v if it is above 0, and otherwise the default.
+func positiveOr[T int | float64](v, byDefault T) T {
+	if v > 0 {
+		return v
+	}
+	return byDefault
 }
 
 // Decompose returns the modes of x, from fast to slow, and the residue, all with the

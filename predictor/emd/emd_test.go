@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"gonum.org/v1/gonum/floats"
+
 	"github.com/barrage-im/barrage/predictor/emd"
 )
 
@@ -35,10 +37,7 @@ func checkSum(t *testing.T, x []float64, modes [][]float64, residue []float64) {
 	if len(residue) != len(x) {
 		t.Fatalf("a residue of %d samples for %d", len(residue), len(x))
 	}
-	scale := 0.0
-	for _, v := range x {
-		scale = max(scale, math.Abs(v))
-	}
+	scale := floats.Norm(x, math.Inf(1))
 	for k, m := range modes {
 		if len(m) != len(x) {
 			t.Fatalf("mode %d has %d samples of %d", k+1, len(m), len(x))

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 
+	"gonum.org/v1/gonum/stat"
+
 	"github.com/barrage-im/barrage/predictor/emd"
 )
 
@@ -46,13 +48,13 @@ func TestGroups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			group()
 			checkSum(t, s.sum, [][]float64{g.High, g.Middle}, g.Low)
-			if c := correlation(g.High, s.truth[0]); c < 0.85 {
+			if c := stat.Correlation(g.High, s.truth[0], nil); c < 0.85 {
 				t.Errorf("the fast part has a correlation of %.3f with the noise", c)
 			}
-			if c := correlation(g.Middle, s.truth[1]); c < 0.95 {
+			if c := stat.Correlation(g.Middle, s.truth[1], nil); c < 0.95 {
 				t.Errorf("the middle part has a correlation of %.3f with the days", c)
 			}
-			if d := math.Abs(mean(g.Low) - mean(s.truth[2])); d > 5 {
+			if d := math.Abs(stat.Mean(g.Low, nil) - stat.Mean(s.truth[2], nil)); d > 5 {
 				t.Errorf("the level of the slow part is off by %.2f", d)
 			}
 		})

@@ -6,10 +6,7 @@ import "math"
 // mean is negligible. Only samples from..to decide when to stop; the others are
 // continuation.
 func (e *envelope) sift(h []float64, from, to int, o Options) {
-	sifts := o.Sifts
-	if sifts <= 0 {
-		sifts = o.MaxSifts
-	}
+	sifts := positiveOr(o.Sifts, o.MaxSifts)
 	e.turns.list(h)
 	for left := sifts - 1; left >= 0; left-- {
 		e.place(h)

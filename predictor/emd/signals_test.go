@@ -3,6 +3,9 @@ package emd_test
 import (
 	"math"
 	"math/rand/v2"
+
+	"gonum.org/v1/gonum/floats"
+	"gonum.org/v1/gonum/stat"
 )
 
 // A signal is a sum of known parts.
@@ -99,40 +102,16 @@ func compare(truth []float64, modes [][]float64, residue []float64) figures {
 	n := len(truth)
 	var best figures
 	for _, m := range append(modes[:len(modes):len(modes)], residue) {
-		c := math.Abs(correlation(truth, m))
+		c := math.Abs(stat.Correlation(truth, m, nil))
 		if c <= best.corr {
 			continue
 		}
-		sd := deviation(truth)
+		sd := stat.PopStdDev(truth, nil)
 		best = figures{rms(truth, m, n/10, n-n/10) / sd, rms(truth, m, n*95/100, n) / sd, c}
 	}
 	return best
 }
 
 func rms(a, b []float64, from, to int) float64 {
-	sum := 0.0
-	for i := from; i < to; i++ {
-		sum += (a[i] - b[i]) * (a[i] - b[i])
-	}
-	return math.Sqrt(sum / float64(to-from))
+	return floats.Distance(a[from:to], b[from:to], 2) / math.Sqrt(float64(to-from))
 }
-
-func mean(x []float64) float64 {
-	sum := 0.0
-	for _, v := range x {
-		sum += v
-	}
-	return sum / float64(len(x))
-}
-
-func covariance(a, b []float64) float64 {
-	ma, mb, sum := mean(a), mean(b), 0.0
-	for i, v := range a {
-		sum += (v - ma) * (b[i] - mb)
-	}
-	return sum / float64(len(a))
-}
-
-func deviation(x []float64) float64 { return math.Sqrt(covariance(x, x)) }
-
-func correlation(a, b []float64) float64 { return covariance(a, b) / (deviation(a) * deviation(b)) }

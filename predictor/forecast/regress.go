@@ -95,9 +95,7 @@ func newRegression(v *view, known *inputs, horizon int, o regressionOptions) *re
 	g := o.parts * n
 	r.a, r.b, r.w = make([]float64, g*tri), make([]float64, g*p), make([]float64, g*p)
 	r.weight, r.mass, r.solved = make([]float64, g), make([]float64, g), make([]bool, g)
-	for i := range r.weight {
-		r.weight[i] = 1
-	}
+	fill(r.weight, 1)
 	r.size, r.off = make([]float64, n*p), make([]float64, n)
 	r.x, r.pred = make([]float64, r.ring*n*p), make([]float64, r.ring*n)
 	r.base, r.ok = make([]float64, r.ring), make([]bool, r.ring*n)
@@ -347,10 +345,7 @@ func (r *regression) features(h, node int, x []float64) {
 	k := copy(x, r.common)
 	for _, m := range v.seasons[:r.opt.days] {
 		to := v.earlier(t+h, m)
-		o := to - h
-		if o < 1 {
-			o = 1
-		}
+		o := max(to-h, 1)
 		x[k] = v.at(to) - v.at(o)
 		x[k+1] = v.at(o) - z
 		x[k+2] = v.at(o-1) - z

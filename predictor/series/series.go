@@ -75,41 +75,29 @@ const MaxLoad = 1e15
 // Grid assigns points to n places that begin at start: each point to the nearest place.
 // step must be positive.
 func Grid(points []Point, start time.Time, step time.Duration, n int) ([]float64, Repairs) {
-	values := make([]float64, n)
-	for i := range values {
-		values[i] = math.NaN()
-	}
-	taken := make([]bool, n)
-	var r Repairs
+	values := slices.Repeat([]float64{math.NaN()}, n)
+	r := Repairs{Missing: n}
 	var last time.Time
 	for i, p := range points {
 		if i > 0 && p.At.Before(last) {
 			r.Unordered++
 		}
 		last = p.At
-		place := nearest(p.At.Sub(start), step)
-		switch {
+		switch place := nearest(p.At.Sub(start), step); {
 		case place < 0 || place >= int64(n):
 			r.Outside++
-			continue
 		case math.IsNaN(p.Value) || math.IsInf(p.Value, 0):
 			r.NotFinite++
-			continue
 		case p.Value < 0:
 			r.Negative++
-			continue
 		case p.Value > MaxLoad:
 			r.TooLarge++
-			continue
-		}
-		if taken[place] {
+		case math.IsNaN(values[place]):
+			r.Missing--
+			values[place] = p.Value
+		default:
 			r.Duplicate++
-		}
-		taken[place], values[place] = true, p.Value
-	}
-	for _, ok := range taken {
-		if !ok {
-			r.Missing++
+			values[place] = p.Value
 		}
 	}
 	return values, r

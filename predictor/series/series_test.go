@@ -2,9 +2,10 @@ package series_test
 
 import (
 	"math"
-	"slices"
 	"testing"
 	"time"
+
+	"gonum.org/v1/gonum/floats"
 
 	"github.com/barrage-im/barrage/predictor/series"
 )
@@ -13,11 +14,6 @@ var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 
 func at(seconds float64, value float64) series.Point {
 	return series.Point{At: noon.Add(time.Duration(seconds * float64(time.Second))), Value: value}
-}
-
-// same compares values and treats NaN as equal to NaN.
-func same(a, b []float64) bool {
-	return slices.EqualFunc(a, b, func(x, y float64) bool { return x == y || math.IsNaN(x) && math.IsNaN(y) })
 }
 
 var nan = math.NaN()
@@ -40,7 +36,7 @@ func TestPointsComeOntoAGrid(t *testing.T) {
 		{"outside", []series.Point{at(-31, 9), at(-29, 1), at(60, 2), at(120, 3), at(180, 4), at(211, 9)}, []float64{1, 2, 3, 4}, series.Repairs{Outside: 2}},
 	} {
 		got, repairs := series.Grid(c.points, noon, time.Minute, 4)
-		if !same(got, c.want) || repairs != c.repairs {
+		if !floats.Same(got, c.want) || repairs != c.repairs {
 			t.Errorf("%s: %v, %+v; want %v, %+v", c.name, got, repairs, c.want, c.repairs)
 		}
 	}

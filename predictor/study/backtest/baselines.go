@@ -157,9 +157,8 @@ func ARIMA() Method { return &autoARIMA{} }
 type autoARIMA struct {
 	past
 
-	model    *arima.Model
-	age      int // origins since the order was chosen
-	mean, sd []float64
+	model *arima.Model
+	age   int // origins since the order was chosen
 }
 
 func (*autoARIMA) Name() string { return "auto.arima" }
@@ -182,17 +181,9 @@ func (m *autoARIMA) Forecast(f *Forecast) error {
 		m.model, m.age = model, 0
 	}
 	m.age++
-	m.mean, m.sd = resize(m.mean, len(f.Point)), resize(m.sd, len(f.Point))
-	m.model.ForecastInto(m.mean, m.sd, nil)
+	mean, sd := m.model.Forecast(len(f.Point), nil)
 	for h := range f.Point {
-		normal(f, h, m.mean[h], m.sd[h])
+		normal(f, h, mean[h], sd[h])
 	}
 	return nil
-}
-
-func resize(x []float64, n int) []float64 {
-	if len(x) != n {
-		return make([]float64, n)
-	}
-	return x
 }

@@ -30,8 +30,6 @@ type adjusted struct {
 	from   int       // the sample of slot 0 of course
 	model  *arima.Model
 	known  int // number of samples that the model has received
-	sd     []float64
-	mean   []float64
 }
 
 func (m *adjusted) Name() string { return m.name }
@@ -47,10 +45,9 @@ func (m *adjusted) Forecast(f *Forecast) error {
 		m.model.Update(m.y[m.known]-m.usual(m.known), nil)
 	}
 	m.age++
-	m.mean, m.sd = resize(m.mean, len(f.Point)), resize(m.sd, len(f.Point))
-	m.model.ForecastInto(m.mean, m.sd, nil)
+	mean, sd := m.model.Forecast(len(f.Point), nil)
 	for h := range f.Point {
-		normal(f, h, m.mean[h]+m.usual(len(m.y)+h), m.sd[h])
+		normal(f, h, mean[h]+m.usual(len(m.y)+h), sd[h])
 	}
 	return nil
 }

@@ -1,11 +1,14 @@
 package backtest_test
 
 import (
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"gonum.org/v1/gonum/stat"
 
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/shared"
@@ -45,8 +48,8 @@ func (c *coverage) add(y []float64, q [][]float64) {
 func (c *coverage) spread(hits []float64) float64 {
 	const block, times = 10, 400
 	random := rand.New(rand.NewPCG(1, 1))
-	var sum, square float64
-	for range times {
+	shares := make([]float64, times)
+	for i := range shares {
 		var in, all float64
 		for range (len(hits) + block - 1) / block {
 			from := random.IntN(len(hits))
@@ -55,11 +58,9 @@ func (c *coverage) spread(hits []float64) float64 {
 				all += c.all[(from+k)%len(hits)]
 			}
 		}
-		sum += in / all
-		square += in / all * in / all
+		shares[i] = in / all
 	}
-	m := sum / times
-	return math.Sqrt(max(0, square/times-m*m))
+	return stat.PopStdDev(shares, nil)
 }
 
 // kept has earlier forecasts, by origin.
@@ -89,11 +90,7 @@ func TestPublicTraces(t *testing.T) {
 	var anchors map[string]map[string]struct{ MAE, SPL float64 }
 	shared.ReadJSON(t, shared.Path(t, "config.json"), &cfg)
 	shared.ReadJSON(t, shared.Path(t, "anchor_scores.json"), &anchors)
-	var names []string
-	for name := range cfg.Series {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(cfg.Series))
 	var mae, spl float64
 	t.Log("trace                  MAE    SPL  of auto.arima, MAE   SPL  of the best anchor; inside 80 %, 95 % at the reference study's origins; at all origins")
 	for _, name := range names {

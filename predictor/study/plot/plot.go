@@ -9,11 +9,7 @@ import (
 
 // CheckName refuses names that do not end in .svg or .png. An empty name means no plot.
 func CheckName(file string) error {
-	switch filepath.Ext(file) {
-	case ".svg", ".png":
-		return nil
-	}
-	if file == "" {
+	if ext := filepath.Ext(file); file == "" || ext == ".svg" || ext == ".png" {
 		return nil
 	}
 	return fmt.Errorf("plot %.80q: name a file that ends in .svg or .png", file)

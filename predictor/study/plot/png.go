@@ -44,11 +44,8 @@ func newRaster(width, height float64) (*raster, error) {
 func (r *raster) line(through []spot, c color.RGBA, width float64) {
 	const corners = 8
 	half := width / 2
-	for i, to := range through {
-		if i == 0 {
-			continue
-		}
-		from := through[i-1]
+	for i := 1; i < len(through); i++ {
+		from, to := through[i-1], through[i]
 		long := distance(from, to)
 		if long == 0 {
 			continue

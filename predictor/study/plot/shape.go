@@ -46,11 +46,8 @@ func (b box) cut(through []spot) (parts [][]spot) {
 		}
 		part = nil
 	}
-	for i, to := range through {
-		if i == 0 {
-			continue
-		}
-		from, leaves, ok := b.cross(through[i-1], to)
+	for i := 1; i < len(through); i++ {
+		from, leaves, ok := b.cross(through[i-1], through[i])
 		if !ok {
 			end()
 			continue
@@ -124,11 +121,8 @@ func (b box) crop(border []spot) []spot {
 // with a dash.
 func dashed(through []spot) (dashes [][]spot) {
 	const dash, gap = 4, 3
-	for i, to := range through {
-		if i == 0 {
-			continue
-		}
-		from := through[i-1]
+	for i := 1; i < len(through); i++ {
+		from, to := through[i-1], through[i]
 		long := distance(from, to)
 		on := func(at float64) spot {
 			return spot{from.x + at/long*(to.x-from.x), from.y + at/long*(to.y-from.y)}

@@ -58,7 +58,7 @@ func compare(t *testing.T, trace *sim.Trace, s sim.Settings, want baseline) {
 	var targets []float64
 	for _, r := range want.Policies["hpa_reactive"] {
 		targets = append(targets, r.Target)
-		got := sim.Run(trace, c, s, sim.Reactive(sim.NewHPA(r.Target*c, s.Min)))
+		got := sim.ReplayAll(trace, c, s, sim.Reactive(sim.NewHPA(r.Target*c, s.Min)))[0].Score(trace, c)
 		got.CostVsOracle = r.CostVsOracle // computed by Sweep, see below
 		if got != r.Result {
 			t.Errorf("HPA at %v:\n got %+v\nwant %+v", r.Target, got, r.Result)

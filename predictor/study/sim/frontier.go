@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -27,20 +28,8 @@ func NewFrontier(t *Trace, capacity float64, s Settings, replays []Replayed) Fro
 		r.CostVsOracle = round(r.BilledPodHours/best.BilledPodHours, 4)
 		f = append(f, r)
 	}
-	f.sort()
+	slices.SortStableFunc(f, func(a, b Result) int { return cmp.Compare(a.BilledPodHours, b.BilledPodHours) })
 	return f
-}
-
-func (f Frontier) sort() {
-	slices.SortStableFunc(f, func(a, b Result) int {
-		switch {
-		case a.BilledPodHours < b.BilledPodHours:
-			return -1
-		case a.BilledPodHours > b.BilledPodHours:
-			return 1
-		}
-		return 0
-	})
 }
 
 // CostAt returns the lowest cost, relative to the oracle's, at which at most pct % of the

@@ -1,6 +1,9 @@
 package sim
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // An HPA simulates autoscaling/v2 with one External or Object metric, an AverageValue
 // target and the default behaviour: a tolerance of 10 %; scale-up by at most 100 % or 4
@@ -36,10 +39,7 @@ func (h *HPA) Step(usage float64, replicas int) int {
 	h.recent = append(h.recent, want)
 	if want < n {
 		// Scale down to the highest recommendation of the window, but never up.
-		for _, r := range h.recent {
-			want = max(want, r)
-		}
-		want = min(want, n)
+		want = min(slices.Max(h.recent), n)
 	}
 	if want > n {
 		want = min(want, max(2*n, n+4))

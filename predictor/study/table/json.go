@@ -111,7 +111,7 @@ func fromList(list []any) *sheet {
 		}
 		s.rows, s.lines = append(s.rows, row), append(s.lines, i+1)
 	}
-	if s.plausibleStart() {
+	if s.sample().plausible() > 0 {
 		return s
 	}
 	return nil
@@ -149,15 +149,10 @@ func sideBySide(object map[string]any) *sheet {
 		}
 		s.rows, s.lines = append(s.rows, row), append(s.lines, i+1)
 	}
-	if s.plausibleStart() {
+	if s.sample().plausible() > 0 {
 		return s
 	}
 	return nil
-}
-
-func (s *sheet) plausibleStart() bool {
-	start := &sheet{rows: s.rows[:min(len(s.rows), sampled)], lines: s.lines, separator: s.separator}
-	return start.plausible() > 0
 }
 
 // plain returns a simple value as text.

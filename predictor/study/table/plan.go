@@ -101,7 +101,7 @@ func (s *sheet) good(f fit) bool {
 // understand detects how to read a table.
 func (s *sheet) understand(o Options) (p plan, err error) {
 	width := 0
-	for _, row := range s.rows[:min(len(s.rows), sampled)] {
+	for _, row := range s.sample().rows {
 		width = max(width, len(row))
 	}
 	best, err := s.times(o, width)
@@ -140,7 +140,7 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 			columns = append(columns, i)
 		}
 	}
-	sample := &sheet{rows: s.rows[:min(len(s.rows), sampled)], lines: s.lines, separator: s.separator}
+	sample := s.sample()
 	choose := func(make func(index int) column) bool {
 		var constant fit
 		for _, index := range columns {
@@ -247,7 +247,7 @@ const apart = 3
 // named returns the column with this name in one of the rows above the data, or with this
 // number.
 func (s *sheet) named(option, name string, width int) (int, error) {
-	for _, row := range s.rows[:min(len(s.rows), sampled)] {
+	for _, row := range s.sample().rows {
 		if i := slices.IndexFunc(row, func(cell string) bool { return strings.EqualFold(cell, name) }); i >= 0 {
 			return i, nil
 		}

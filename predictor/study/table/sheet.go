@@ -95,6 +95,11 @@ func split(text []byte, separator rune, most, before int) (*sheet, error) {
 	return s, nil
 }
 
+// sample returns the first rows, from which the format is detected.
+func (s *sheet) sample() *sheet {
+	return &sheet{rows: s.rows[:min(len(s.rows), sampled)], lines: s.lines, separator: s.separator}
+}
+
 // cell returns the cell of a column, or "" if the row has no such column.
 func (s *sheet) cell(row, column int) string {
 	if row < 0 {
