@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -49,10 +47,7 @@ type cluster struct {
 
 func newCluster(t *testing.T, leads func() bool, pods ...*corev1.Pod) *cluster {
 	t.Helper()
-	s, err := newService(config(), &fake{load: daily}, leads, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := serviceOf(t, config(), &fake{load: daily})
 	cfg := defaultDeletionCost()
 	cfg.Pods = "app=edge"
 	if err := cfg.Validate(); err != nil {
@@ -171,9 +166,8 @@ func TestWritesAreBounded(t *testing.T) {
 			n++
 			return []float64{1000, 2000}[(n-1)/len(pods)%2], nil // by look
 		}
-		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() { ended <- c.Run(ctx) }()
+		stop := inBackground(t, c.Run)
+		defer stop()
 		pass(10 * time.Minute)
 		if _, writes := c.costs(); writes != 0 || n != 0 {
 			t.Errorf("a predictor that does not lead asked %d times and wrote %d times", n, writes)
@@ -182,10 +176,6 @@ func TestWritesAreBounded(t *testing.T) {
 		pass(10 * time.Minute)
 		if _, writes := c.costs(); writes > 20*c.cfg.Writes || writes < 60 {
 			t.Errorf("%d writes in 20 looks", writes)
-		}
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
 		}
 	})
 }

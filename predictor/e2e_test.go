@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -23,6 +24,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"k8s.io/metrics/pkg/apis/external_metrics/v1beta1"
 
 	"github.com/barrage-im/barrage/predictor/adapter"
 	"github.com/barrage-im/barrage/predictor/keda"
@@ -48,9 +50,7 @@ func prometheusOf(t *testing.T, target string) *server {
 	}
 	s := &server{t: t, dir: t.TempDir(), address: freePort(t)}
 	text := "global: {scrape_interval: 250ms, scrape_timeout: 250ms}\nscrape_configs:\n- job_name: edge\n  static_configs: [{targets: [\"" + target + "\"]}]\n"
-	if err := os.WriteFile(filepath.Join(s.dir, "prometheus.yml"), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, filepath.Join(s.dir, "prometheus.yml"), text)
 	s.start()
 	t.Cleanup(func() { s.kill() })
 	return s
@@ -74,12 +74,8 @@ func (s *server) start() {
 		s.t.Fatal(err)
 	}
 	until(s.t, "Prometheus is ready", func() bool {
-		r, err := get(s.t, http.DefaultClient, "http://"+s.address+"/-/ready")
-		if err != nil {
-			return false
-		}
-		_ = r.Body.Close()
-		return r.StatusCode == http.StatusOK
+		code, _, err := get(s.t, http.DefaultClient, "http://"+s.address+"/-/ready")
+		return err == nil && code == http.StatusOK
 	})
 }
 
@@ -100,12 +96,18 @@ func (s *server) kill() {
 
 var until = await.True
 
-func get(t *testing.T, client *http.Client, url string) (*http.Response, error) {
+func get(t *testing.T, client *http.Client, url string) (code int, body string, err error) {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {
-		return nil, err
+		return 0, "", err
 	}
-	return client.Do(r)
+	answer, err := client.Do(r)
+	if err != nil {
+		return 0, "", err
+	}
+	defer answer.Body.Close()
+	b, err := io.ReadAll(answer.Body)
+	return answer.StatusCode, string(b), err
 }
 
 // A running is a predictor in this process, with all listeners.
@@ -131,9 +133,7 @@ func run(t *testing.T, cfg Config) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- p.run(ctx) }()
+	stop := inBackground(t, p.run)
 	r := &running{t: t, p: p, ops: "http://" + status.Addr().String() + "/metrics"}
 	conn, err := grpc.NewClient(p.listeners[0].(*keda.Server).Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -141,19 +141,11 @@ func run(t *testing.T, cfg Config) *running {
 	}
 	r.keda = keda.NewExternalScalerClient(conn)
 	r.adapter = "https://" + p.listeners[1].(*adapter.Server).Addr().String()
-	stopped := false
-	r.stop = func() {
-		if stopped {
-			return
-		}
-		stopped = true
+	r.stop = sync.OnceFunc(func() {
 		_ = conn.Close()
-		cancel()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
+		stop()
 		_ = status.Close()
-	}
+	})
 	t.Cleanup(r.stop)
 	return r
 }
@@ -172,16 +164,11 @@ func (r *running) published() float64 {
 // metric reads a value from the predictor's own metrics page.
 func (r *running) metric(name string) float64 {
 	r.t.Helper()
-	answer, err := get(r.t, http.DefaultClient, r.ops)
+	_, page, err := get(r.t, http.DefaultClient, r.ops)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	page, err := io.ReadAll(answer.Body)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	for line := range strings.SplitSeq(string(page), "\n") {
+	for line := range strings.SplitSeq(page, "\n") {
 		if rest, ok := strings.CutPrefix(line, name+" "); ok {
 			v, err := strconv.ParseFloat(rest, 64)
 			if err != nil {
@@ -234,13 +221,8 @@ func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
 	defer page.Close()
 	prom := prometheusOf(t, strings.TrimPrefix(page.URL, "http://"))
 	until(t, "it has scraped", func() bool {
-		r, err := get(t, http.DefaultClient, "http://"+prom.address+"/api/v1/query?query=barrage_edge_connections")
-		if err != nil {
-			return false
-		}
-		defer r.Body.Close()
-		b, err := io.ReadAll(r.Body)
-		return err == nil && strings.Contains(string(b), `"1000"`)
+		_, body, err := get(t, http.DefaultClient, "http://"+prom.address+"/api/v1/query?query=barrage_edge_connections")
+		return err == nil && strings.Contains(body, `"1000"`)
 	})
 
 	cfg := Default()
@@ -292,16 +274,11 @@ func (r *running) callAdapter() {
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, Timeout: 10 * time.Second}
 	defer client.CloseIdleConnections()
 	ask := func(path string) (int, string) {
-		answer, err := get(r.t, client, r.adapter+path)
+		code, body, err := get(r.t, client, r.adapter+path)
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		defer answer.Body.Close()
-		b, err := io.ReadAll(answer.Body)
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		return answer.StatusCode, string(b)
+		return code, body
 	}
 	const group = "/apis/external.metrics.k8s.io/v1beta1"
 	if code, body := ask(group); code != 200 || !strings.Contains(body, "barrage_predicted_load") {
@@ -311,26 +288,12 @@ func (r *running) callAdapter() {
 		r.t.Errorf("the load of now: %d %s", code, body)
 	}
 	code, body := ask(group + "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dlocal")
-	var list struct {
-		Kind  string `json:"kind"`
-		Items []struct {
-			MetricName string `json:"metricName"`
-			Value      string `json:"value"`
-		} `json:"items"`
-	}
+	var list v1beta1.ExternalMetricValueList
 	if err := json.Unmarshal([]byte(body), &list); err != nil || code != 200 || list.Kind != "ExternalMetricValueList" || len(list.Items) != 1 {
 		r.t.Fatalf("the metric: %d %s %v", code, body, err)
 	}
-	text, milli := strings.CutSuffix(list.Items[0].Value, "m")
-	v, err := strconv.ParseFloat(strings.TrimSuffix(text, "k"), 64)
-	if strings.HasSuffix(text, "k") {
-		v *= 1000
-	}
-	if milli {
-		v /= 1000
-	}
-	if err != nil || v < 1500 || v > 1e5 {
-		r.t.Errorf("the value is %s", list.Items[0].Value)
+	if v := list.Items[0].Value.AsApproximateFloat64(); v < 1500 || v > 1e5 {
+		r.t.Errorf("the value is %v", v)
 	}
 	for _, path := range []string{"/namespaces/live/other", "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dus"} {
 		if code, body := ask(group + path); code != http.StatusNotFound {

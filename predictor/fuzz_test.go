@@ -5,15 +5,11 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"log/slog"
 	"math"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
 	"github.com/barrage-im/barrage/predictor/series"
@@ -36,9 +32,7 @@ func FuzzSchedule(f *testing.F) {
 	}
 	path := filepath.Join(f.TempDir(), "events.yaml")
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, path, string(text))
 		s, err := readSchedule(path)
 		if err != nil {
 			if !strings.Contains(err.Error(), path) {
@@ -147,10 +141,7 @@ func FuzzPlacedHistory(f *testing.F) {
 		const steps, knownAt, known = 64, 7, 42
 		cfg := config()
 		cfg.History = steps * time.Minute
-		s, err := newService(cfg, &fake{load: daily}, func() bool { return false }, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := serviceOf(t, cfg, &fake{load: daily})
 		from := time.Unix(60000, 0).UTC()
 		s.history.next = from
 		s.skip(from.Add(steps * time.Minute))

@@ -14,6 +14,9 @@ type history struct {
 	known []float64 // scheduled load at that time, one row for each step; empty without inputs
 }
 
+// inputs returns the length of a row of known.
+func (h *history) inputs() int { return len(h.known) / max(len(h.load), 1) }
+
 // add appends the step at h.next.
 func (h *history) add(y float64, known []float64) {
 	if len(h.load) >= h.limit+h.limit/8+1 { // trim rarely, because it copies everything
@@ -29,7 +32,7 @@ func (h *history) trim() {
 	if drop <= 0 {
 		return
 	}
-	inputs := len(h.known) / len(h.load)
+	inputs := h.inputs()
 	h.load = append(h.load[:0], h.load[drop:]...)
 	h.known = append(h.known[:0], h.known[drop*inputs:]...)
 }
@@ -39,7 +42,7 @@ func (h *history) cut(until time.Time) {
 	if !h.next.After(until) {
 		return
 	}
-	inputs := len(h.known) / max(len(h.load), 1)
+	inputs := h.inputs()
 	n := max(len(h.load)-int(h.next.Sub(until)/h.step), 0)
 	h.load, h.known, h.next = h.load[:n], h.known[:n*inputs], until
 }

@@ -83,10 +83,9 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 	for _, kind := range demand.Kinds {
 		m.errors.WithLabelValues(string(kind))
 	}
-	m.errors.WithLabelValues(errorState)
-	m.errors.WithLabelValues(errorEvents)
-	m.errors.WithLabelValues(errorFleet)
-	m.errors.WithLabelValues(errorDeletion)
+	for _, kind := range []string{errorState, errorEvents, errorFleet, errorDeletion} {
+		m.errors.WithLabelValues(kind)
+	}
 	m.perPod.Set(s.cfg.Plan.PerPod)
 	for _, c := range []prometheus.Collector{
 		m.load, m.point, m.quantile, m.maximum, m.weight, m.own, m.mae, m.pinball, m.coverage, m.finished, m.samples, m.missing,
@@ -151,6 +150,3 @@ func (m *metrics) show(e *engine) {
 }
 
 func number(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
-
-// never is the age of the newest sample if there is none.
-var never = math.Inf(1)

@@ -12,6 +12,7 @@ import (
 	"os"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/klog/v2"
 
 	"github.com/barrage-im/barrage/predictor/adapter"
 	"github.com/barrage-im/barrage/predictor/demand"
@@ -76,7 +77,7 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 		}
 	}()
 	if cfg.Lease.Name != "" || cfg.Adapter.Listen != "" || cfg.DeletionCost.Pods != "" {
-		useLog(log)
+		klog.SetSlogLogger(log.With("part", "kubernetes")) // the Kubernetes libraries write to our log
 	}
 	if p.source, err = demand.Open(cfg.Demand); err != nil {
 		return nil, fmt.Errorf("demand: %w", err)

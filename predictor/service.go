@@ -94,7 +94,7 @@ func (s *service) age() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.newest.At.IsZero() {
-		return never
+		return math.Inf(1)
 	}
 	return counted().Sub(s.newest.At).Seconds()
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -89,23 +90,43 @@ func config() Config {
 	return cfg
 }
 
-// begin runs a service in a synctest bubble.
-func begin(t *testing.T, cfg Config, source demand.Source) (*service, func()) {
+// serviceOf returns a service that does not run yet.
+func serviceOf(t *testing.T, cfg Config, source demand.Source) *service {
 	t.Helper()
-	s, err := newService(cfg, source, func() bool { return false }, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	s, err := newService(cfg, source, func() bool { return true }, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if err := s.Run(ctx); err != nil {
+	return s
+}
+
+// begin runs a service in a synctest bubble.
+func begin(t *testing.T, cfg Config, source demand.Source) (*service, func()) {
+	t.Helper()
+	s := serviceOf(t, cfg, source)
+	stop := inBackground(t, s.Run)
+	pass(time.Second) // changes of the test fall between the ticks, when nothing reads the source
+	return s, stop
+}
+
+// inBackground calls run in a goroutine. stop ends it and waits for it; it may be called
+// more than once.
+func inBackground(t *testing.T, run func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var group sync.WaitGroup
+	group.Go(func() {
+		if err := run(ctx); err != nil {
 			t.Error(err)
 		}
-	}()
-	pass(time.Second) // changes of the test fall between the ticks, when nothing reads the source
-	return s, func() { stop(); <-ended }
+	})
+	return func() { cancel(); group.Wait() }
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // pass advances the time, and waits until everything that happens in it is done.
@@ -240,11 +261,7 @@ func TestWhatWasMissedIsReadLater(t *testing.T) {
 func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	cfg := config()
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.Lead, cfg.History = time.Second, time.Second, time.Minute, time.Minute, 12*time.Hour
-	source := &fake{load: daily}
-	s, err := newService(cfg, source, func() bool { return true }, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := serviceOf(t, cfg, &fake{load: daily})
 	now := time.Now().Truncate(cfg.Step)
 	s.open(t.Context(), now)
 	took := testutil.ToFloat64(s.m.fitTime)
@@ -266,7 +283,7 @@ func TestItBeginsWithoutAHistory(t *testing.T) {
 		past error
 		fits float64
 	}{
-		"edges":              {&demand.Error{Kind: demand.Empty, Err: demand.ErrNoHistory}, 1},
+		"edges":              {errNoPast, 1},
 		"new Prometheus":     {&demand.Error{Kind: demand.Empty, Err: errors.New("nothing")}, 1},
 		"Prometheus is down": {errDown, 1},
 	} {
@@ -335,23 +352,18 @@ func TestAStateLastsOverARestart(t *testing.T) {
 	if err := durable.Write(path, 0o600, again); err != nil {
 		t.Fatal(err)
 	}
-	none := &demand.Error{Kind: demand.Empty, Err: demand.ErrNoHistory}
-	if n, errs := run(t, &fake{load: daily, past: none}); n < 4000 || errs != 0 {
+	if n, errs := run(t, &fake{load: daily, past: errNoPast}); n < 4000 || errs != 0 {
 		t.Errorf("after a restart: %d samples, %v errors", n, errs)
 	}
-	for name, damaged := range map[string][]byte{"cut": again[:len(again)/2], "empty": nil, "one bit": append([]byte(nil), again...)} {
+	for name, damaged := range map[string][]byte{"cut": again[:len(again)/2], "empty": nil, "one bit": slices.Clone(again)} {
 		if name == "one bit" {
 			damaged[len(damaged)-3] ^= 4
 		}
-		if err := os.WriteFile(path, damaged, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if n, errs := run(t, &fake{load: daily, past: none}); n > 20 || errs != 1 {
+		writeFile(t, path, string(damaged))
+		if n, errs := run(t, &fake{load: daily, past: errNoPast}); n > 20 || errs != 1 {
 			t.Errorf("%s: %d samples, %v errors", name, n, errs)
 		}
-		if err := os.WriteFile(path, damaged, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, path, string(damaged))
 		if n, errs := run(t, &fake{load: daily}); n < 4000 || errs != 1 {
 			t.Errorf("%s, but Prometheus knows: %d samples, %v errors", name, n, errs)
 		}
@@ -365,24 +377,19 @@ func TestAStateLastsOverARestart(t *testing.T) {
 func TestAScheduleIsAnInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "events.yaml")
-		write := func(text string) {
-			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		write("events: []\n")
+		writeFile(t, path, "events: []\n")
 		cfg := config()
 		cfg.Events = path
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
 		pass(2 * time.Minute)
 		at := time.Now().Add(2 * time.Minute).UTC()
-		write("events:\n- {name: final, start: " + at.Format(time.RFC3339) + ", end: " + at.Add(time.Hour).Format(time.RFC3339) + ", size: 5000}\n")
+		writeFile(t, path, "events:\n- {name: final, start: "+at.Format(time.RFC3339)+", end: "+at.Add(time.Hour).Format(time.RFC3339)+", size: 5000}\n")
 		pass(5 * time.Minute)
 		if got := testutil.ToFloat64(s.m.scheduled); got != 5000 {
 			t.Errorf("%v is scheduled; want 5000", got)
 		}
-		write("events: nonsense\n")
+		writeFile(t, path, "events: nonsense\n")
 		pass(time.Minute)
 		if got, errs := testutil.ToFloat64(s.m.scheduled), testutil.ToFloat64(s.m.errors.WithLabelValues(errorEvents)); got != 5000 || errs != 1 {
 			t.Errorf("after nonsense: %v is scheduled, %v errors", got, errs)
@@ -403,17 +410,13 @@ func TestSchedulesThatCannotBeUsed(t *testing.T) {
 		"unknown key":       "events:\n- {begin: 2026-03-04T20:00:00Z}\n",
 		"events.yaml:2":     "events:\n- {start: tomorrow}\n",
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, path, text)
 		if _, err := readSchedule(path); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", says, err)
 		}
 	}
 	json := `{"events":[{"name":"final","start":"2026-03-04T20:00:00Z","end":"2026-03-04T22:00:00Z","size":120000}]}`
-	if err := os.WriteFile(path, []byte(json), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, path, json)
 	s, err := readSchedule(path)
 	if at := time.Date(2026, 3, 4, 21, 0, 0, 0, time.UTC); err != nil || s.at(at) != 120000 || s.at(at.Add(time.Hour)) != 0 {
 		t.Errorf("JSON: %v, %v", s, err)
@@ -499,21 +502,12 @@ func TestWhatAPodCarriesIsLearnt(t *testing.T) {
 			}
 			f.ready = &fake{load: func(time.Time) float64 { return 10 }, err: err, past: err}
 			f.overloaded = &fake{load: overloaded, err: err, past: err}
-			s, err := newService(cfg, &fake{load: func(at time.Time) float64 { return 600 + float64(at.Unix()/60%7)*30 }}, func() bool { return true }, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := serviceOf(t, cfg, &fake{load: func(at time.Time) float64 { return 600 + float64(at.Unix()/60%7)*30 }})
 			s.fleet = f
-			ctx, stop := context.WithCancel(t.Context())
-			ended := make(chan error, 1)
-			go func() { ended <- s.Run(ctx) }()
+			stop := inBackground(t, s.Run)
+			defer stop()
 			pass(10*time.Minute + time.Second)
-			wanted = s.published()
-			stop()
-			if err := <-ended; err != nil {
-				t.Error(err)
-			}
-			return s, wanted
+			return s, s.published()
 		}
 		never := func(time.Time) float64 { return 0 }
 		above70 := func(at time.Time) float64 {

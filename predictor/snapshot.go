@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
@@ -35,23 +36,19 @@ var (
 // encode returns the content of the file.
 func (h *history) encode(of string) []byte {
 	of = of[:min(len(of), maxSource)]
-	inputs := 0
-	if len(h.load) > 0 {
-		inputs = len(h.known) / len(h.load)
-	}
 	rest := binary.LittleEndian.AppendUint16(nil, uint16(len(of)))
 	rest = append(rest, of...)
 	rest = binary.LittleEndian.AppendUint64(rest, uint64(h.next.UnixNano()))
 	rest = binary.LittleEndian.AppendUint64(rest, uint64(h.step))
 	rest = binary.LittleEndian.AppendUint32(rest, uint32(len(h.load)))
-	rest = binary.LittleEndian.AppendUint32(rest, uint32(inputs))
+	rest = binary.LittleEndian.AppendUint32(rest, uint32(h.inputs()))
 	for _, column := range [][]float64{h.load, h.known} {
 		for _, v := range column {
 			rest = binary.LittleEndian.AppendUint64(rest, math.Float64bits(v))
 		}
 	}
 	sum := sha256.Sum256(rest)
-	return append(append([]byte(snapshotMagic), sum[:]...), rest...)
+	return slices.Concat([]byte(snapshotMagic), sum[:], rest)
 }
 
 // decodeHistory reads the result of encode. It returns errOther if the source or the

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 )
 
@@ -119,17 +120,12 @@ func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 // called once.
 func (s *Server) Serve(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)
-	followed := make(chan struct{})
-	go func() {
-		defer close(followed)
-		if s.guard != nil {
-			s.guard.follow(inner)
-		}
-	}()
-	defer func() {
-		cancel()
-		<-followed
-	}()
+	var following sync.WaitGroup
+	defer following.Wait()
+	defer cancel()
+	if s.guard != nil {
+		following.Go(func() { s.guard.follow(inner) })
+	}
 	served := make(chan error, 1)
 	go func() { served <- s.http.ServeTLS(s.listener, "", "") }()
 	select {

@@ -148,15 +148,7 @@ func TestLargeHeadersAndHTTP2AreRefused(t *testing.T) {
 	if code, _ := s.ask(nil, "GET", "/healthz", "X-Remote-Group", strings.Repeat("g", 2*maxHeader)); code != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("%d", code)
 	}
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.url+"/healthz", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	answer, err := client(t, nil).Do(r) // offers both
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
+	answer, _ := s.do(nil, "GET", "/healthz") // the client offers HTTP/1.1 and HTTP/2
 	if answer.ProtoMajor != 1 || answer.TLS.NegotiatedProtocol != "http/1.1" {
 		t.Errorf("%s, %s", answer.Proto, answer.TLS.NegotiatedProtocol)
 	}
@@ -181,15 +173,7 @@ func TestTheCertificateIsRenewed(t *testing.T) {
 	install("first")
 	s := serve(t, cfg, steady)
 	shown := func() string {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.url+"/healthz", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer, err := client(t, nil).Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = answer.Body.Close()
+		answer, _ := s.do(nil, "GET", "/healthz")
 		return answer.TLS.PeerCertificates[0].Subject.CommonName
 	}
 	if name := shown(); name != "first" {

@@ -271,8 +271,16 @@ func client(t *testing.T, cert *tls.Certificate) *http.Client {
 	return &http.Client{Transport: transport, Timeout: 30 * time.Second}
 }
 
-// ask sends one request; headers are names and values in turn.
+// ask is like do, but returns the status code instead of the whole answer.
 func (s *served) ask(cert *tls.Certificate, method, path string, headers ...string) (int, string) {
+	s.t.Helper()
+	answer, body := s.do(cert, method, path, headers...)
+	return answer.StatusCode, body
+}
+
+// do sends one request on a new connection, and returns the answer and its body. headers
+// are names and values in turn.
+func (s *served) do(cert *tls.Certificate, method, path string, headers ...string) (http.Response, string) {
 	s.t.Helper()
 	r, err := http.NewRequestWithContext(s.t.Context(), method, s.url+path, nil)
 	if err != nil {
@@ -290,5 +298,5 @@ func (s *served) ask(cert *tls.Certificate, method, path string, headers ...stri
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return answer.StatusCode, string(body)
+	return *answer, string(body)
 }

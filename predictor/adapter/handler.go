@@ -120,8 +120,8 @@ func refusal(code int32, reason metav1.StatusReason, format string, args ...any)
 }
 
 func refuse(w http.ResponseWriter, err error) {
-	var status *apierrors.StatusError
-	if !errors.As(err, &status) {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	if !ok {
 		status = refusal(http.StatusInternalServerError, metav1.StatusReasonInternalError, "%s", err)
 	}
 	write(w, int(status.ErrStatus.Code), encode(status.ErrStatus))

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,13 +85,8 @@ func (o *backtestOptions) judge(ctx context.Context, s streams, name string) (re
 	if err != nil {
 		return report, err
 	}
-	t := backtest.Options{Horizon: o.Horizon, Test: o.Test, Stride: o.Stride, Clock: proc.CPUTime}
-	if t.Test == 0 {
-		t.Test = len(y.Values) / testShare
-	}
-	if t.Stride == 0 {
-		t.Stride = max(1, t.Test/sparse)
-	}
+	t := backtest.Options{Horizon: o.Horizon, Test: cmp.Or(o.Test, len(y.Values)/testShare), Clock: proc.CPUTime}
+	t.Stride = cmp.Or(o.Stride, max(1, t.Test/sparse))
 	t.Keep = shownFans * (1 + t.Horizon/t.Stride)
 	if t.Seasons, err = o.Source.seasons(y.Step, len(y.Values)-t.Test); err != nil {
 		return report, err

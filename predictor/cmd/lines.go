@@ -60,7 +60,7 @@ func linesTool(ctx context.Context, s streams, args []string) error {
 	}
 	in := bufio.NewScanner(s.in)
 	in.Buffer(make([]byte, 64<<10), maxLine)
-	out := bufio.NewWriter(s.out)
+	out := json.NewEncoder(s.out)
 	var l lines
 	for in.Scan() && ctx.Err() == nil {
 		if len(bytes.TrimSpace(in.Bytes())) == 0 {
@@ -70,14 +70,7 @@ func linesTool(ctx context.Context, s streams, args []string) error {
 		if err != nil {
 			answer = map[string]string{"error": err.Error()}
 		}
-		b, err := json.Marshal(answer)
-		if err != nil {
-			return err
-		}
-		if _, err := out.Write(append(b, '\n')); err != nil {
-			return err
-		}
-		if err := out.Flush(); err != nil {
+		if err := out.Encode(answer); err != nil {
 			return err
 		}
 	}

@@ -90,11 +90,8 @@ type linePolicy struct {
 }
 
 func newLinePolicy(o lineOpening) (*linePolicy, error) {
-	c := capacity.Default()
-	c.Tick, c.Step = time.Duration(o.Tick)*time.Second, time.Duration(o.Step)*time.Second
-	c.Seasons = o.Periods
-	c.Startup, c.Drain = time.Duration(o.Startup)*time.Second, time.Duration(o.Drain)*time.Second
-	c.PerPod, c.MinReplicas = o.Capacity, o.Min
+	c := policyOf(&sim.Trace{StepSeconds: o.Step, Seasons: o.Periods}, o.Capacity, sim.Settings{StartupSeconds: o.Startup, DrainSeconds: o.Drain, Min: o.Min})
+	c.Tick = time.Duration(o.Tick) * time.Second
 	b, err := capacity.NewPolicySet(c)
 	if err != nil {
 		return nil, err

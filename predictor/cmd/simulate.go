@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,10 +112,7 @@ func (o *simulateOptions) simulate(ctx context.Context, s streams, name string) 
 	if err != nil {
 		return nil, err
 	}
-	test := o.Test
-	if test == 0 {
-		test = len(y.Values) / testShare
-	}
+	test := cmp.Or(o.Test, len(y.Values)/testShare)
 	seasons, err := o.Source.seasons(y.Step, len(y.Values)-test)
 	if err != nil {
 		return nil, err
@@ -219,10 +217,7 @@ func compared(levels []float64, hpa sim.Frontier) []float64 {
 }
 
 func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration) (*simulation, error) {
-	c := o.Capacity
-	if c == 0 {
-		c = t.Capacity()
-	}
+	c := cmp.Or(o.Capacity, t.Capacity())
 	if !(c > 0) {
 		return nil, errors.New("the test has no load, so the capacity of a pod must be given with --capacity")
 	}
@@ -255,8 +250,7 @@ func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration) (*simulati
 		for i, cost := range level.Costs[1:] {
 			var over *float64
 			if hpa := level.Costs[0]; hpa != nil && cost != nil && *hpa > 1 {
-				v := (*cost - 1) / (*hpa - 1)
-				over = &v
+				over = new((*cost - 1) / (*hpa - 1))
 			}
 			if i == 0 {
 				level.Overhead = over

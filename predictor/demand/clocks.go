@@ -41,8 +41,8 @@ func (c *clocks) hear(date string, asked, answered time.Time) {
 	}
 }
 
-// median returns the median of the differences that were recorded since the last call.
-func (c *clocks) median() (median time.Duration, known bool) {
+// Ahead returns the median of the differences that were recorded since the last call.
+func (c *clocks) Ahead() (median time.Duration, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.ahead) == 0 {

@@ -3,7 +3,6 @@ package demand
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 )
@@ -22,9 +21,9 @@ func TestThoseWhoAnswerSayWhatTimeItIs(t *testing.T) {
 		"an impossible day": {ahead: []time.Duration{0}, date: "Fri, 31 Dec 9999 23:59:59 GMT", none: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := Default()
+			var cfg Config
 			for _, ahead := range c.ahead {
-				edge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				edge := serving(t, func(w http.ResponseWriter, _ *http.Request) {
 					switch c.date {
 					case "":
 						w.Header().Set("Date", time.Now().Add(ahead).UTC().Format(http.TimeFormat))
@@ -34,15 +33,10 @@ func TestThoseWhoAnswerSayWhatTimeItIs(t *testing.T) {
 						w.Header().Set("Date", c.date)
 					}
 					fmt.Fprintln(w, Metric, 1)
-				}))
-				defer edge.Close()
+				})
 				cfg.Edges = append(cfg.Edges, edge.URL)
 			}
-			source, err := Open(cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer source.Close()
+			source := open(t, cfg)
 			if _, known := source.Ahead(); known {
 				t.Error("nobody was asked, and the time is known")
 			}

@@ -37,15 +37,21 @@ func open(t *testing.T, cfg Config) Source {
 	return s
 }
 
+// serving starts a server that runs until the test ends.
+func serving(t *testing.T, serve http.HandlerFunc) *httptest.Server {
+	server := httptest.NewServer(serve)
+	t.Cleanup(server.Close)
+	return server
+}
+
 // answering is a Prometheus that gives the same answer to every request.
 func answering(t *testing.T, code int, body string) Source {
 	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := serving(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(code)
 		_, _ = w.Write([]byte(body))
-	}))
-	t.Cleanup(server.Close)
+	})
 	return open(t, Config{Prometheus: server.URL, Query: "q"})
 }
 
@@ -112,11 +118,10 @@ func TestAPrometheusThatIsDownOrSlow(t *testing.T) {
 	if _, err := open(t, Config{Prometheus: down.URL, Query: "q"}).Now(t.Context(), noon); KindOf(err) != Unreachable || !strings.Contains(err.Error(), "check that it is running") {
 		t.Errorf("down: %v of kind %s", err, KindOf(err))
 	}
-	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	slow := serving(t, func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // the server only notices a closed connection after it has read the body
 		<-r.Context().Done()
-	}))
-	t.Cleanup(slow.Close)
+	})
 	if _, err := open(t, Config{Prometheus: slow.URL, Query: "q", Timeout: 100 * time.Millisecond}).Now(t.Context(), noon); KindOf(err) != Slow {
 		t.Errorf("slow: %v of kind %s", err, KindOf(err))
 	}
@@ -125,7 +130,7 @@ func TestAPrometheusThatIsDownOrSlow(t *testing.T) {
 // ranges is a Prometheus with one sample in each step. The value of a sample is its
 // time.
 func ranges(t *testing.T, requests *int) *httptest.Server {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return serving(t, func(w http.ResponseWriter, r *http.Request) {
 		*requests++
 		start, _ := strconv.ParseFloat(r.FormValue("start"), 64)
 		end, _ := strconv.ParseFloat(r.FormValue("end"), 64)
@@ -147,9 +152,7 @@ func ranges(t *testing.T, requests *int) *httptest.Server {
 			fmt.Fprintf(&b, `,[%.3f,"%.0f"]`, at, v)
 		}
 		_, _ = fmt.Fprintf(w, `{"status":"success","data":{"resultType":"matrix","result":[{"metric":{},"values":[%s]}]}}`, strings.TrimPrefix(b.String(), ","))
-	}))
-	t.Cleanup(server.Close)
-	return server
+	})
 }
 
 func TestALongHistoryComesInParts(t *testing.T) {
@@ -177,14 +180,13 @@ func TestWhatIsNotCompleteIsNotThere(t *testing.T) {
 	if err != nil || len(points) != 5 {
 		t.Fatalf("%d samples, %v; want every other one", len(points), err)
 	}
-	few := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	few := serving(t, func(w http.ResponseWriter, r *http.Request) {
 		body := one
 		if r.FormValue("query") == "complete" {
 			body = strings.ReplaceAll(one, "42", "0")
 		}
 		_, _ = w.Write([]byte(body))
-	}))
-	t.Cleanup(few.Close)
+	})
 	if _, err := open(t, Config{Prometheus: few.URL, Query: "q", Complete: "complete"}).Now(t.Context(), noon); KindOf(err) != Partial {
 		t.Errorf("%v of kind %s; want partial", err, KindOf(err))
 	}
@@ -205,8 +207,7 @@ func TestAHistoryThatIsNoneSaysSo(t *testing.T) {
 
 func TestTheTokenIsReadAnewAndGoesNowhereElse(t *testing.T) {
 	var got []string
-	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Error("redirected with", r.Header) }))
-	t.Cleanup(other.Close)
+	other := serving(t, func(_ http.ResponseWriter, r *http.Request) { t.Error("redirected with", r.Header) })
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		got = append(got, r.Header.Get("Authorization"))
 		if r.Header.Get("Authorization") == "Bearer leave" {
@@ -254,9 +255,7 @@ func write(t *testing.T, path, text string) {
 
 // edge is a metrics page.
 func edge(t *testing.T, page string) *httptest.Server {
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(page)) }))
-	t.Cleanup(s.Close)
-	return s
+	return serving(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(page)) })
 }
 
 func TestEdgesAreAllOrNothing(t *testing.T) {
@@ -329,15 +328,14 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 }
 
 func TestStoresOfSeveralTenantsAndPasswords(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := serving(t, func(w http.ResponseWriter, r *http.Request) {
 		user, password, _ := r.BasicAuth()
 		if user != "ops" || password != "se:cret" || r.Header.Get("X-Scope-OrgID") != "live" {
 			http.Error(w, "no org id", http.StatusUnauthorized)
 			return
 		}
 		_, _ = w.Write([]byte(one))
-	}))
-	t.Cleanup(server.Close)
+	})
 	password := filepath.Join(t.TempDir(), "password")
 	write(t, password, "se:cret\n")
 	cfg := Config{Prometheus: server.URL, Query: "q", User: "ops", PasswordFile: password, Tenant: "live"}

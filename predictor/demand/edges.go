@@ -20,10 +20,8 @@ const atOnce = 64
 
 // edges reads the connections of every edge.
 type edges struct {
-	cfg       Config
-	transport *transport
-	client    *http.Client
-	lookup    func(ctx context.Context, host string) ([]string, error)
+	*transport
+	lookup func(ctx context.Context, host string) ([]string, error)
 }
 
 func newEdges(cfg Config) (*edges, error) {
@@ -31,7 +29,7 @@ func newEdges(cfg Config) (*edges, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &edges{cfg, transport, transport.client(), net.DefaultResolver.LookupHost}, nil
+	return &edges{transport, net.DefaultResolver.LookupHost}, nil
 }
 
 // String does not list the edges, because the demand stays the same when an edge is
@@ -42,11 +40,6 @@ func (e *edges) String() string {
 	}
 	return "edges"
 }
-
-// Ahead implements Source.
-func (e *edges) Ahead() (time.Duration, bool) { return e.transport.median() }
-
-func (e *edges) Close() { e.transport.inner.CloseIdleConnections() }
 
 // History always returns ErrNoHistory.
 func (e *edges) History(context.Context, time.Time, time.Time, time.Duration) ([]series.Point, error) {
@@ -112,7 +105,7 @@ func (e *edges) scrape(ctx context.Context, page string) (float64, error) {
 		return 0, errorf(Garbage, "%s: %w", page, err)
 	}
 	r.Header.Set("Accept", "text/plain;version=0.0.4")
-	answer, err := e.client.Do(r)
+	answer, err := e.client().Do(r)
 	if err != nil {
 		return 0, because(ctx, err, "edge "+page)
 	}

@@ -38,7 +38,7 @@ func cannedPrometheus(f *testing.F, cfg Config) (*prometheus, *canned) {
 		f.Fatal(err)
 	}
 	c := &canned{}
-	p.transport.inner.RegisterProtocol("canned", c)
+	p.inner.RegisterProtocol("canned", c)
 	return p, c
 }
 
@@ -178,7 +178,7 @@ func FuzzEdgePage(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
-		e.transport.inner.RegisterProtocol("canned", c)
+		e.inner.RegisterProtocol("canned", c)
 		return e
 	}
 	single, double := edgesOf(cannedURL+"/a"), edgesOf(cannedURL+"/a", cannedURL+"/b")

@@ -21,9 +21,8 @@ const maxPoints = 11_000
 
 // prometheus reads from a Prometheus, or from another server with the same HTTP API.
 type prometheus struct {
-	cfg       Config
-	transport *transport
-	api       v1.API
+	*transport
+	api v1.API
 }
 
 func newPrometheus(cfg Config) (*prometheus, error) {
@@ -35,15 +34,10 @@ func newPrometheus(cfg Config) (*prometheus, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prometheus: %w", err)
 	}
-	return &prometheus{cfg, transport, v1.NewAPI(client)}, nil
+	return &prometheus{transport, v1.NewAPI(client)}, nil
 }
 
 func (p *prometheus) String() string { return p.cfg.Prometheus + " " + p.cfg.Query }
-
-// Ahead implements Source.
-func (p *prometheus) Ahead() (time.Duration, bool) { return p.transport.median() }
-
-func (p *prometheus) Close() { p.transport.inner.CloseIdleConnections() }
 
 // Now evaluates the query at a time.
 func (p *prometheus) Now(ctx context.Context, at time.Time) (float64, error) {

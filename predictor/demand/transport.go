@@ -50,6 +50,9 @@ func newTransport(cfg Config) (*transport, error) {
 	return &transport{inner: t, cfg: cfg}, nil
 }
 
+// Close implements Source.
+func (t *transport) Close() { t.inner.CloseIdleConnections() }
+
 // client follows no redirects, because the credentials are only for this server.
 func (t *transport) client() *http.Client {
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

@@ -2,6 +2,7 @@
 package keda
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -229,10 +230,7 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 	bad := func(format string, args ...any) (target, error) {
 		return target{}, status.Errorf(codes.InvalidArgument, "ScaledObject %s/%s: "+format, append([]any{ref.GetNamespace(), ref.GetName()}, args...)...)
 	}
-	t := target{name: MetricName}
-	if name := data["metricName"]; name != "" {
-		t.name = name
-	}
+	t := target{name: cmp.Or(data["metricName"], MetricName)}
 	if !nameForm().MatchString(t.name) {
 		return bad("metricName %q: use letters, digits, _ and -, 100 at most", t.name)
 	}
