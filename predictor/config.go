@@ -166,15 +166,20 @@ func (c Config) inputs() int {
 	return 1
 }
 
+// seasons returns a day and a week in steps. It leaves out a season that has too many steps.
+func (c Config) seasons() (list []int) {
+	for _, season := range []time.Duration{day, week} {
+		if n := int(season / c.Step); n >= 2 && n <= forecast.MaxSeason {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
 // forecaster returns the configuration of a new forecaster. Its expert has no samples
 // yet.
 func (c Config) forecaster(levels []float64) (forecast.Config, error) {
-	f := forecast.Config{Horizon: c.horizon(), Quantiles: levels, Inputs: c.inputs(), Alone: c.Forecast.Method == EMDARIMA}
-	for _, season := range []time.Duration{day, week} {
-		if n := int(season / c.Step); n >= 2 && n <= forecast.MaxSeason {
-			f.Seasons = append(f.Seasons, n)
-		}
-	}
+	f := forecast.Config{Horizon: c.horizon(), Quantiles: levels, Seasons: c.seasons(), Inputs: c.inputs(), Alone: c.Forecast.Method == EMDARIMA}
 	modes, err := emdarima.New(c.horizon(), int(day/c.Step))
 	f.Guest = modes
 	return f, err

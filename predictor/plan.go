@@ -2,7 +2,6 @@ package predictor
 
 import (
 	"math"
-	"time"
 
 	"github.com/barrage-im/barrage/predictor/capacity"
 	"github.com/barrage-im/barrage/predictor/forecast"
@@ -122,13 +121,7 @@ func (p *pods) Want(load float64) float64 {
 // capacity returns the configuration of the capacity policy.
 func (c Config) capacity() capacity.Config {
 	p := capacity.Default()
-	p.Tick, p.Step = c.Tick, c.Step
-	p.Seasons = nil
-	for _, season := range []time.Duration{day, week} {
-		if n := int(season / c.Step); n >= 2 {
-			p.Seasons = append(p.Seasons, n)
-		}
-	}
+	p.Tick, p.Step, p.Seasons = c.Tick, c.Step, c.seasons()
 	p.Startup, p.Drain = c.Plan.Lead, c.Plan.Drain
 	p.PerPod, p.MaxShortage, p.MinReplicas = c.Plan.PerPod, c.Plan.Short/100, 1
 	return p

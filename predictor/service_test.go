@@ -448,6 +448,16 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 	}
 }
 
+// With a step below five seconds, a week has too many steps to be a season. Then only the
+// day is used, also by the capacity policy.
+func TestAShortStepWorksWithALoadPerPod(t *testing.T) {
+	cfg := config()
+	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.PerPod = 2*time.Second, 2*time.Second, 2*time.Minute, 100
+	if err := cfg.Validate(); err != nil {
+		t.Error(err)
+	}
+}
+
 // If the load per pod is configured, the published load is a whole number of pods.
 // They are enough for the current load, there are more of them before a daily rise,
 // and no fewer if the load is not known.
