@@ -3,6 +3,7 @@ package lease
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,12 +15,15 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	coordination "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
 )
@@ -90,11 +94,14 @@ func (s *store) change(how func(*coordination.Lease)) {
 	s.put(l)
 }
 
-func (s *store) holder() string {
+// current returns the Lease. A later write does not change the result.
+func (s *store) current() *coordination.Lease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return value(s.lease.Spec.HolderIdentity)
+	return s.lease
 }
+
+func (s *store) holder() string { return value(s.current().Spec.HolderIdentity) }
 
 // kubeconfig returns a file for connecting to an API server.
 func kubeconfig(t *testing.T, url string) string {
@@ -107,102 +114,118 @@ func kubeconfig(t *testing.T, url string) string {
 	return path
 }
 
-// A candidate has its own API server. All of these servers share the store.
+// A candidate reaches the store without a network, so that it can run in a synctest
+// bubble. On a busy machine with a real clock, a leader may miss its renewals.
 type candidate struct {
 	*Elector
-	api  *httptest.Server
-	stop func()
+	store *store
+	cut   atomic.Bool // its requests fail
+	stop  func()
+}
+
+func (c *candidate) RoundTrip(r *http.Request) (*http.Response, error) {
+	if c.cut.Load() {
+		return nil, errors.New("no route to host")
+	}
+	w := httptest.NewRecorder()
+	c.store.ServeHTTP(w, r)
+	return w.Result(), nil
 }
 
 func (s *store) candidate(name string) *candidate {
 	s.t.Helper()
-	api := httptest.NewServer(s)
-	e, err := Open(Config{Name: "predictor", Namespace: "live", Identity: name, Kubeconfig: kubeconfig(s.t, api.URL), Duration: time.Second}, slog.New(slog.DiscardHandler))
+	e, err := Open(Config{Name: "predictor", Namespace: "live", Identity: name, Kubeconfig: kubeconfig(s.t, "http://api.invalid"), Duration: time.Second}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(s.t.Context()))
+	c := &candidate{Elector: e, store: s}
+	e.api.(*rest.RESTClient).Client = &http.Client{Transport: c}
+	ctx, cancel := context.WithCancel(s.t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- e.Run(ctx) }()
-	stop := sync.OnceFunc(func() {
+	c.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-ended; err != nil {
 			s.t.Error(err)
 		}
-		api.Close()
 	})
-	s.t.Cleanup(stop)
-	return &candidate{e, api, stop}
+	s.t.Cleanup(c.stop)
+	return c
 }
 
 func TestOneLeadsAndAnotherFollowsIt(t *testing.T) {
-	s := &store{t: t}
-	a := s.candidate("a")
-	until(t, "the first leads", a.Leads)
-	b := s.candidate("b")
-	for range 20 { // longer than the Lease lasts
-		time.Sleep(100 * time.Millisecond)
-		if !a.Leads() || b.Leads() {
-			t.Fatalf("a leads: %v, b leads: %v", a.Leads(), b.Leads())
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{t: t}
+		a := s.candidate("a")
+		until(t, "the first leads", a.Leads)
+		b := s.candidate("b")
+		for range 20 { // longer than the Lease lasts
+			time.Sleep(100 * time.Millisecond)
+			if !a.Leads() || b.Leads() {
+				t.Fatalf("a leads: %v, b leads: %v", a.Leads(), b.Leads())
+			}
 		}
-	}
-	if n := value(s.lease.Spec.LeaseTransitions); n != 1 {
-		t.Errorf("the Lease changed hands %d times, want 1", n)
-	}
-	a.stop()
-	begun := time.Now()
-	until(t, "the second leads", b.Leads)
-	if took := time.Since(begun); took > 900*time.Millisecond {
-		t.Errorf("a Lease that was given back is taken after %v", took)
-	}
-	if a.Leads() {
-		t.Error("the first still leads")
-	}
+		if n := value(s.current().Spec.LeaseTransitions); n != 1 {
+			t.Errorf("the Lease changed hands %d times, want 1", n)
+		}
+		a.stop()
+		begun := time.Now()
+		until(t, "the second leads", b.Leads)
+		if took := time.Since(begun); took > 900*time.Millisecond {
+			t.Errorf("a Lease that was given back is taken after %v", took)
+		}
+		if a.Leads() {
+			t.Error("the first still leads")
+		}
+	})
 }
 
 // A leader that cannot reach the API stops leading before another one starts.
 func TestTwoNeverLead(t *testing.T) {
-	s := &store{t: t}
-	a := s.candidate("a")
-	until(t, "the first leads", a.Leads)
-	b := s.candidate("b")
-	a.api.CloseClientConnections()
-	a.api.Close()
-	until(t, "the second leads", func() bool {
-		second := b.Leads() // read first, because b only starts after a has stopped
-		if second && a.Leads() {
-			t.Fatal("both lead")
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{t: t}
+		a := s.candidate("a")
+		until(t, "the first leads", a.Leads)
+		b := s.candidate("b")
+		a.cut.Store(true)
+		until(t, "the second leads", func() bool {
+			second := b.Leads() // read first, because b only starts after a has stopped
+			if second && a.Leads() {
+				t.Fatal("both lead")
+			}
+			return second
+		})
+		if s.holder() != "b" {
+			t.Errorf("%s holds the Lease", s.holder())
 		}
-		return second
 	})
-	if s.holder() != "b" {
-		t.Errorf("%s holds the Lease", s.holder())
-	}
 }
 
 // Annotating a Lease does not end the leadership. Taking it over does.
 func TestWritesOfOthersAreUnderstood(t *testing.T) {
-	s := &store{t: t}
-	a := s.candidate("a")
-	until(t, "it leads", a.Leads)
-	for range 20 {
-		s.change(func(l *coordination.Lease) { l.Annotations = map[string]string{"by": "somebody"} })
-		time.Sleep(20 * time.Millisecond)
-		if !a.Leads() {
-			t.Fatal("an annotation ends the leadership")
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{t: t}
+		a := s.candidate("a")
+		until(t, "it leads", a.Leads)
+		for range 20 {
+			s.change(func(l *coordination.Lease) { l.Annotations = map[string]string{"by": "somebody"} })
+			time.Sleep(20 * time.Millisecond)
+			if !a.Leads() {
+				t.Fatal("an annotation ends the leadership")
+			}
 		}
-	}
-	s.change(func(l *coordination.Lease) {
-		l.Spec.HolderIdentity, l.Spec.RenewTime = new("other"), &metav1.MicroTime{Time: time.Now().Add(-time.Hour)} // with a wrong clock
+		s.change(func(l *coordination.Lease) {
+			l.Spec.HolderIdentity, l.Spec.RenewTime = new("other"), &metav1.MicroTime{Time: time.Now().Add(-time.Hour)} // with a wrong clock
+		})
+		until(t, "it no longer leads", func() bool { return !a.Leads() })
+		if s.holder() != "other" {
+			t.Errorf("%s holds the Lease, which was taken just now", s.holder())
+		}
+		until(t, "it leads again when the other is silent", a.Leads)
+		if by := s.current().Annotations["by"]; by != "somebody" {
+			t.Errorf("the annotation is %q", by)
+		}
 	})
-	until(t, "it no longer leads", func() bool { return !a.Leads() })
-	if s.holder() != "other" {
-		t.Errorf("%s holds the Lease, which was taken just now", s.holder())
-	}
-	until(t, "it leads again when the other is silent", a.Leads)
-	if by := s.lease.Annotations["by"]; by != "somebody" {
-		t.Errorf("the annotation is %q", by)
-	}
 }
 
 func TestPodsBesideTheLease(t *testing.T) {
