@@ -105,7 +105,10 @@ func openDeletion(cfg Config, leads func() bool, log *slog.Logger, m *metrics) (
 }
 
 func newDeletion(cfg DeletionCost, pods edgePods, leads func() bool, log *slog.Logger, m *metrics) *deletion {
-	return &deletion{cfg: cfg, pods: pods, ask: connections, leads: leads, log: log, m: m}
+	ask := func(ctx context.Context, address string) (float64, error) {
+		return connections(ctx, address, answersIn)
+	}
+	return &deletion{cfg: cfg, pods: pods, ask: ask, leads: leads, log: log, m: m}
 }
 
 // Run updates the costs regularly until ctx ends.
@@ -191,8 +194,8 @@ func (d *deletion) edges(ctx context.Context) ([]edge, []error) {
 }
 
 // connections reads the connections of one edge.
-func connections(ctx context.Context, address string) (float64, error) {
-	source, err := demand.Open(demand.Config{Edges: []string{"http://" + address + "/metrics"}, Timeout: answersIn})
+func connections(ctx context.Context, address string, timeout time.Duration) (float64, error) {
+	source, err := demand.Open(demand.Config{Edges: []string{"http://" + address + "/metrics"}, Timeout: timeout})
 	if err != nil {
 		return 0, err
 	}

@@ -134,7 +134,7 @@ func TestEdgesAreAskedWhatTheirRemovalCosts(t *testing.T) {
 		}
 		edge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, page) }))
 		defer edge.Close()
-		return connections(ctx, strings.TrimPrefix(edge.URL, "http://"))
+		return connections(ctx, strings.TrimPrefix(edge.URL, "http://"), time.Minute)
 	}
 	const want = "busy:9000 calm:12 core: deaf:500 ending:7 odd:3 starting:"
 	for range 2 { // the second time nothing has to be written

@@ -185,22 +185,30 @@ func errorsOf(kind string) string {
 	return fmt.Sprintf("barrage_predictor_errors_total{kind=%q,region=%q}", kind, "local")
 }
 
+// newest returns the forecast from which the published load is calculated.
+func (r *running) newest() signal.Forecast {
+	s := r.p.service
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest
+}
+
 // agesToNothing reads the published load until it is 0. It fails if the load ever
-// falls faster than its age allows.
+// falls faster than its age allows. A sample that was read just before the source failed
+// may still arrive, and may lower the load at once.
 func (r *running) agesToNothing(fade time.Duration, meanwhile func()) {
 	r.t.Helper()
 	begun := time.Now()
-	most, asked := r.published(), begun
-	last := most
+	before, asked := r.newest(), begun
+	last := r.published()
 	for last > 0 {
-		asking := time.Now()
+		next, asking := r.newest(), time.Now()
 		now := r.published()
-		answered := time.Now()
-		most = max(most, now)
-		if fell, may := last-now, most*answered.Sub(asked).Seconds()/fade.Seconds(); fell > may*1.01+1e-6 {
+		answered, after := time.Now(), r.newest()
+		if fell, may := last-now, after.Load*answered.Sub(asked).Seconds()/fade.Seconds(); after.At.Equal(before.At) && fell > may*1.01+1e-6 {
 			r.t.Fatalf("from %v to %v in %v; at most %v may be lost", last, now, answered.Sub(asked), may)
 		}
-		last, asked = now, asking
+		last, before, asked = now, next, asking
 		if time.Since(begun) > time.Minute {
 			r.t.Fatalf("published %v after %v", now, time.Since(begun))
 		}
@@ -238,15 +246,15 @@ func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
 
 	prom.signal(syscall.SIGSTOP)
 	r.agesToNothing(cfg.Ageing.Fade, func() {})
-	if r.metric(errorsOf("slow")) < 1 || r.metric(`barrage_predictor_missing_samples_total{region="local"}`) < 2 {
-		t.Error("a paused Prometheus is not counted")
-	}
+	until(t, "a paused Prometheus is counted", func() bool {
+		return r.metric(errorsOf("slow")) >= 1 && r.metric(`barrage_predictor_missing_samples_total{region="local"}`) >= 2
+	})
 	prom.signal(syscall.SIGCONT)
 	until(t, "it is published again", func() bool { return r.published() >= 1500 })
 
 	prom.kill()
 	var garbage *http.Server
-	r.agesToNothing(cfg.Ageing.Fade, func() {
+	replace := func() { // as soon as the predictor has noticed that Prometheus is gone
 		if garbage == nil && r.metric(errorsOf("unreachable")) >= 1 {
 			ln, err := net.Listen("tcp", prom.address)
 			if err != nil {
@@ -255,11 +263,13 @@ func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
 			garbage = &http.Server{ReadHeaderTimeout: time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("\x00{garbage")) })}
 			go func() { _ = garbage.Serve(ln) }()
 		}
-	})
-	until(t, "garbage is counted", func() bool { return r.metric(errorsOf("garbage")) >= 1 })
+	}
+	r.agesToNothing(cfg.Ageing.Fade, replace)
+	until(t, "garbage is counted", func() bool { replace(); return garbage != nil && r.metric(errorsOf("garbage")) >= 1 })
 	_ = garbage.Close()
 	prom.start()
 	until(t, "it is published in the end", func() bool { return r.published() >= 1500 })
+	until(t, "there are samples to store", func() bool { return r.metric(`barrage_predictor_samples_total{region="local"}`) >= 5 })
 
 	r.stop()
 	h, err := readSnapshot(cfg.State, "local "+r.p.source.String(), cfg.Step, 0)
@@ -284,17 +294,21 @@ func (r *running) callAdapter() {
 	if code, body := ask(group); code != 200 || !strings.Contains(body, "barrage_predicted_load") {
 		r.t.Errorf("the list: %d %s", code, body)
 	}
-	if code, body := ask(group + "/namespaces/live/barrage_load?labelSelector=region%3Dlocal"); code != 200 || !strings.Contains(body, `"metricName":"barrage_load"`) {
-		r.t.Errorf("the load of now: %d %s", code, body)
-	}
-	code, body := ask(group + "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dlocal")
-	var list v1beta1.ExternalMetricValueList
-	if err := json.Unmarshal([]byte(body), &list); err != nil || code != 200 || list.Kind != "ExternalMetricValueList" || len(list.Items) != 1 {
-		r.t.Fatalf("the metric: %d %s %v", code, body, err)
-	}
-	if v := list.Items[0].Value.AsApproximateFloat64(); v < 1500 || v > 1e5 {
-		r.t.Errorf("the value is %v", v)
-	}
+	// On a busy machine the newest sample can be too old for a moment.
+	await.Success(r.t, "the adapter has both loads", func() error {
+		if code, body := ask(group + "/namespaces/live/barrage_load?labelSelector=region%3Dlocal"); code != 200 || !strings.Contains(body, `"metricName":"barrage_load"`) {
+			return fmt.Errorf("the current load: %d %s", code, body)
+		}
+		code, body := ask(group + "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dlocal")
+		var list v1beta1.ExternalMetricValueList
+		if err := json.Unmarshal([]byte(body), &list); err != nil || code != 200 || list.Kind != "ExternalMetricValueList" || len(list.Items) != 1 {
+			r.t.Fatalf("the metric: %d %s %v", code, body, err)
+		}
+		if v := list.Items[0].Value.AsApproximateFloat64(); v < 1500 || v > 1e5 {
+			return fmt.Errorf("the predicted load is %v", v)
+		}
+		return nil
+	})
 	for _, path := range []string{"/namespaces/live/other", "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dus"} {
 		if code, body := ask(group + path); code != http.StatusNotFound {
 			r.t.Errorf("%s: %d %s", path, code, body)

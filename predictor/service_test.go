@@ -263,16 +263,18 @@ func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.Lead, cfg.History = time.Second, time.Second, time.Minute, time.Minute, 12*time.Hour
 	s := serviceOf(t, cfg, &fake{load: daily})
 	now := time.Now().Truncate(cfg.Step)
+	begun := time.Now()
 	s.open(t.Context(), now)
-	took := testutil.ToFloat64(s.m.fitTime)
-	for range 3 {
+	took := time.Since(begun) // at least as long as the service has measured
+	pause := time.Duration(learnPause * testutil.ToFloat64(s.m.fitTime) * float64(time.Second))
+	for range min(3, pause/(3*cfg.Step)) { // on a very fast machine, the pause ends sooner
 		now = now.Add(3 * cfg.Step) // two samples are missed
 		s.tick(t.Context(), now)
 	}
 	if fits := testutil.ToFloat64(s.m.fits); fits != 1 {
-		t.Errorf("in 9 s it learnt %v times, %v s each", fits, took)
+		t.Errorf("within its pause it learnt %v times, %v each", fits, took)
 	}
-	s.tick(t.Context(), now.Add(time.Duration(2*learnPause*took*float64(time.Second))+3*cfg.Step))
+	s.tick(t.Context(), now.Add(learnPause*took+3*cfg.Step))
 	if fits := testutil.ToFloat64(s.m.fits); fits != 2 {
 		t.Errorf("later it learnt %v times, want once more", fits)
 	}

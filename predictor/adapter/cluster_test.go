@@ -34,6 +34,8 @@ import (
 type cluster struct {
 	t    *testing.T
 	http *httptest.Server
+	stop func()        // ends all watches and closes the server
+	down chan struct{} // closed by stop
 
 	tokens map[string]user
 	may    func(authorisation.SubjectAccessReviewSpec) bool
@@ -55,7 +57,7 @@ func newCluster(t *testing.T, proxies, users *authority) *cluster {
 		"client-ca-file": users.pem, "requestheader-client-ca-file": proxies.pem, "requestheader-allowed-names": `["front-proxy"]`,
 		"requestheader-username-headers": `["X-Remote-User"]`, "requestheader-uid-headers": `["X-Remote-Uid"]`,
 		"requestheader-group-headers": `["X-Remote-Group"]`, "requestheader-extra-headers-prefix": `["X-Remote-Extra-"]`,
-	}, changed: make(chan struct{})}
+	}, changed: make(chan struct{}), down: make(chan struct{})}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /apis/authentication.k8s.io/v1/tokenreviews", func(w http.ResponseWriter, r *http.Request) {
 		var q authentication.TokenReview
@@ -98,7 +100,8 @@ func newCluster(t *testing.T, proxies, users *authority) *cluster {
 		c.watch(w, r)
 	})
 	c.http = httptest.NewServer(mux)
-	t.Cleanup(c.http.Close)
+	c.stop = sync.OnceFunc(func() { close(c.down); c.http.Close() })
+	t.Cleanup(c.stop)
 	return c
 }
 
@@ -130,6 +133,8 @@ func (c *cluster) watch(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
 		select {
 		case <-changed:
+		case <-c.down:
+			return
 		case <-r.Context().Done():
 			return
 		}

@@ -12,6 +12,8 @@ import (
 
 	authentication "k8s.io/api/authentication/v1"
 	authorisation "k8s.io/api/authorization/v1"
+
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 const (
@@ -125,8 +127,7 @@ func TestASilentClusterLetsNobodyIn(t *testing.T) {
 	if code, body := s.ask(nil, "GET", "/version"); code != 200 {
 		t.Fatalf("%d %s", code, body)
 	}
-	c.http.CloseClientConnections()
-	c.http.Close()
+	c.stop()
 	for name, test := range map[string]struct {
 		cert    *tls.Certificate
 		headers []string
@@ -211,11 +212,7 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 	}
 	until := func(what string, a *authority, header string, want int) {
 		t.Helper()
-		for deadline := time.Now().Add(20 * time.Second); ask(a, header) != want; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("not within 20 s: %s", what)
-			}
-		}
+		await.True(t, what, func() bool { return ask(a, header) == want })
 	}
 	const header = "X-Remote-User"
 	if a, b := ask(old, header), ask(next, header); a != 200 || b != 401 {

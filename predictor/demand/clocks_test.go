@@ -40,11 +40,12 @@ func TestThoseWhoAnswerSayWhatTimeItIs(t *testing.T) {
 			if _, known := source.Ahead(); known {
 				t.Error("nobody was asked, and the time is known")
 			}
-			if _, err := source.Now(t.Context(), time.Now()); err != nil {
+			begun := time.Now()
+			if _, err := source.Now(t.Context(), begun); err != nil {
 				t.Fatal(err)
 			}
 			got, known := source.Ahead()
-			if known == c.none || (got-c.want).Abs() > 5*time.Second {
+			if known == c.none || (got-c.want).Abs() > time.Second+time.Since(begun) {
 				t.Errorf("%v ahead, known: %v; want %v", got, known, c.want)
 			}
 			if _, known := source.Ahead(); known {

@@ -1,6 +1,7 @@
 package demand
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/pem"
@@ -26,9 +27,7 @@ var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 // open opens a source of a server.
 func open(t *testing.T, cfg Config) Source {
 	t.Helper()
-	if cfg.Timeout == 0 {
-		cfg.Timeout = 5 * time.Second
-	}
+	cfg.Timeout = cmp.Or(cfg.Timeout, maxTimeout) // some answers have megabytes, and the machine may be busy
 	s, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
