@@ -113,11 +113,12 @@ func (w *world) head() string {
 
 // runs returns the image digest in a cluster's folder.
 func (w *world) runs(cluster string) string {
-	key := w.head() + cluster
+	head := w.head() // read once, because a rollout may push meanwhile
+	key := head + cluster
 	if digest, is := w.digests.Load(key); is {
 		return digest.(string)
 	}
-	cmd := exec.CommandContext(context.WithoutCancel(w.t.Context()), "git", "show", "main:clusters/"+cluster[:2]+"/"+cluster+"/edge/objects.yaml")
+	cmd := exec.CommandContext(context.WithoutCancel(w.t.Context()), "git", "show", head+":clusters/"+cluster[:2]+"/"+cluster+"/edge/objects.yaml")
 	cmd.Dir = w.remote
 	out, err := cmd.Output()
 	if err != nil {
