@@ -17,8 +17,8 @@ type accuracy struct {
 	n      int     // steps so far
 	rate   float64 // weight of the newest value in a running mean
 	ahead  []judged
-	done   int // forecasts judged one step ahead
-	bounds [2][2]int
+	done   int       // forecasts judged one step ahead since the metrics were last updated
+	bounds [2][2]int // for each interval, the indexes of its ends in levels
 }
 
 // judged has the running means for one number of steps ahead.
@@ -62,6 +62,7 @@ func (a *accuracy) step(y float64, next *forecast.Forecast) {
 	a.n++
 }
 
+// keep copies a forecast, and reuses the memory of dst.
 func keep(dst, src *forecast.Forecast) {
 	dst.Point = append(dst.Point[:0], src.Point...)
 	if len(dst.Quantiles) != len(src.Quantiles) {

@@ -11,13 +11,13 @@ import (
 // Requests can take a few seconds, and synchronised clocks differ by less.
 const maxOff = 30 * time.Second
 
-// counted returns the start time of this process plus the time that has passed since.
+// steadyNow returns the start time of this process plus the time that has passed since.
 // Setting the machine's clock does not affect it.
-func counted() time.Time { return time.Unix(0, steady.Nano(time.Now())).UTC() }
+func steadyNow() time.Time { return time.Unix(0, steady.Nano(time.Now())).UTC() }
 
 // now returns the time of day by the clock of the load's source. Prometheus stores its
 // samples by that clock, and the daily pattern of the load follows it.
-func (s *service) now() time.Time { return counted().Add(s.ahead) }
+func (s *service) now() time.Time { return steadyNow().Add(s.ahead) }
 
 // askTime sends a request to the source to learn its time, which is needed to judge the
 // age of a stored history.

@@ -176,8 +176,8 @@ func (c Config) seasons() (list []int) {
 	return list
 }
 
-// forecaster returns the configuration of a new forecaster. Its expert has no samples
-// yet.
+// forecaster returns the configuration of a new forecaster. Its EMD-ARIMA expert has no
+// samples yet.
 func (c Config) forecaster(levels []float64) (forecast.Config, error) {
 	f := forecast.Config{Horizon: c.horizon(), Quantiles: levels, Seasons: c.seasons(), Inputs: c.inputs(), Alone: c.Forecast.Method == EMDARIMA}
 	modes, err := emdarima.New(c.horizon(), int(day/c.Step))

@@ -15,8 +15,9 @@ type edge struct {
 // off is how much the cost differs from the number of connections.
 func (e edge) off() int64 { return max(e.connections-e.cost, e.cost-e.connections) }
 
-// coarse: an edge's cost may differ from its connections by a quarter. Connections
-// change all the time, and each write is sent to every process that watches pods.
+// An edge's cost may differ from its connections by 1/coarse. Writing more often would be
+// expensive: connections change all the time, and each write is sent to every process
+// that watches pods.
 const coarse = 4
 
 // recost sets the cost of edges to their connections, if the difference is too large,

@@ -38,9 +38,9 @@ func defaultDeletionCost() DeletionCost {
 
 // Limits of the configuration.
 const (
-	minLook   = 10 * time.Second // Kubernetes' documentation advises against frequent updates
-	maxLook   = time.Hour
-	maxWrites = 50 // the number that client-go sends within minLook
+	minEvery  = 10 * time.Second // Kubernetes' documentation advises against frequent updates
+	maxEvery  = time.Hour
+	maxWrites = 50 // the number that client-go sends within minEvery
 )
 
 // Limits of one reading.
@@ -59,8 +59,8 @@ func (c DeletionCost) Validate() error {
 	if c.Port < 1 || c.Port > math.MaxUint16 {
 		bad("port %d: use 1 to %d", c.Port, math.MaxUint16)
 	}
-	if c.Every < minLook || c.Every > maxLook {
-		bad("every %s: use %s to %s", c.Every, minLook, maxLook)
+	if c.Every < minEvery || c.Every > maxEvery {
+		bad("every %s: use %s to %s", c.Every, minEvery, maxEvery)
 	}
 	if c.Writes < 1 || c.Writes > maxWrites {
 		bad("writes %d: use 1 to %d", c.Writes, maxWrites)

@@ -29,7 +29,7 @@ type service struct {
 	m      *metrics
 
 	// Owned by Run.
-	ahead         time.Duration // the time of day minus the time of counted
+	ahead         time.Duration // the time of day minus the time of steadyNow
 	clockKnown    bool          // the source has reported its time
 	stateDeferred bool          // the stored history is not used yet, because it seems to be from the future
 	engine        *engine
@@ -45,12 +45,12 @@ type service struct {
 	learnt        bool      // the history has been fitted
 
 	mu     sync.Mutex      // guards the fields below
-	newest signal.Forecast // newest forecast for autoscalers; At is by the clock of counted
+	newest signal.Forecast // newest forecast for autoscalers; At is by the clock of steadyNow
 	load   float64         // load of its sample
 }
 
-// of identifies the source of a stored history.
-func (s *service) of() string { return s.cfg.Region + " " + s.source.String() }
+// sourceID identifies the source of a stored history.
+func (s *service) sourceID() string { return s.cfg.Region + " " + s.source.String() }
 
 func newService(cfg Config, source demand.Source, leads func() bool, log *slog.Logger, reg prometheus.Registerer) (*service, error) {
 	s := &service{cfg: cfg, source: source, log: log, calendar: calendar{path: cfg.Events}}
@@ -69,7 +69,7 @@ func (s *service) wanted() (load, share float64) {
 	s.mu.Lock()
 	newest := s.newest
 	s.mu.Unlock()
-	return s.cfg.Ageing.Value(newest, counted())
+	return s.cfg.Ageing.Value(newest, steadyNow())
 }
 
 // published returns the load that autoscalers get.
@@ -86,7 +86,7 @@ func (s *service) published() float64 {
 func (s *service) current() (load float64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.load, !s.newest.At.IsZero() && counted().Sub(s.newest.At) < s.cfg.Ageing.Fresh
+	return s.load, !s.newest.At.IsZero() && steadyNow().Sub(s.newest.At) < s.cfg.Ageing.Fresh
 }
 
 // age returns the age of the newest sample, in seconds.
@@ -96,7 +96,7 @@ func (s *service) age() float64 {
 	if s.newest.At.IsZero() {
 		return math.Inf(1)
 	}
-	return counted().Sub(s.newest.At).Seconds()
+	return steadyNow().Sub(s.newest.At).Seconds()
 }
 
 // Run reads the demand in every tick until ctx ends, then stores the state.
@@ -121,7 +121,7 @@ func (s *service) Run(ctx context.Context) error {
 
 // open loads the stored history, and reads the missing part from the source.
 func (s *service) open(ctx context.Context, now time.Time) {
-	s.look()
+	s.readEvents()
 	s.continueFrom(ctx, now, s.loadStored(s.dueAt(now)))
 }
 
@@ -154,7 +154,7 @@ func (s *service) loadStored(due time.Time) *history {
 	if s.cfg.State == "" {
 		return nil
 	}
-	h, err := readSnapshot(s.cfg.State, s.of(), s.cfg.Step, s.cfg.inputs())
+	h, err := readSnapshot(s.cfg.State, s.sourceID(), s.cfg.Step, s.cfg.inputs())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		s.log.Info("no stored state yet", "path", s.cfg.State)
@@ -197,8 +197,8 @@ func (s *service) known() []float64 {
 	return []float64{s.calendar.schedule.at(s.history.next)}
 }
 
-// look reads the schedule if it has changed.
-func (s *service) look() {
+// readEvents reads the schedule if it has changed.
+func (s *service) readEvents() {
 	changed, err := s.calendar.look()
 	if err != nil {
 		s.m.errors.WithLabelValues(errorEvents).Inc()
@@ -211,8 +211,8 @@ func (s *service) look() {
 
 // tick reads the demand once, at a time on the grid of ticks.
 func (s *service) tick(ctx context.Context, at time.Time) {
-	s.look()
-	s.pass(at)
+	s.readEvents()
+	s.recordMissed(at)
 	if at.Before(s.retryAt) {
 		s.publish(at, math.NaN())
 		return
@@ -286,8 +286,8 @@ func (s *service) fleetFailed(err error) {
 	}
 }
 
-// pass records a missing sample if the next step is already due.
-func (s *service) pass(at time.Time) {
+// recordMissed records a missing sample for each step whose successor is already due.
+func (s *service) recordMissed(at time.Time) {
 	for !at.Before(s.due.Add(s.cfg.Step)) {
 		if s.gapFrom.IsZero() {
 			s.gapFrom = s.due
@@ -442,9 +442,9 @@ func (s *service) learn() {
 	s.m.history.Set(float64(s.history.samples()))
 	s.m.show(s.engine)
 	s.mu.Lock()
-	fresh := s.newest.At.IsZero()
+	nothingPublished := s.newest.At.IsZero()
 	s.mu.Unlock()
-	if last := s.history.last(); fresh && !last.IsZero() { // after a restart, continue with the last known load
+	if last := s.history.last(); nothingPublished && !last.IsZero() { // after a restart, continue with the last known load
 		s.publish(last, s.history.load[s.history.place(last)])
 	}
 }
@@ -456,7 +456,7 @@ func (s *service) store(now time.Time) {
 		return
 	}
 	s.history.trim()
-	if err := durable.Write(s.cfg.State, 0o600, s.history.encode(s.of())); err != nil {
+	if err := durable.Write(s.cfg.State, 0o600, s.history.encode(s.sourceID())); err != nil {
 		s.m.errors.WithLabelValues(errorState).Inc()
 		s.log.Warn("could not store the state", "path", s.cfg.State, "err", err)
 	}

@@ -29,7 +29,7 @@ type fake struct {
 	load    func(at time.Time) float64
 	err     error         // of Now
 	past    error         // of History
-	ahead   time.Duration // how far its clock is ahead of counted
+	ahead   time.Duration // how far its clock is ahead of steadyNow
 	asked   int
 	history int
 
@@ -495,8 +495,8 @@ func TestPodsAreWantedAheadOfARise(t *testing.T) {
 		}
 	}
 	cfg.Plan.PerPod = -1
-	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "load a pod") {
-		t.Errorf("a negative load a pod: %v", err)
+	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "load per pod") {
+		t.Errorf("a negative load per pod: %v", err)
 	}
 }
 

@@ -34,10 +34,10 @@ var (
 )
 
 // encode returns the content of the file.
-func (h *history) encode(of string) []byte {
-	of = of[:min(len(of), maxSource)]
-	rest := binary.LittleEndian.AppendUint16(nil, uint16(len(of)))
-	rest = append(rest, of...)
+func (h *history) encode(source string) []byte {
+	source = source[:min(len(source), maxSource)]
+	rest := binary.LittleEndian.AppendUint16(nil, uint16(len(source)))
+	rest = append(rest, source...)
 	rest = binary.LittleEndian.AppendUint64(rest, uint64(h.next.UnixNano()))
 	rest = binary.LittleEndian.AppendUint64(rest, uint64(h.step))
 	rest = binary.LittleEndian.AppendUint32(rest, uint32(len(h.load)))
@@ -54,7 +54,7 @@ func (h *history) encode(of string) []byte {
 // decodeHistory reads the result of encode. It returns errOther if the source or the
 // step differs, because the history would otherwise be learnt as if it were this
 // demand.
-func decodeHistory(b []byte, of string, step time.Duration, inputs int) (*history, error) {
+func decodeHistory(b []byte, source string, step time.Duration, inputs int) (*history, error) {
 	rest, ok := bytes.CutPrefix(b, []byte(snapshotMagic))
 	if !ok || len(rest) < sha256.Size {
 		return nil, fmt.Errorf("%w: it does not have the format of this version", errSnapshot)
@@ -79,7 +79,7 @@ func decodeHistory(b []byte, of string, step time.Duration, inputs int) (*histor
 	if steps > series.MaxSamples || columns > forecast.MaxInputs || len(rest) != 8*steps*(1+columns) {
 		return nil, fmt.Errorf("%w: %d bytes are not %d steps of %d inputs", errSnapshot, len(rest), steps, columns)
 	}
-	if stored != of[:min(len(of), maxSource)] || h.step != step {
+	if stored != source[:min(len(source), maxSource)] || h.step != step {
 		return nil, fmt.Errorf("%w: %q, every %s", errOther, stored, h.step)
 	}
 	if !next.Equal(next.Truncate(step)) {
@@ -105,7 +105,7 @@ func decodeHistory(b []byte, of string, step time.Duration, inputs int) (*histor
 }
 
 // readSnapshot reads a file. The error is os.ErrNotExist if there is none.
-func readSnapshot(path, of string, step time.Duration, inputs int) (*history, error) {
+func readSnapshot(path, source string, step time.Duration, inputs int) (*history, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -118,5 +118,5 @@ func readSnapshot(path, of string, step time.Duration, inputs int) (*history, er
 	if len(b) > maxSnapshot {
 		return nil, fmt.Errorf("%w: it has more than %d bytes", errSnapshot, maxSnapshot)
 	}
-	return decodeHistory(b, of, step, inputs)
+	return decodeHistory(b, source, step, inputs)
 }

@@ -222,7 +222,7 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 		return false, "no canary messages: " + b.err.Error(), nil
 	}
 	now := time.Now()
-	var sent, well, lost, refused, slow, twice int
+	var sent, inTime, lost, refused, slow, twice int
 	var why error
 	for _, f := range b.messages {
 		if f.sent.Before(since) {
@@ -238,31 +238,31 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 			if max(f.home, f.away) > late {
 				slow++
 			} else {
-				well++
+				inTime++
 			}
 		case age > patience && (f.home == 0 || c.missing(region, f, patience)):
 			lost++
 		case age > patience:
-			well++ // no other region was able to receive it
+			inTime++ // no other region was able to receive it
 		case age > late && (f.home == 0 || c.missing(region, f, late)):
 			slow++
 		}
 	}
-	figures = fmt.Sprintf("%d of %d canary messages were delivered in time", well, sent)
+	figures = fmt.Sprintf("%d of %d canary messages were delivered in time", inTime, sent)
 	for _, bad := range []struct {
-		n, of int
-		what  string
+		n, tolerated int
+		what         string
 	}{
 		{lost, 0, "were lost"},
 		{twice, 0, "arrived twice"},
 		{refused, sent * maxLate / 100, fmt.Sprintf("were refused: %v", why)},
 		{slow, sent * maxLate / 100, fmt.Sprintf("took more than %s", late)},
 	} {
-		if bad.n > bad.of {
+		if bad.n > bad.tolerated {
 			broken = append(broken, fmt.Sprintf("%d of %d canary messages %s", bad.n, sent, bad.what))
 		}
 	}
-	return well >= enough || len(broken) > 0, figures, broken
+	return inTime >= enough || len(broken) > 0, figures, broken
 }
 
 // missing reports whether another region should have received the message by now. All

@@ -88,8 +88,8 @@ func TestBadInput(t *testing.T) {
 		t.Errorf("no repository: %v", err)
 	}
 	for says, set := range map[string]func(on bool){
-		"eu-1: barrage-edge is suspended by hand; flux resume":         func(on bool) { w.stuck["eu-1"] = on },
-		"eu-1 is unknown: the source flux-system is suspended by hand": func(on bool) { w.deaf["eu-1"] = on },
+		"eu-1: barrage-edge is suspended by hand; flux resume":         func(on bool) { w.partSuspended["eu-1"] = on },
+		"eu-1 is unknown: the source flux-system is suspended by hand": func(on bool) { w.sourceSuspended["eu-1"] = on },
 		"the API server rejected the credentials of the kubeconfig":    func(on bool) { w.code["eu-1"] = map[bool]int{true: http.StatusUnauthorized}[on] },
 	} {
 		w.mu.Lock()

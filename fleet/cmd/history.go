@@ -17,15 +17,15 @@ import (
 
 // Outcomes of a rollout.
 const (
-	underWay    = "under way"
-	done        = "done"
-	broughtBack = "brought back"
+	underWay   = "under way"
+	done       = "done"
+	rolledBack = "brought back" // scripts and queries depend on this value
 )
 
 func outcome(r *rollout.Record) string {
 	switch {
 	case r.Reverted != "":
-		return broughtBack
+		return rolledBack
 	case r.Done != "":
 		return done
 	}
@@ -115,7 +115,7 @@ func timeline(stdout io.Writer, list []historyRow, paused string) error {
 
 // parseArgs parses a command's flags, its description and its text. words names the
 // text in the usage line; if it is empty, the command takes no text.
-func parseArgs(args []string, command, words string, flags any) (f *spec.Fleet, said string, err error) {
+func parseArgs(args []string, command, words string, flags any) (f *spec.Fleet, text string, err error) {
 	rest, err := ops.Flags("fleet "+command+" FILE "+words+"[flags]", flags, args)
 	if err != nil {
 		return nil, "", err
@@ -123,11 +123,11 @@ func parseArgs(args []string, command, words string, flags any) (f *spec.Fleet, 
 	if f, err = read(rest[:min(1, len(rest))], command); err != nil {
 		return nil, "", err
 	}
-	said = strings.TrimSpace(strings.Join(rest[1:], " "))
-	if (said == "") != (words == "") {
+	text = strings.TrimSpace(strings.Join(rest[1:], " "))
+	if (text == "") != (words == "") {
 		return nil, "", ops.Usagef("usage: barrage fleet %s fleet/fleet.yaml %s", command, words)
 	}
-	return f, said, nil
+	return f, text, nil
 }
 
 func pause(ctx context.Context, args []string, stdout io.Writer) error {

@@ -72,7 +72,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	newest := m.records[0]
 	put(gaugeWaves, float64(newest.Waves))
 	put(gaugeMoved, float64(len(newest.Moved)))
-	for _, state := range []string{underWay, done, broughtBack} {
+	for _, state := range []string{underWay, done, rolledBack} {
 		put(gaugeState, one(state == outcome(newest)), state)
 	}
 }

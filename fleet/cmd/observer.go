@@ -18,8 +18,8 @@ import (
 type observer struct {
 	f          *spec.Fleet
 	kubeconfig string
-	canary     *canary.Canary // nil: no wave wants one
-	counts     map[string]*window
+	canary     *canary.Canary     // nil: no wave wants one
+	windows    map[string]*window // by cluster
 
 	mu       sync.Mutex // guards the fields below
 	rows     []row      // result of the last reading
@@ -28,7 +28,7 @@ type observer struct {
 
 func (o rolloutFlags) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
 	canary, err := o.Messages.start(ctx, f)
-	return &observer{f: f, kubeconfig: o.Kubeconfig, canary: canary, counts: map[string]*window{}}, err
+	return &observer{f: f, kubeconfig: o.Kubeconfig, canary: canary, windows: map[string]*window{}}, err
 }
 
 func (e *observer) close() {
@@ -46,20 +46,21 @@ func (e *observer) seen() ([]row, int) {
 
 // window is the period for which a cluster is judged. It begins when the cluster
 // first runs what the rollout moved it to. Later its beginning moves forward and
-// stays one to two spans behind, so that an hour without errors cannot hide a minute
-// with errors.
+// stays between one and two times windowSpan behind, so that an hour without errors
+// cannot hide a minute with errors.
 type window struct {
-	commit        string // the commit that moved the cluster
-	from, between counted
-	disturbed     bool // by a rollout step in another cluster
+	commit        string  // the commit that moved the cluster
+	from, between counted // the beginning, and the next one
+	disturbed     bool    // by a rollout step in another cluster
 }
 
+// counted has the counters of all edges at one time.
 type counted struct {
 	at    time.Time
 	edges map[string]rollout.Sample
 }
 
-const span = 10 * time.Minute
+const windowSpan = 10 * time.Minute
 
 // look reads the clusters for a rollout. moved are the waves that it has moved.
 func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
@@ -68,28 +69,28 @@ func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]r
 	e.rows = rows
 	e.readings++
 	e.mu.Unlock()
-	of := func(r row) int {
+	waveOf := func(r row) int {
 		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Wave == r.Wave-1 })
 	}
 	moving := slices.ContainsFunc(rows, func(r row) bool {
-		at := of(r)
+		at := waveOf(r)
 		return at >= 0 && moved[at].Unsettled(r.Cluster, r.Parts) != ""
 	})
 	seen := map[string]rollout.Observation{}
 	var group sync.WaitGroup
 	gates := make([]rollout.Gate, len(rows))
 	for i, r := range rows {
-		at := of(r)
+		at := waveOf(r)
 		if at < 0 || !r.Known {
 			continue
 		}
-		w := e.counts[r.Cluster]
+		w := e.windows[r.Cluster]
 		if w == nil || w.commit != moved[at].Commit {
 			if moved[at].Unsettled(r.Cluster, r.Parts) != "" {
 				continue // while pods are being replaced, errors of clients say nothing about the version
 			}
 			w = &window{commit: moved[at].Commit}
-			e.counts[r.Cluster] = w
+			e.windows[r.Cluster] = w
 		}
 		gate := e.f.Waves[r.Wave-1].Gate
 		switch {
@@ -125,7 +126,7 @@ func (e *observer) judge(ctx context.Context, region, cluster string, gate spec.
 	switch {
 	case w.from.at.IsZero():
 		w.from, w.between = now, now
-	case now.at.Sub(w.between.at) > span:
+	case now.at.Sub(w.between.at) > windowSpan:
 		w.from, w.between = w.between, now
 	}
 	g := rollout.Judge(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))

@@ -22,7 +22,7 @@ type watcher struct {
 	observer *observer
 	job      *rollout.Job
 	settled  string // head at which there was nothing left to do
-	said     string
+	said     string // the last error, so that it is logged only once
 }
 
 // watch runs until ctx ends. It logs errors and retries.

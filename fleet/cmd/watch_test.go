@@ -124,7 +124,7 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 	}
 	out, err := w.run("history", "-o", "json")
 	var list []historyRow
-	if e := json.Unmarshal([]byte(out), &list); err != nil || e != nil || len(list) != 1 || list[0].Outcome != broughtBack || !slices.Equal(list[0].Evidence, []string{"it is ugly"}) || len(list[0].Waves) != 3 {
+	if e := json.Unmarshal([]byte(out), &list); err != nil || e != nil || len(list) != 1 || list[0].Outcome != rolledBack || !slices.Equal(list[0].Evidence, []string{"it is ugly"}) || len(list[0].Waves) != 3 {
 		t.Errorf("%v %v %+v", err, e, list)
 	}
 	if out, err = w.run("history"); err != nil || !strings.Contains(out, "it is ugly") {

@@ -38,13 +38,13 @@ type world struct {
 
 	digests sync.Map // by head and cluster
 
-	mu       sync.Mutex        // guards the fields below
-	broken   map[string]string // digest → error message of the edge part
-	code     map[string]int    // HTTP status of all answers, by cluster
-	stuck    map[string]bool   // clusters whose edge part is suspended
-	deaf     map[string]bool   // clusters whose source is suspended
-	level    int               // level that core nodes report; 0: none
-	readings int
+	mu              sync.Mutex        // guards the fields below
+	broken          map[string]string // digest → error message of the edge part
+	code            map[string]int    // HTTP status of all answers, by cluster
+	partSuspended   map[string]bool   // clusters whose edge part is suspended
+	sourceSuspended map[string]bool   // clusters whose source is suspended
+	level           int               // level that core nodes report; 0: none
+	readings        int
 }
 
 // contentOf returns the content of a file.
@@ -63,7 +63,7 @@ func newWorld(t *testing.T) *world {
 	remote, work := gittest.New(t)
 	w := &world{
 		t: t, remote: remote, work: work, desc: filepath.Join(work, rollout.Description),
-		broken: map[string]string{bad: "timeout waiting for Deployment/barrage/edge"}, code: map[string]int{}, stuck: map[string]bool{}, deaf: map[string]bool{},
+		broken: map[string]string{bad: "timeout waiting for Deployment/barrage/edge"}, code: map[string]int{}, partSuspended: map[string]bool{}, sourceSuspended: map[string]bool{},
 	}
 	w.save(strings.NewReplacer("soak: 10m", "soak: 50ms", "soak: 30m", "soak: 0s", ", canary: true", "").Replace(contentOf(t, example)))
 	must(t, "render", w.desc, "--out", w.work)
@@ -171,7 +171,7 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 			ready, reason, message = "False", "HealthCheckFailed", why
 		}
 		return object{
-			"metadata": object{"name": name, "generation": 1}, "spec": object{"path": "./clusters/" + cluster[:2] + "/" + cluster + "/" + strings.TrimPrefix(name, "barrage-"), "suspend": w.stuck[cluster] && name == "barrage-edge"},
+			"metadata": object{"name": name, "generation": 1}, "spec": object{"path": "./clusters/" + cluster[:2] + "/" + cluster + "/" + strings.TrimPrefix(name, "barrage-"), "suspend": w.partSuspended[cluster] && name == "barrage-edge"},
 			"status": object{"lastAppliedRevision": revision, "lastAttemptedRevision": revision, "observedGeneration": 1, "conditions": []object{{"type": "Ready", "status": ready, "reason": reason, "message": message}}},
 		}
 	}
@@ -186,7 +186,7 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 	var answer any
 	switch {
 	case strings.HasSuffix(path, "gitrepositories/flux-system"):
-		answer = object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": object{"name": "flux-system"}, "spec": object{"suspend": w.deaf[cluster]}, "status": object{"artifact": object{"revision": revision}, "conditions": []object{{"type": "Ready", "status": "True"}}}}
+		answer = object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": object{"name": "flux-system"}, "spec": object{"suspend": w.sourceSuspended[cluster]}, "status": object{"artifact": object{"revision": revision}, "conditions": []object{{"type": "Ready", "status": "True"}}}}
 	case strings.HasSuffix(path, "kustomizations"):
 		answer = list("Kustomization", "kustomize.toolkit.fluxcd.io/v1", part("barrage-core"), part("barrage-edge"))
 	case strings.HasSuffix(path, "deployments"):

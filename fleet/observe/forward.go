@@ -28,23 +28,23 @@ func (c *Cluster) get(ctx context.Context, pod *url.URL, port int, path string) 
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // ends a request that hangs
-	about := http.Header{}
-	about.Set(corev1.PortHeader, strconv.Itoa(port))
-	about.Set(corev1.PortForwardRequestIDHeader, "0")
-	about.Set(corev1.StreamType, corev1.StreamTypeError)
-	complaints, err := conn.CreateStream(about)
+	header := http.Header{}
+	header.Set(corev1.PortHeader, strconv.Itoa(port))
+	header.Set(corev1.PortForwardRequestIDHeader, "0")
+	header.Set(corev1.StreamType, corev1.StreamTypeError)
+	errorStream, err := conn.CreateStream(header)
 	if err != nil {
 		return nil, fmt.Errorf("forward to port %d: %w", port, err)
 	}
-	_ = complaints.Close() // we send no errors
-	about.Set(corev1.StreamType, corev1.StreamTypeData)
-	stream, err := conn.CreateStream(about)
+	_ = errorStream.Close() // we send no errors
+	header.Set(corev1.StreamType, corev1.StreamTypeData)
+	stream, err := conn.CreateStream(header)
 	if err != nil {
 		return nil, fmt.Errorf("forward to port %d: %w", port, err)
 	}
-	page, err := converse(ctx, stream, path)
+	page, err := requestPage(ctx, stream, path)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the kubelet has closed both streams
-		if why, _ := io.ReadAll(io.LimitReader(complaints, maxComplaint)); len(why) > 0 {
+		if why, _ := io.ReadAll(io.LimitReader(errorStream, maxErrorText)); len(why) > 0 {
 			err = errors.New(oneLine(string(why)))
 		}
 	}
@@ -54,8 +54,8 @@ func (c *Cluster) get(ctx context.Context, pod *url.URL, port int, path string) 
 	return page, err
 }
 
-// maxComplaint limits the error text of a kubelet, in bytes.
-const maxComplaint = 1 << 10
+// maxErrorText limits the error text of a kubelet, in bytes.
+const maxErrorText = 1 << 10
 
 // connect opens a connection to a pod. Each of its streams is a connection to one
 // port.
@@ -93,8 +93,8 @@ func connect(ctx context.Context, cfg *rest.Config, pod *url.URL) (httpstream.Co
 	}
 }
 
-// converse requests a page. It is the only request of its connection.
-func converse(ctx context.Context, stream httpstream.Stream, path string) ([]byte, error) {
+// requestPage requests a page. It is the only request of its connection.
+func requestPage(ctx context.Context, stream httpstream.Stream, path string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+path, http.NoBody)
 	if err != nil {
 		return nil, err

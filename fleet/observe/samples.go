@@ -20,8 +20,8 @@ import (
 // maxPage limits a page of metrics, in bytes.
 const maxPage = 8 << 20
 
-// asks is how many pods are read at the same time.
-const asks = 8
+// podsAtOnce is how many pods are read at the same time.
+const podsAtOnce = 8
 
 // Samples returns the counters of every edge in the cluster, by the UID of its pod.
 // It reads them through the API server, so that no port of an edge has to be
@@ -76,7 +76,7 @@ func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod
 		return errors.New(explain(err))
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(asks)
+	group.SetLimit(podsAtOnce)
 	for _, p := range pods.Items {
 		if ip, _, _ := unstructured.NestedString(p.Object, "status", "podIP"); ip == "" || p.GetDeletionTimestamp() != nil {
 			continue

@@ -22,9 +22,9 @@ const (
 	beforeDrain = 5 * time.Second
 	afterDrain  = 30 * time.Second
 
-	// stays is how long the address of a silent client leads to the same edge. It
+	// affinity is how long the address of a silent client leads to the same edge. It
 	// must be longer than a QUIC connection can live without traffic.
-	stays = time.Hour
+	affinity = time.Hour
 )
 
 // edge is the edges and their autoscaler.
@@ -136,7 +136,7 @@ func (c *cluster) overUDP() object {
 	s := corev1.ServiceSpec{
 		Type: corev1.ServiceType(e.Service), Ports: []corev1.ServicePort{port}, Selector: labelled("edge"),
 		SessionAffinity:       corev1.ServiceAffinityClientIP,
-		SessionAffinityConfig: &corev1.SessionAffinityConfig{ClientIP: &corev1.ClientIPConfig{TimeoutSeconds: new(int32(stays / time.Second))}},
+		SessionAffinityConfig: &corev1.SessionAffinityConfig{ClientIP: &corev1.ClientIPConfig{TimeoutSeconds: new(int32(affinity / time.Second))}},
 	}
 	if e.Service != "ClusterIP" {
 		s.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal

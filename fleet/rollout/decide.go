@@ -113,20 +113,20 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	if len(evidence) > 0 {
 		return Action{Kind: Revert, Wave: moved[len(moved)-1].Wave, Reason: evidence[0], Evidence: evidence}
 	}
-	again := Action{HealthySince: healthySince}
+	recheck := Action{HealthySince: healthySince}
 	for _, m := range moved {
 		for _, c := range p.Waves[m.Wave].Clusters {
-			switch why, was := unready(c, m, seen[c]); {
+			switch why, rechecking := unready(c, m, seen[c]); {
 			case why == "":
-			case !was:
+			case !rechecking:
 				return Action{Kind: Wait, Wave: m.Wave, Reason: why}
-			case again.Reason == "":
-				again.Wave, again.Reason = m.Wave, why
+			case recheck.Reason == "":
+				recheck.Wave, recheck.Reason = m.Wave, why
 			}
 		}
 	}
-	if again.Reason != "" {
-		return again
+	if recheck.Reason != "" {
+		return recheck
 	}
 	next := 0
 	if len(moved) > 0 {
@@ -194,11 +194,11 @@ func applied(m Moved, o Observation) bool {
 	return len(o.Parts) > 0
 }
 
-// unready explains why a wave is not healthy yet; empty if it is. was is true if it
-// has been healthy and Flux is only checking it again, as it does every few minutes
+// unready explains why a wave is not healthy yet; empty if it is. rechecking is true if
+// it has been healthy and Flux is only checking it again, as it does every few minutes
 // and after every commit. The rollout waits for that check, but the soak does not
 // start again.
-func unready(cluster string, m Moved, o Observation) (why string, was bool) {
+func unready(cluster string, m Moved, o Observation) (why string, rechecking bool) {
 	if !o.Known {
 		return fmt.Sprintf("%s is unknown: %s", cluster, o.Why), false
 	}

@@ -30,12 +30,12 @@ type Bounds struct {
 	Reconnects float64       // percent of connections a minute
 }
 
-// faults are the refusals that clients do not cause (docs/protocol.md).
-var faults = []string{"overloaded", "unavailable", "timeout", "corrupt", "disk_full", "keys_full"}
+// serverFaults are the refusals that clients do not cause (docs/protocol.md).
+var serverFaults = []string{"overloaded", "unavailable", "timeout", "corrupt", "disk_full", "keys_full"}
 
-// ends are the reasons for which an edge closes connections that clients want to
+// serverCloses are the reasons for which an edge closes connections that clients want to
 // keep. The drain of a rolling update is not one of them.
-var ends = []string{"slow_consumer", "overloaded", "internal", "heartbeat_timeout", "edge_full"}
+var serverCloses = []string{"slow_consumer", "overloaded", "internal", "heartbeat_timeout", "edge_full"}
 
 // minPublishes is the smallest number of publishes from which a percentage is
 // calculated.
@@ -57,15 +57,15 @@ func Judge(b Bounds, before, after map[string]Sample, elapsed time.Duration) Gat
 		}
 		published += now.Published - was.Published
 		connected += now.Connected
-		for _, r := range faults {
+		for _, r := range serverFaults {
 			refused += max(now.Refused[r]-was.Refused[r], 0)
 		}
-		for _, r := range ends {
+		for _, r := range serverCloses {
 			ended += max(now.Closed[r]-was.Closed[r], 0)
 		}
 		sums = add(sums, now.Latency, was.Latency)
 	}
-	latency := most(sums)
+	latency := busiest(sums)
 	g := Gate{Known: len(after) > 0 && elapsed > 0}
 	total := published + refused
 	if b.Errors > 0 || b.Latency > 0 {
@@ -99,7 +99,7 @@ func add(sums [][]Bucket, now, was []Bucket) [][]Bucket {
 	if len(now) == 0 {
 		return sums
 	}
-	i := slices.IndexFunc(sums, func(s []Bucket) bool { return alike(s, now) })
+	i := slices.IndexFunc(sums, func(s []Bucket) bool { return sameBuckets(s, now) })
 	if i < 0 {
 		sum := slices.Clone(now)
 		for k := range sum {
@@ -109,20 +109,20 @@ func add(sums [][]Bucket, now, was []Bucket) [][]Bucket {
 	}
 	for k := range now {
 		sums[i][k].Count += now[k].Count
-		if alike(was, now) {
+		if sameBuckets(was, now) {
 			sums[i][k].Count -= was[k].Count
 		}
 	}
 	return sums
 }
 
-func alike(a, b []Bucket) bool {
+func sameBuckets(a, b []Bucket) bool {
 	return slices.EqualFunc(a, b, func(a, b Bucket) bool { return a.UpTo == b.UpTo })
 }
 
-// most returns the sum with the highest count. The edges of a version that is being
+// busiest returns the sum with the highest count. The edges of a version that is being
 // replaced have little traffic.
-func most(sums [][]Bucket) (sum []Bucket) {
+func busiest(sums [][]Bucket) (sum []Bucket) {
 	for _, s := range sums {
 		if len(sum) == 0 || s[len(s)-1].Count > sum[len(sum)-1].Count {
 			sum = s

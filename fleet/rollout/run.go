@@ -50,7 +50,7 @@ type Job struct {
 
 	healthySince time.Time
 	unsuspended  map[string]time.Time // Observation.UnsuspendedSince, by cluster
-	said         string
+	logged       string               // what the last step waited for
 }
 
 // Run runs until every wave has the version and is healthy, or until the rollout has
@@ -86,10 +86,10 @@ func (j *Job) Step(ctx context.Context) (waits string, err error) {
 	if errors.Is(err, ErrUnreachable) {
 		waits, err = err.Error(), nil
 	}
-	if waits != j.said && waits != "" {
+	if waits != j.logged && waits != "" {
 		j.Logf("%s", waits)
 	}
-	j.said = waits
+	j.logged = waits
 	return waits, err
 }
 
@@ -224,15 +224,15 @@ func (j *Job) record(ctx context.Context) (*Record, error) {
 
 // done records in the repository that every wave is healthy, with the figures.
 func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string]Observation) error {
-	var held []string
+	var figures []string
 	for _, w := range j.Waves {
 		for _, c := range w.Clusters {
 			if f := seen[c].Gate.Figures; f != "" {
-				held = append(held, c+": "+f)
+				figures = append(figures, c+": "+f)
 			}
 		}
 	}
-	commit, err := j.end(ctx, rec, fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title), strings.Join(held, "\n"))
+	commit, err := j.end(ctx, rec, fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title), strings.Join(figures, "\n"))
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (g *guard) authorise(r *http.Request, u user, namespace, metric string) err
 	status, err := g.reviewAccess(r, question)
 	switch {
 	case err != nil:
-		return g.silent(err)
+		return g.unavailable(err)
 	case status.Allowed && !status.Denied:
 		return nil
 	case metric != "":

@@ -62,8 +62,8 @@ func (g *guard) admit(r *http.Request, namespace, metric string) error {
 	return g.authorise(r, u, namespace, metric)
 }
 
-// silent returns the refusal for the case that the Kubernetes API does not answer.
-func (g *guard) silent(err error) error {
+// unavailable returns the refusal for the case that the Kubernetes API does not answer.
+func (g *guard) unavailable(err error) error {
 	g.outage.Do(func() {
 		g.log.Error("refusing requests for external metrics, because the Kubernetes API does not answer who may read them", "err", err)
 	})

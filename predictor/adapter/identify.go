@@ -33,17 +33,17 @@ func (g *guard) identify(r *http.Request) (user, error) {
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
 		u, err := g.trust.Load().identify(r.TLS.PeerCertificates, r.Header)
 		if err == nil {
-			return member(u), nil
+			return withAuthenticated(u), nil
 		}
 		unproven = err
 	}
 	if token := bearer(r.Header); token != "" {
 		status, err := g.reviewToken(r, token)
 		if err != nil {
-			return user{}, g.silent(err)
+			return user{}, g.unavailable(err)
 		}
 		if status.Authenticated && status.User.Username != "" {
-			return member(status.User), nil
+			return withAuthenticated(status.User), nil
 		}
 		unproven = errors.New("the cluster does not know the token")
 	}
@@ -56,8 +56,8 @@ func (g *guard) identify(r *http.Request) (user, error) {
 	return user{Username: anonymous, Groups: []string{unauthenticated}}, nil
 }
 
-// member adds the group of all authenticated users.
-func member(u user) user {
+// withAuthenticated adds the group of all authenticated users.
+func withAuthenticated(u user) user {
 	if u.Username != anonymous && !slices.Contains(u.Groups, authenticated) && !slices.Contains(u.Groups, unauthenticated) {
 		u.Groups = append(slices.Clone(u.Groups), authenticated)
 	}

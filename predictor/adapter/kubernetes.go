@@ -29,7 +29,7 @@ const (
 // for the trusted authorities. Each kind of request has its own rate limit, so that
 // unknown tokens do not delay known users.
 type kubernetes struct {
-	who, may, maps rest.Interface
+	who, may, maps rest.Interface // for TokenReviews, SubjectAccessReviews and ConfigMaps
 }
 
 // dial creates the clients, without sending a request. They only know the types that

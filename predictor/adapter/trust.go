@@ -68,7 +68,7 @@ func (g *guard) readMap(ctx context.Context) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	var list core.ConfigMapList
-	switch err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(only(""), metav1.ParameterCodec).Do(ctx).Into(&list); {
+	switch err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(selectMap(""), metav1.ParameterCodec).Do(ctx).Into(&list); {
 	case apierrors.IsForbidden(err):
 		return "", fmt.Errorf("bind this service account to the Role extension-apiserver-authentication-reader in %s: %w", trustNamespace, err)
 	case err != nil:
@@ -78,16 +78,16 @@ func (g *guard) readMap(ctx context.Context) (version string, err error) {
 		g.log.Warn("the cluster publishes no trusted authorities, so only tokens are accepted", "configmap", trustName)
 		return list.ResourceVersion, nil
 	}
-	return list.ResourceVersion, g.believe(&list.Items[0])
+	return list.ResourceVersion, g.setTrust(&list.Items[0])
 }
 
-// only selects the one ConfigMap.
-func only(version string) *metav1.ListOptions {
+// selectMap selects the one ConfigMap.
+func selectMap(version string) *metav1.ListOptions {
 	return &metav1.ListOptions{FieldSelector: "metadata.name=" + trustName, ResourceVersion: version}
 }
 
-// believe uses the content of a map. If it is invalid, the old content stays in use.
-func (g *guard) believe(m *core.ConfigMap) error {
+// setTrust uses the content of a map. If it is invalid, the old content stays in use.
+func (g *guard) setTrust(m *core.ConfigMap) error {
 	t, err := readTrust(m.Data)
 	if err != nil {
 		return fmt.Errorf("ConfigMap %s: %w", trustName, err)
@@ -124,7 +124,7 @@ func (g *guard) watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	options := only(version)
+	options := selectMap(version)
 	options.Watch = true
 	changes, err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(options, metav1.ParameterCodec).Watch(ctx)
 	if err != nil {
@@ -139,7 +139,7 @@ func (g *guard) watch(ctx context.Context) error {
 		if change.Type == watch.Deleted {
 			m = &core.ConfigMap{}
 		}
-		if err := g.believe(m); err != nil {
+		if err := g.setTrust(m); err != nil {
 			return err
 		}
 	}

@@ -139,7 +139,7 @@ func (a *auto) allowed(o Order) bool {
 // Limits of the search.
 const (
 	beam       = 6   // number of best models whose neighbours are all tried
-	dearBeam   = 3   // the same if the likelihood is expensive
+	narrowBeam = 3   // the same if the likelihood is expensive
 	maxModels  = 300 // candidates
 	worth      = 4.0 // a candidate is fitted from several starts if its AICc is at most this much above the best
 	nearCircle = 1.001
@@ -227,7 +227,7 @@ func (a *auto) work() float64 {
 func (a *auto) beam() int {
 	for _, c := range a.ranked {
 		if c.fit.cheap != nil {
-			return dearBeam
+			return narrowBeam
 		}
 	}
 	return beam

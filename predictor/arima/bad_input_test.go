@@ -43,7 +43,7 @@ func TestBadInputIsRefused(t *testing.T) {
 		{"long lags", y, arima.Order{SP: 2, Season: 300}, arima.Options{}, arima.ErrSeason},
 		{"rows that lack", y, arima.Order{}, arima.Options{XReg: make([][]float64, 39)}, arima.ErrRegressors},
 		{"ragged rows", y, arima.Order{}, arima.Options{XReg: append([][]float64{{1}}, make([][]float64, 39)...)}, arima.ErrRegressors},
-		{"regressors of nought", y, arima.Order{}, arima.Options{XReg: rows(40, 0)}, arima.ErrRegressors},
+		{"regressors of zero", y, arima.Order{}, arima.Options{XReg: rows(40, 0)}, arima.ErrRegressors},
 		{"a second constant", y, arima.Order{}, arima.Options{Constant: true, XReg: rows(40, 5)}, arima.ErrRegressors},
 		{"missing regressor", y, arima.Order{}, arima.Options{XReg: rows(40, nan)}, arima.ErrInfinite},
 	} {
@@ -80,7 +80,7 @@ func TestSeriesWithoutNoiseAreContinuedExactly(t *testing.T) {
 		next float64
 	}{
 		{"constant", repeat(5, 40), arima.Options{}, 5},
-		{"nought", repeat(0, 40), arima.Options{}, 0},
+		{"zero", repeat(0, 40), arima.Options{}, 0},
 		{"linear", line(40), arima.Options{}, 3 + 0.7*40},
 		{"linear with gaps", gappy, arima.Options{}, 3 + 0.7*60},
 		{"one sample", []float64{7}, arima.Options{}, 7},

@@ -61,8 +61,8 @@ func (f *filter) start(p *polys) {
 // vague is the variance of an unknown level, in units of sigma2.
 const vague = 1e8
 
-// doubt marks level j as unknown; level 0 is the newest.
-func (f *filter) doubt(j int) {
+// markUnknown marks level j as unknown; level 0 is the newest.
+func (f *filter) markUnknown(j int) {
 	i := f.r + j
 	f.d[i*len(f.gain)+i] = vague
 	f.since = min(f.since, j)

@@ -15,7 +15,7 @@ func (m *Model) run(y []float64, xreg [][]float64, lead int, p *polys, delta, fi
 	for t := range lost {
 		m.mean.level[lost-1-t] = first[t] - m.regression(row(xreg, lead+t), t)
 		if open[t] {
-			f.doubt(lost - 1 - t)
+			f.markUnknown(lost - 1 - t)
 		}
 	}
 	m.now = lost

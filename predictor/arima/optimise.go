@@ -21,16 +21,16 @@ func newSearch(n int, f func([]float64) float64) *search {
 	return &search{f: f, n: n, steps: 100, curve: 1, u: v(), g: v(), next: v(), gnext: v(), dir: v(), dg: v(), h: make([]float64, n*n)}
 }
 
-// slope is the step for the differences. It is this large because the values have noise
+// diffStep is the step for the differences. It is this large because the values have noise
 // of about 1e-10.
-const slope = 1e-6
+const diffStep = 1e-6
 
 // maxStep is the largest change of a parameter in one step: an eighth of a circle.
 const maxStep = math.Pi / 4
 
 func (s *search) gradient(dst, u []float64, f float64) bool {
 	for i, v := range u {
-		h := slope
+		h := diffStep
 		if math.Sin(2*v) > 0 {
 			h = -h // away from the unit circle
 		}

@@ -15,9 +15,9 @@ const (
 	// priceRate is how fast the price follows the shortages, in powers of ten. Five
 	// minutes with too few pods raise it by a factor of ten.
 	priceRate = 0.2
-	// dearest limits the learnt price, in multiples of the usual number of pods. If
+	// maxPricePerPod limits the learnt price, in multiples of the usual number of pods. If
 	// shortages come as a surprise, no price prevents them.
-	dearest = 60
+	maxPricePerPod = 60
 	// usualOver is about how many ticks the usual number of pods is averaged over.
 	usualOver = 5000
 )
@@ -84,12 +84,12 @@ func (c *decider) try(b *PolicySet, load float64) {
 		t.judge(load/c.perPod, c.price, keep)
 		t.scale(c.choose(b, manners[i], t.replicas, need, &t.allowance))
 	}
-	part := dear
+	part := savingToSwitch
 	if c.manner == reactive {
-		part = lessDear
+		part = savingToStay
 	}
 	c.manner = forecasting
-	if c.trials[reactive].spares(c.trials[forecasting], part) {
+	if c.trials[reactive].saves(c.trials[forecasting], part) {
 		c.manner = reactive
 	}
 }
@@ -131,5 +131,5 @@ func (c *decider) judge(t Tick) {
 	}
 	c.short, c.ticks = false, 0
 	c.price *= math.Pow(10, priceRate*(short-c.cfg.MaxShortage))
-	c.price = max(min(c.price, dearest*c.usual, maxPrice), minPrice)
+	c.price = max(min(c.price, maxPricePerPod*c.usual, maxPrice), minPrice)
 }

@@ -69,7 +69,7 @@ func (c *Config) Validate() error {
 	case c.Startup < c.Tick || c.Drain < 0 || (c.Startup+c.Drain)/c.Tick > maxLead:
 		return bad("startup %v and drain %v: use a startup of a tick (%v) or more, %v together at most", c.Startup, c.Drain, c.Tick, maxLead*c.Tick)
 	case !(c.PerPod > 0) || math.IsInf(c.PerPod, 0):
-		return bad("load a pod %v: use the load that one pod carries, above 0", c.PerPod)
+		return bad("load per pod %v: use the load that one pod carries, above 0", c.PerPod)
 	case c.MinReplicas < 1 || c.MinReplicas > maxReplicas:
 		return bad("least %d: use 1 to %d", c.MinReplicas, maxReplicas)
 	case c.Zones < 0 || c.Zones > 100:

@@ -32,10 +32,10 @@ const (
 	bridge = 0.25
 	// recall is the past period for which the costs of the manners are compared.
 	recall = 3 * 24 * time.Hour
-	// dear is the share of the forecaster's pods that the reactive manner must save,
-	// at a lower total cost, before it is used. lessDear is the share that it must save
-	// to stay in use.
-	dear, lessDear = 0.2, 0.1
+	// savingToSwitch is the share of the forecaster's pods that the reactive manner must
+	// save, at a lower total cost, before it is used. savingToStay is the share that it
+	// must save to stay in use.
+	savingToSwitch, savingToStay = 0.2, 0.1
 	// usualWindow is the period whose highest load counts as the current one. A
 	// HorizontalPodAutoscaler uses the same period before it removes pods.
 	usualWindow = 5 * time.Minute
@@ -78,7 +78,8 @@ func (c *decider) shrink(have, want int, allowance *float64) int {
 	return have - gone
 }
 
-// cheapest is the n with the lowest n × pod + price × P(load > capacity of n pods).
+// cheapest is the n with the lowest n × pod + price × P(load > capacity of n pods). pod is
+// the cost of one pod.
 func (c *decider) cheapest(t *tail, pod float64) int {
 	first := max(0, int(t.mean/c.perPod))
 	best, at := math.Inf(1), first
@@ -125,9 +126,9 @@ func (t *trial) judge(load, price, keep float64) {
 	}
 }
 
-// spares reports whether t used fewer pods than the other by more than the given
+// saves reports whether t used fewer pods than the other by more than the given
 // share, at a lower total cost.
-func (t *trial) spares(other *trial, part float64) bool {
+func (t *trial) saves(other *trial, part float64) bool {
 	return t.paid < (1-part)*other.paid && t.paid+t.missed < other.paid+other.missed
 }
 

@@ -9,12 +9,12 @@ type model struct {
 	quick  []rls
 	size   []rls
 	errors []counts
-	usual  []float64 // usual size of the errors
-	pool   counts    // errors of all phases
-	loss   [2]float64
-	fast   float64 // running error, relative to the usual one
-	steady float64
-	made   []made // ring of unfinished forecasts, by tick
+	usual  []float64  // usual size of the errors
+	pool   counts     // errors of all phases
+	loss   [2]float64 // of the slow and the quick regression
+	fast   float64    // running error, relative to the usual one
+	steady float64    // like fast, over ten times as many ticks
+	made   []made     // ring of unfinished forecasts, by tick
 	now    made
 }
 

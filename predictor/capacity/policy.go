@@ -62,7 +62,9 @@ func (p *Policy) SetPerPod(load float64) {
 // A PolicySet is several policies that share one forecast. Studies use it to compare
 // many prices.
 type PolicySet struct {
-	f               *forecaster
+	f *forecaster
+	// The three windows of the package comment: the tick in which a new pod begins to
+	// serve, the ticks before it, and the ticks until a removed pod could be replaced.
 	up, hold, again tail
 	fresh           bool // the tails are up to date
 	deciders        []*decider
@@ -116,6 +118,7 @@ func (b *PolicySet) Observe(load float64) {
 	b.see()
 }
 
+// see updates the tails from the newest forecast.
 func (b *PolicySet) see() {
 	b.fresh = b.f.models[0].tail(&b.up) && b.f.models[1].tail(&b.hold) && b.f.models[2].tail(&b.again)
 }

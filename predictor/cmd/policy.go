@@ -20,6 +20,8 @@ type ticksOf struct {
 	n    int
 }
 
+// forgetTicks is the share by which each tick is moved towards the mean, so that errors
+// decrease.
 const forgetTicks = 0.05
 
 func (o *ticksOf) next(metric float64) float64 {

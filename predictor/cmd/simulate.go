@@ -145,8 +145,8 @@ func (o *simulateOptions) simulate(ctx context.Context, s streams, name string) 
 	return list, nil
 }
 
-// traceName returns the seed for the noise of the ticks: the same for a file of a public
-// set as in that set.
+// traceName returns the name of a trace, which is the seed for the noise of its ticks. It
+// has no folder and no .csv, so a public trace gets the same noise as in the tests.
 func traceName(file string) string {
 	return strings.TrimSuffix(base(file), ".csv")
 }

@@ -23,8 +23,8 @@ type clocks struct {
 	ahead []time.Duration
 }
 
-// hear records the Date header of a response. Without one, it uses this machine's clock.
-func (c *clocks) hear(date string, asked, answered time.Time) {
+// add records the Date header of a response. Without one, it uses this machine's clock.
+func (c *clocks) add(date string, asked, answered time.Time) {
 	from, to := steady.Nano(asked), steady.Nano(answered)
 	said, count := answered, time.Unix(0, to)
 	if at, err := http.ParseTime(date); err == nil {

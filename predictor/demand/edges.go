@@ -107,7 +107,7 @@ func (e *edges) scrape(ctx context.Context, page string) (float64, error) {
 	r.Header.Set("Accept", "text/plain;version=0.0.4")
 	answer, err := e.client().Do(r)
 	if err != nil {
-		return 0, because(ctx, err, "edge "+page)
+		return 0, requestError(ctx, err, "edge "+page)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
@@ -117,7 +117,7 @@ func (e *edges) scrape(ctx context.Context, page string) (float64, error) {
 	families, err := parser.TextToMetricFamilies(answer.Body)
 	if err != nil {
 		if KindOf(err) == TooLarge || ctx.Err() != nil {
-			return 0, because(ctx, err, "edge "+page)
+			return 0, requestError(ctx, err, "edge "+page)
 		}
 		return 0, errorf(Garbage, "edge %s does not return a page of metrics: %s", page, short(err.Error()))
 	}

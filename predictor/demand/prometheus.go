@@ -87,7 +87,7 @@ func (p *prometheus) instant(ctx context.Context, query string, at time.Time) (f
 
 // History evaluates the query over a range, in as many requests as are needed.
 func (p *prometheus) History(ctx context.Context, start, end time.Time, step time.Duration) ([]series.Point, error) {
-	points, err := p.whole(ctx, p.cfg.Query, start, end, step)
+	points, err := p.queryRange(ctx, p.cfg.Query, start, end, step)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (p *prometheus) History(ctx context.Context, start, end time.Time, step tim
 	if p.cfg.Complete == "" {
 		return points, nil
 	}
-	complete, err := p.whole(ctx, p.cfg.Complete, start, end, step)
+	complete, err := p.queryRange(ctx, p.cfg.Complete, start, end, step)
 	if err != nil {
 		return nil, err
 	}
@@ -112,13 +112,14 @@ func (p *prometheus) History(ctx context.Context, start, end time.Time, step tim
 	return kept, nil
 }
 
-func (p *prometheus) whole(ctx context.Context, query string, start, end time.Time, step time.Duration) (points []series.Point, err error) {
+// queryRange splits a range into parts that Prometheus accepts.
+func (p *prometheus) queryRange(ctx context.Context, query string, start, end time.Time, step time.Duration) (points []series.Point, err error) {
 	for !start.After(end) {
 		last := start.Add((maxPoints - 1) * step)
 		if last.After(end) {
 			last = end
 		}
-		if points, err = p.part(ctx, points, query, v1.Range{Start: start, End: last, Step: step}); err != nil {
+		if points, err = p.queryPart(ctx, points, query, v1.Range{Start: start, End: last, Step: step}); err != nil {
 			return nil, err
 		}
 		start = start.Add(maxPoints * step)
@@ -126,7 +127,7 @@ func (p *prometheus) whole(ctx context.Context, query string, start, end time.Ti
 	return points, nil
 }
 
-func (p *prometheus) part(ctx context.Context, points []series.Point, query string, r v1.Range) ([]series.Point, error) {
+func (p *prometheus) queryPart(ctx context.Context, points []series.Point, query string, r v1.Range) ([]series.Point, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
 	value, warnings, _, err := p.api.QueryRange(ctx, query, r)
@@ -192,7 +193,7 @@ func (p *prometheus) explain(ctx context.Context, err error) error {
 		if strings.Contains(err.Error(), "JSON") || strings.Contains(err.Error(), "json") || strings.Contains(err.Error(), "unmarshal") {
 			return errorf(Garbage, "%s does not return the JSON of its API; check the URL: %s", what, short(err.Error()))
 		}
-		return because(ctx, err, what)
+		return requestError(ctx, err, what)
 	}
 	switch apiErr.Type {
 	case v1.ErrBadResponse:

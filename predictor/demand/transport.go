@@ -83,7 +83,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.hear(answer.Header.Get("Date"), asked, time.Now())
+	t.add(answer.Header.Get("Date"), asked, time.Now())
 	answer.Body = &limited{answer.Body, maxAnswer}
 	return answer, nil
 }
@@ -121,8 +121,8 @@ func (l *limited) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// because adds the kind and advice to the error of a request.
-func because(ctx context.Context, err error, what string) error {
+// requestError adds the kind and advice to the error of a request.
+func requestError(ctx context.Context, err error, what string) error {
 	var own *Error
 	var timeout net.Error
 	switch {

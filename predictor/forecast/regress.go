@@ -12,11 +12,11 @@ type regression struct {
 	opt     regressionOptions
 	view    *view
 	known   *inputs
-	p       int
+	p       int // number of features
 	horizon int
-	nodes   []int // ascending horizons
-	node    []int // horizon-1 -> node at or below
-	frac    []float64
+	nodes   []int     // ascending horizons
+	node    []int     // horizon-1 -> node at or below
+	frac    []float64 // horizon-1 -> its distance from that node, as a share of the way to the next one
 
 	a, b   []float64 // part × node: packed lower triangle of the weighted sum of xxᵀ; of xy
 	weight []float64 // part × node: weight of the newest sample; it grows, so that the old sums need not be reduced
@@ -35,8 +35,8 @@ type regression struct {
 
 	next             int // node to solve next
 	row, common      []float64
-	l, y, sumA, sumB []float64
-	longest          int
+	l, y, sumA, sumB []float64 // scratch of solve
+	longest          int       // samples that are needed before the first forecast
 }
 
 type regressionOptions struct {

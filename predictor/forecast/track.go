@@ -3,8 +3,8 @@ package forecast
 import "math"
 
 const (
-	trackMemory = 400 // samples on which a tracked quantile is based, approximately
-	laplace     = 1.25
+	trackMemory = 400  // samples on which a tracked quantile is based, approximately
+	laplace     = 1.25 // standard deviation of normal errors, in units of their mean absolute size
 )
 
 // A tracker follows quantiles of errors, in units of the expected absolute error, for

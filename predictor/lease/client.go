@@ -30,7 +30,7 @@ func (c Config) Pods() (Pods, error) {
 	if err != nil {
 		return Pods{}, err
 	}
-	namespace, err := c.Place()
+	namespace, err := c.namespace()
 	if err != nil {
 		return Pods{}, err
 	}

@@ -33,9 +33,9 @@ func Default() Config { return Config{Duration: 15 * time.Second} }
 
 // Limits of the configuration.
 const (
-	minDuration = time.Second
-	maxDuration = 10 * time.Minute
-	pod         = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
+	minDuration   = time.Second
+	maxDuration   = 10 * time.Minute
+	namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 )
 
 // Validate returns an error if the configuration cannot work.
@@ -46,12 +46,12 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Place returns the namespace of the Lease: the configured one, or that of the pod.
-func (c Config) Place() (string, error) {
+// namespace returns the namespace of the Lease: the configured one, or that of the pod.
+func (c Config) namespace() (string, error) {
 	if c.Namespace != "" {
 		return c.Namespace, nil
 	}
-	text, err := os.ReadFile(pod)
+	text, err := os.ReadFile(namespaceFile)
 	if err != nil {
 		return "", errors.New("lease.namespace is missing: set it when this does not run in a pod")
 	}
@@ -85,7 +85,7 @@ func Open(cfg Config, log *slog.Logger) (*Elector, error) {
 	if e.api, err = cfg.leases(); err != nil {
 		return nil, err
 	}
-	if e.cfg.Namespace, err = cfg.Place(); err != nil {
+	if e.cfg.Namespace, err = cfg.namespace(); err != nil {
 		return nil, err
 	}
 	if e.cfg.Identity == "" {

@@ -36,9 +36,9 @@ func (n notation) String() string {
 // bare removes the thousands separators of both notations.
 var bare = strings.NewReplacer(" ", "", "\u00a0", "", "\u202f", "", "\u2009", "", "'", "", "’", "", "_", "")
 
-// sign returns the notation that a number shows. grouped says that its only separator is
+// notationOf returns the notation that a number shows. grouped says that its only separator is
 // before three digits, so it may also be a thousands separator.
-func sign(cell string) (n notation, grouped bool) {
+func notationOf(cell string) (n notation, grouped bool) {
 	dot, com := strings.LastIndexByte(cell, '.'), strings.LastIndexByte(cell, ',')
 	switch {
 	case dot < 0 && com < 0:

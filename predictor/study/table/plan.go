@@ -32,7 +32,7 @@ type column struct {
 func (c column) time(s *sheet, row int) (time.Time, bool) {
 	cell := s.cell(row, c.index)
 	if c.unit != nil {
-		n, _ := sign(cell)
+		n, _ := notationOf(cell)
 		x, ok := readNumber(cell, n)
 		if !ok {
 			return time.Time{}, false
@@ -83,8 +83,8 @@ func (s *sheet) fit(c column) fit {
 	return f
 }
 
-// enough is the share of the rows between the first and the last time that must have a
-// time.
+// good reports whether at least 80 % of the rows between the first and the last time have
+// a time. Blank rows do not count.
 func (s *sheet) good(f fit) bool {
 	if f.read == 0 {
 		return false

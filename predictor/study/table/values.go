@@ -81,11 +81,11 @@ func (s *sheet) notation(p *plan, o Options) error {
 		if isMissing(cell) {
 			continue
 		}
-		n, open := sign(cell)
-		if open && grouped < 0 {
+		n, ambiguous := notationOf(cell)
+		if ambiguous && grouped < 0 {
 			grouped = row
 		}
-		if !open {
+		if !ambiguous {
 			found[n]++
 		}
 	}
