@@ -27,6 +27,9 @@ func evenings(crowd int) []float64 {
 // After three days of history, a crowd that arrives at the same time each day is
 // forecast before it arrives.
 func TestThreeDaysForeseeACrowd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: takes seconds")
+	}
 	cfg := Default()
 	cfg.Plan.Lead = 10 * time.Minute
 	e, err := newEngine(cfg)
@@ -55,6 +58,9 @@ func TestThreeDaysForeseeACrowd(t *testing.T) {
 // The configured method makes the forecast. Its weight and its own error are
 // published as metrics.
 func TestTheMethodIsChosen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: takes seconds")
+	}
 	for method, alone := range map[string]bool{Ensemble: false, EMDARIMA: true} {
 		cfg := Default()
 		cfg.Forecast.Method, cfg.Plan.PerPod = method, 100

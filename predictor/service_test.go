@@ -162,6 +162,9 @@ func TestAForecastIsTold(t *testing.T) {
 // The current load is published while it is known. After that there must be an error,
 // because 0 would make an autoscaler scale down.
 func TestTheLoadOfNowIsKnownOrNot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: learns a long history")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{load: daily}
 		s, stop := begin(t, config(), f)
@@ -194,6 +197,9 @@ func TestForecastOnlyTellsNothing(t *testing.T) {
 // Without new data, the published load is only lowered by its age, whatever the
 // source does.
 func TestMissingDataNeverLowersWhatIsTold(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: learns a long history")
+	}
 	for name, err := range map[string]error{"down": errDown, "garbage": &demand.Error{Kind: demand.Garbage, Err: errors.New("garbage")}, "slow": context.DeadlineExceeded} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -231,6 +237,9 @@ func TestMissingDataNeverLowersWhatIsTold(t *testing.T) {
 }
 
 func TestWhatWasMissedIsReadLater(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: learns a long history")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		source := &fake{load: daily}
 		s, stop := begin(t, config(), source)
@@ -259,6 +268,9 @@ func TestWhatWasMissedIsReadLater(t *testing.T) {
 // With a step of one second, learning takes longer than a step. Samples that are
 // missed meanwhile must not start it again at once, in an endless loop.
 func TestLearningLeavesTimeForTheRest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: learns a long history")
+	}
 	cfg := config()
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.Lead, cfg.History = time.Second, time.Second, time.Minute, time.Minute, 12*time.Hour
 	s := serviceOf(t, cfg, &fake{load: daily})
@@ -317,6 +329,9 @@ func TestItBeginsWithoutAHistory(t *testing.T) {
 }
 
 func TestAStateLastsOverARestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: learns a long history")
+	}
 	path := filepath.Join(t.TempDir(), "state")
 	run := func(t *testing.T, source *fake) (samples int, errs float64) {
 		synctest.Test(t, func(t *testing.T) {
@@ -377,6 +392,9 @@ func TestAStateLastsOverARestart(t *testing.T) {
 }
 
 func TestAScheduleIsAnInput(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: learns a long history")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "events.yaml")
 		writeFile(t, path, "events: []\n")
@@ -504,6 +522,9 @@ func TestPodsAreWantedAheadOfARise(t *testing.T) {
 // learnt from the history at the start, and from every tick after it. Failed readings
 // change nothing.
 func TestWhatAPodCarriesIsLearnt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: learns a long history")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config()
 		cfg.Plan.PerPod, cfg.Plan.Overloaded, cfg.Demand.Prometheus = 100, "overloaded", "http://127.0.0.1:1"

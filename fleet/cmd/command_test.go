@@ -31,6 +31,9 @@ func must(t *testing.T, args ...string) string {
 // A new description is rendered into an empty directory, then changed and rendered
 // again.
 func TestARepositoryIsWritten(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: takes seconds")
+	}
 	dir := t.TempDir()
 	desc := filepath.Join(dir, "fleet.yaml")
 	save := func(text string) { gittest.Write(t, dir, "fleet.yaml", text) }

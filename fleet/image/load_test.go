@@ -16,6 +16,9 @@ import (
 // engine puts a script named docker first in PATH.
 func engine(t *testing.T, script string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: compiles programs")
+	}
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\n[ \"$1\" = version ] && [ -z \"$SILENT\" ] && exit\n"+script+"\n"), 0o755); err != nil {
 		t.Fatal(err)

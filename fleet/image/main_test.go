@@ -40,6 +40,9 @@ func TestMain(m *testing.M) {
 
 func small(t *testing.T) (dir, digest string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: compiles programs")
+	}
 	made.once.Do(func() {
 		if made.dir, made.err = os.MkdirTemp("", "barrage-image-test-"); made.err == nil { //nolint:usetesting // shared by all tests
 			made.digest, made.err = build(t, "--tag", "1.2.3", "--out", made.dir)
@@ -75,6 +78,9 @@ func TestTheSameSourceGivesTheSameDigest(t *testing.T) {
 // The linker sets a variable by its name. It reports no error if the variable does
 // not exist.
 func TestAProgramKnowsItsVersion(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: compiles programs")
+	}
 	dir := filepath.Join(t.TempDir(), "image")
 	if _, err := build(t, "--program", "./testdata/version", "--tag", "1.2.3", "--platforms", "linux/"+runtime.GOARCH, "--out", dir); err != nil {
 		t.Fatal(err)

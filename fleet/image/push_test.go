@@ -83,6 +83,9 @@ var listening = regexp.MustCompile(`listening on (127\.0\.0\.1:\d+)`)
 // registry starts a registry. With a password, only user ci may use it.
 func registry(t *testing.T, password string) (host string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: starts a registry")
+	}
 	if _, err := exec.LookPath("docker-registry"); err != nil {
 		t.Skip("SKIPPED: there is no docker-registry; make test installs it")
 	}

@@ -15,6 +15,9 @@ import (
 // promtool is in Debian's package prometheus.
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: runs promtool")
+	}
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("no promtool; make test installs it")
 	}

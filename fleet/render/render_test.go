@@ -122,6 +122,9 @@ func golden(t *testing.T, dir string, files Files) {
 }
 
 func TestTheSameTwice(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: renders whole fleets")
+	}
 	a, b := render(t, fleet(t)), render(t, fleet(t))
 	for name := range a {
 		if !bytes.Equal(a[name], b[name]) {
@@ -133,6 +136,9 @@ func TestTheSameTwice(t *testing.T) {
 // A change in one region only changes that region's folder. A new version changes
 // every region's folder.
 func TestWhatAChangeTouches(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: renders whole fleets")
+	}
 	before := render(t, fleet(t))
 	changed := func(after Files) (regions []string) {
 		for name := range after {
@@ -207,6 +213,9 @@ func TestObjectsHaveNoUnknownFields(t *testing.T) {
 // Every pod meets the security standard "restricted", is not killed before it has
 // drained, and runs the version's digest.
 func TestPods(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: renders whole fleets")
+	}
 	f := fleet(t)
 	pods := 0
 	objects(t, render(t, f), func(name, kind string, raw []byte) {
@@ -260,6 +269,9 @@ func TestPods(t *testing.T) {
 // A cluster may have voters and learners: each is a StatefulSet whose pods have the
 // names by which certificates and other nodes know them.
 func TestVotersAndLearnersOfOneCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: renders whole fleets")
+	}
 	f := fleet(t, "domain: ap-1.example.com, voters: 1", "domain: ap-1.example.com, voters: 1, learners: 2")
 	var got []string
 	selectors := map[string]bool{}

@@ -154,6 +154,9 @@ func TestWhatGitSays(t *testing.T) {
 // signer makes a new SSH key. Its public key is in a file beside it.
 func signer(t *testing.T) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: runs ssh-keygen")
+	}
 	if _, err := exec.LookPath("ssh-keygen"); err != nil {
 		t.Skip("SKIPPED: there is no ssh-keygen")
 	}

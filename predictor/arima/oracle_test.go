@@ -332,6 +332,9 @@ func TestLikelihoodAndForecastsAreThoseOfTheDefinition(t *testing.T) {
 
 // No change of a coefficient increases the likelihood of the definition.
 func TestEstimatesAreAMaximum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: computes long")
+	}
 	for i, c := range oracleCases {
 		y, xreg := c.sample(100 * uint64(i))
 		m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant, XReg: xreg})

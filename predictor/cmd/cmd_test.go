@@ -50,6 +50,9 @@ func file(t *testing.T, n int, change func(i int, v float64) string) string {
 func plain(_ int, v float64) string { return fmt.Sprintf("%.3f", v) }
 
 func TestBacktestTable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: takes seconds")
+	}
 	name := file(t, 800, func(i int, v float64) string {
 		if i%50 == 7 {
 			return ""
@@ -75,6 +78,9 @@ func TestBacktestTable(t *testing.T) {
 }
 
 func TestBacktestJSON(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: takes seconds")
+	}
 	out, _, err := call(t, "", "backtest", file(t, 800, plain), "--test", "150", "--stride", "12", "--json", "--methods", "barrage,naive")
 	if err != nil {
 		t.Fatal(err)

@@ -95,6 +95,9 @@ func TestALeakSeemsToHelp(t *testing.T) {
 // Samples after the origin do not change any bit of a forecast: neither of the first one,
 // nor of later ones that use samples since the fit.
 func TestTheFutureDoesNotMatter(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: takes seconds")
+	}
 	const from, h = 2600, 8
 	y := walk(from+100, 2)
 	other := slices.Clone(y)

@@ -95,6 +95,9 @@ func TestForecastsRestOnThePast(t *testing.T) {
 }
 
 func TestOddSeries(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: computes long")
+	}
 	nan := math.NaN()
 	random := rand.New(rand.NewPCG(3, 3))
 	for name, f := range map[string]func(i int) float64{

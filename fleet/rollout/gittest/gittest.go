@@ -11,9 +11,13 @@ import (
 )
 
 // New makes an empty bare repository with the branch main, and a clone of it. Until the
-// test ends, git ignores the settings of the user and of the machine.
+// test ends, git ignores the settings of the user and of the machine. With -short, New
+// skips the test.
 func New(t *testing.T) (bare, work string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: runs git")
+	}
 	for _, who := range []string{"AUTHOR", "COMMITTER"} {
 		t.Setenv("GIT_"+who+"_NAME", "t")
 		t.Setenv("GIT_"+who+"_EMAIL", "t@example.com")
