@@ -34,6 +34,9 @@ const (
 	// would contain only the first publish.
 	gatherMin = time.Millisecond
 	gatherMax = 5 * time.Millisecond
+	// contentionMax bounds the additional wait while other shards are busy. With eight shards and 256 publishes
+	// outstanding, an entry then has 26 of the possible 32, and a longer wait saves nothing.
+	contentionMax = 15 * time.Millisecond
 	// paceEvery is the time between two entries of less than paceBytes, while the pacer is on. So a shard with a
 	// thousand messages a second writes 200 entries, and a message waits 2.5 ms on average.
 	paceEvery = 5 * time.Millisecond

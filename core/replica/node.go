@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,6 +40,7 @@ type Node struct {
 	writing  sync.WaitGroup // closeStore, which may be abandoned
 	dead     chan struct{}  // closed by the first fatal error
 	settling chan struct{}  // capacity 1: held while a shard's leadership is transferred to the preferred node
+	inFlight atomic.Int32   // entries of all shards that were proposed and have no outcome yet
 
 	mu     sync.Mutex // guards the fields below
 	closed bool

@@ -17,7 +17,7 @@ import (
 //   - entryBytes are queued.
 //   - The shard was idle, and no entry is in flight.
 //   - The shard is busy, and half of a commit's duration has passed since the last answers were sent. So the next
-//     publishes are included.
+//     publishes are included. It waits longer while other shards of the node are busy too.
 //   - Other entries are in flight, and the previous one was proposed batchDelayFar ago, or batchDelayNear within a
 //     region.
 //
@@ -42,6 +42,7 @@ type proposer struct {
 	ended      time.Time     // when the last entry had its outcome
 	avgCommit  time.Duration // average duration of a commit, smoothed
 	bestCommit time.Duration // shortest duration of a commit; it slowly increases again
+	others     float64       // entries that the node's other shards have in flight when one of this shard ends, smoothed
 	notifyAt   time.Time     // when to notify the followers of the last commit; zero: not necessary
 	timer      *time.Timer   // wakes propose when a wait ends
 	timerAt    time.Time     // when timer fires; zero: it does not run
@@ -157,12 +158,25 @@ func (p *proposer) due() time.Duration {
 		return max(0, batchDelayNear-time.Since(p.last))
 	case p.inFlight > 0:
 		return max(0, batchDelayFar-time.Since(p.last))
-	case p.paced():
-		return max(0, paceEvery-time.Since(p.last))
-	case p.busy:
-		return max(0, min(max(p.avgCommit/2, gatherMin), gatherMax)-time.Since(p.ended))
 	}
-	return 0
+	var wait time.Duration
+	if p.paced() {
+		wait = max(wait, paceEvery-time.Since(p.last))
+	}
+	if p.busy {
+		wait = max(wait, min(max(p.avgCommit/2, gatherMin), gatherMax)+p.contention()-time.Since(p.ended))
+	}
+	return wait
+}
+
+// contention returns how much longer a busy shard waits because other shards of this node are busy too. They share the
+// processors and the disk, so fewer and fuller entries make all of them faster. Between regions, entries in flight wait
+// for the network instead.
+func (p *proposer) contention() time.Duration {
+	if p.bestCommit >= farCommit {
+		return 0
+	}
+	return min(time.Duration(p.others*float64(p.avgCommit)), contentionMax)
 }
 
 // paced reports whether the next entry waits for the pacer.
@@ -212,7 +226,7 @@ func (p *proposer) wakeIfReady() (ready bool) {
 	case !p.notifyAt.IsZero() && p.quiet():
 		p.wakeAt(p.notifyAt)
 	case len(p.queue) > 0 && p.paced() && !p.closed:
-		p.wakeAt(p.last.Add(paceEvery + paceSlack))
+		p.wakeAt(time.Now().Add(p.due() + paceSlack))
 	case len(p.queue) > 0 && p.inFlight < maxInFlight && !p.closed:
 		p.wakeAt(time.Now().Add(p.due()))
 	}
@@ -297,6 +311,7 @@ func (p *proposer) next() ([]section, bool) {
 	p.queue = p.queue[n:]
 	p.grow(-size)
 	p.inFlight++
+	p.shard.node.inFlight.Add(1)
 	p.last = time.Now()
 	p.busy, p.large = size >= busyBytes, size >= paceBytes
 	p.pacer.proposed(n, p.last.Sub(p.arrived))
@@ -352,6 +367,7 @@ func (p *proposer) finish() {
 		peers := s.hasPeers()
 		p.mu.Lock()
 		p.inFlight--
+		p.others += (float64(int(s.node.inFlight.Add(-1))-p.inFlight) - p.others) / 8
 		if err == nil { // an immediate error says nothing about the distance to the other nodes
 			p.committed(took)
 		}
@@ -360,7 +376,7 @@ func (p *proposer) finish() {
 			if p.paced() {
 				p.notifyAt = p.last.Add(paceEvery + paceSlack)
 			} else if p.busy {
-				p.notifyAt = p.notifyAt.Add(quietFor)
+				p.notifyAt = p.notifyAt.Add(quietFor + p.contention())
 			}
 		}
 		p.wakeIfReady()

@@ -40,6 +40,36 @@ func testEntryWaits(t *testing.T) {
 	}
 }
 
+func TestABusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name         string
+		commit       time.Duration
+		others       float64
+		quiet, paced bool
+		want         time.Duration
+	}{
+		{name: "alone", commit: 4 * ms, want: 2 * ms},
+		{name: "beside two others", commit: 4 * ms, others: 2, want: 10 * ms},
+		{name: "beside many others", commit: 4 * ms, others: 100, want: 2*ms + contentionMax},
+		{name: "paced, alone", commit: 2 * ms, paced: true, want: paceEvery - 2*ms},
+		{name: "paced, beside two others", commit: 4 * ms, others: 2, paced: true, want: 10 * ms},
+		{name: "between regions", commit: 80 * ms, others: 20, want: gatherMax},
+		{name: "a quiet shard beside busy ones", commit: 4 * ms, others: 2, quiet: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &proposer{others: c.others, busy: !c.quiet, avgCommit: c.commit, last: time.Now().Add(-c.commit)}
+			p.committed(c.commit)
+			if c.paced {
+				p.pacer.overlap()
+			}
+			if due := p.due(); due != c.want {
+				t.Errorf("%s: the next entry is due in %s; want %s", c.name, due, c.want)
+			}
+		})
+	}
+}
+
 // Sections that wait for the entry in flight must be proposed soon after it is answered, even if no more sections
 // arrive. They must not wait for the later time at which they would have overtaken it.
 func TestAnAnswerBringsTheNextEntryForward(t *testing.T) {
