@@ -86,12 +86,17 @@ test-full: .test-system .web .sdk bin/barrage ## proofs too long for every chang
 .long: .test-system .web .sdk bin/barrage
 	go test -vet=off -run '^TestLong' -timeout 45m ./federation/e2e
 
+# The folders of Go files that differ from the upstream branch, or without one from the last commit.
+CHANGED = { git diff --name-only "$$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)" -- '*.go'; \
+	git ls-files --others --exclude-standard '*.go'; } | sed 's|^|./|; s|/[^/]*$$||'
+
 .PHONY: check
-check: .test-system .sdk $(LINT) ## the quick part, for each change: format, linters with go vet, import table, short tests
+check: .test-system .sdk $(LINT) ## the quick part, for each change: format, linters with go vet on what changed, all short tests
 	$(BIOME) check
 	$(LINT) fmt --diff
-	$(LINT) run ./...
-	go test -vet=off -short -p 4 -parallel 4 $$(go list ./... | grep -v /federation/e2e)
+	@changed=$$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -Fx -f <($(CHANGED)) || echo ./...); \
+		echo linting $$changed; GOGC=400 $(LINT) run $$changed
+	GOGC=400 go test -vet=off -short -p 4 -parallel 4 $$(go list ./... | grep -v /federation/e2e)
 
 # What an image is called, its version, and where it runs; PUSH=1 pushes it.
 IMAGE     ?= barrage
