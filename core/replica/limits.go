@@ -37,6 +37,9 @@ const (
 	// contentionMax bounds the additional wait while other shards are busy. With eight shards and 256 publishes
 	// outstanding, an entry then has 26 of the possible 32, and a longer wait saves nothing.
 	contentionMax = 15 * time.Millisecond
+	// contentionLasts is the pause after which a shard forgets that others were busy. So one long message in a quiet
+	// shard does not wait for a load that has ended.
+	contentionLasts = 4 * (gatherMax + contentionMax)
 	// paceEvery is the time between two entries of less than paceBytes, while the pacer is on. So a shard with a
 	// thousand messages a second writes 200 entries, and a message waits 2.5 ms on average.
 	paceEvery = 5 * time.Millisecond
@@ -52,7 +55,7 @@ const (
 	// busyBytes is the size of an entry from which a shard counts as busy: about six chat messages.
 	busyBytes = 1 << 10
 	// quietFor is how long nothing must have been proposed before the followers of a busy shard are notified of the
-	// last commit.
+	// last commit. While other shards are busy too, it is up to contentionMax longer.
 	quietFor = 2 * time.Millisecond
 
 	// notifyPause is the first wait before a follower that did not have the entry yet is notified again.

@@ -179,6 +179,15 @@ func (p *proposer) contention() time.Duration {
 	return min(time.Duration(p.others*float64(p.avgCommit)), contentionMax)
 }
 
+// countOthers notes that other shards have n entries in flight when an entry ends that was proposed at began. Call it
+// before committed.
+func (p *proposer) countOthers(n int, began time.Time) {
+	if began.Sub(p.ended) > contentionLasts {
+		p.others = 0
+	}
+	p.others += (float64(n) - p.others) / 8
+}
+
 // paced reports whether the next entry waits for the pacer.
 func (p *proposer) paced() bool {
 	return p.pacer.on() && p.inFlight == 0 && p.bytes < paceBytes && !p.large
@@ -367,7 +376,7 @@ func (p *proposer) finish() {
 		peers := s.hasPeers()
 		p.mu.Lock()
 		p.inFlight--
-		p.others += (float64(int(s.node.inFlight.Add(-1))-p.inFlight) - p.others) / 8
+		p.countOthers(int(s.node.inFlight.Add(-1))-p.inFlight, pr.began)
 		if err == nil { // an immediate error says nothing about the distance to the other nodes
 			p.committed(took)
 		}

@@ -70,6 +70,15 @@ func TestABusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
 	}
 }
 
+func TestAShardForgetsBusyOthersInAPause(t *testing.T) {
+	for pause, want := range map[time.Duration]float64{gatherMax + contentionMax: 7, time.Second: 0} {
+		p := &proposer{others: 8, ended: time.Now()}
+		if p.countOthers(0, p.ended.Add(pause)); p.others != want {
+			t.Errorf("after a pause of %s, it counts %g entries of others; want %g", pause, p.others, want)
+		}
+	}
+}
+
 // Sections that wait for the entry in flight must be proposed soon after it is answered, even if no more sections
 // arrive. They must not wait for the later time at which they would have overtaken it.
 func TestAnAnswerBringsTheNextEntryForward(t *testing.T) {
