@@ -198,7 +198,12 @@ func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	leader := c.leads(1)
-	began, term := time.Now(), leader.Shard(1).Status().GetTerm()
+	began, terms := time.Now(), map[uint32]uint64{}
+	for shard := range uint32(shards + 1) {
+		if st := leader.Shard(shard).Status(); st.GetState() == "leader" {
+			terms[shard] = st.GetTerm()
+		}
+	}
 	if err := leader.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -207,8 +212,10 @@ func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 		t.Fatalf("closing took %s", took)
 	}
 	// Without a transfer, the next term would begin only a heartbeat after the leader has gone.
-	if !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.Core != nil && n.Shard(1).Status().GetTerm() > term }) {
-		t.Error("the leader has closed, but no other node has begun to take over")
+	for shard, term := range terms {
+		if !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.Core != nil && n.Shard(shard).Status().GetTerm() > term }) {
+			t.Errorf("the leader has closed, but no other node has begun to take over shard %d", shard)
+		}
 	}
 	follower := c.follows(1)
 	for shard := range uint32(shards + 1) {

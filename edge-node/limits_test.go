@@ -213,9 +213,9 @@ func TestFramesAboveTheRateWait(t *testing.T) {
 		if c.reply(flood(550)).GetPong() == nil || time.Since(began) < 700*time.Millisecond {
 			t.Errorf("%s: 500 frames above the burst took %v at 500 per second", format, time.Since(began))
 		}
-		last := flood(5000) // for ten seconds
-		if other.call(ping()); len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == last })) > 0 {
-			t.Errorf("%s: another client was answered only after the flood", format)
+		half := flood(5000) - 2500 // answered after five seconds
+		if other.call(ping()); len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == half })) > 0 {
+			t.Errorf("%s: another client was answered only after half of the flood", format)
 		}
 	}
 }

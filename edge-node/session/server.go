@@ -64,7 +64,7 @@ type Server struct {
 	moderationFeed *moderationFeed
 	revoked        revocations
 
-	waitingPublishes atomic.Int64 // publishes in the check queues of all sessions
+	waitingPublishes atomic.Int64 // publishes in the check queues of all sessions, and one for each running release
 	waitingBytes     atomic.Int64
 
 	count       atomic.Int64
