@@ -38,8 +38,8 @@ func (a anonymous) Verify(ctx context.Context, raw string) (*auth.Claims, error)
 	return a.Welcome(ctx, raw, "")
 }
 
-// Welcome implements session.Host. A client whose name cannot be a user's becomes a
-// guest, with a new user.
+// Welcome implements session.Host. A client whose name is not a valid user becomes a
+// guest. It keeps the user was if that is a guest's, and gets a new one otherwise.
 func (a anonymous) Welcome(ctx context.Context, raw, was string) (*auth.Claims, error) {
 	name, named := strings.CutPrefix(raw, anonymousPrefix)
 	if raw != "" && !named {

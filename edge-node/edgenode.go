@@ -321,8 +321,8 @@ func (e *Edge) Ready() error {
 
 var errNoCore = errors.New("no core node can be reached")
 
-// errLost replaces errNoCore while clients are being asked to move because core is lost.
-// The edge counts as draining until then.
+// errLost replaces errNoCore for session.LostGrace after core is lost. During that time
+// the edge counts as draining, so that it can still ask its clients to move.
 type errLost struct{}
 
 func (errLost) Error() string        { return errNoCore.Error() }

@@ -78,7 +78,7 @@ func (s *scanner) next() bool {
 		s.end = true
 	}
 	starts, state := s.e.filter.run(s.class[carried:n], s.class[carried-1], s.state)
-	s.starts, s.state = bits.Reverse64(starts)>>(window-1-(n-reach)), state // before the shift, bit 0 is letter n-reach
+	s.starts, s.state = bits.Reverse64(starts)>>(window-1-(n-reach)), state // in the result of run, bit 0 is letter n-reach
 	if s.starts != 0 {
 		s.e.filterStarts(s)
 	}
@@ -177,7 +177,7 @@ func endOf(text []byte, at int) uint32 {
 
 // hasLeetSymbol says whether a text has a symbol that may stand for a letter: one that is
 // followed by an ASCII letter or digit or by another such symbol. $ and @ are not
-// punctuation, so for them it is enough to follow one.
+// punctuation, so they also count if they come after such a character.
 func hasLeetSymbol(text []byte, bmp *[1 << 16]uint16) bool {
 	letter := func(at int) bool { return at < len(text) && text[at] < utf8.RuneSelf && bmp[text[at]] != 0 }
 	for at, b := range text {

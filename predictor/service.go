@@ -21,7 +21,7 @@ import (
 // A service reads the demand in each tick, and keeps the load for autoscalers up to
 // date. Only Run changes it; published, wanted and age are safe for concurrent use.
 type service struct {
-	// Set by newService, never changed.
+	// Set before Run starts, never changed.
 	cfg    Config
 	source demand.Source
 	fleet  *fleet // nil: the load per pod is not learnt

@@ -18,10 +18,10 @@ var (
 )
 
 // DecodeClient reads a frame from a client, without its length or newline. An error is
-// Malformed, or Unsupported for a command of a later version. If a frame is returned
-// together with the error, only this command is invalid: the frame holds the command's id
-// and, for a publish, its room and order. If no frame is returned, nothing that was
-// received can be trusted. Unknown fields are ignored.
+// TooLarge, Malformed, or Unsupported for a command of a later version. If a frame is
+// returned together with the error, only this command is invalid: the frame holds the
+// command's id and, for a publish, its room and order. If no frame is returned, nothing
+// that was received can be trusted. Unknown fields are ignored.
 func DecodeClient(enc Encoding, frame []byte) (*wire.ClientFrame, error) {
 	if len(frame) > MaxClientFrame {
 		return nil, Errorf(TooLarge, "a frame of %d bytes; the limit is %d", len(frame), MaxClientFrame)

@@ -204,7 +204,7 @@ func (f *feed) take(empty []*cursor) []*cursor {
 func (f *feed) send(ctx context.Context, stream rpc.Core_FeedServer, broken <-chan error) error {
 	w := &feedWriter{s: f.s, stream: feedPacker{send: stream.Send, packs: f.packs}}
 	var round []*cursor
-	var later []*cursor // cursors with a delayed update, sorted by time because the delay is the same for all
+	var later []*cursor // delayed cursors, in the order in which they were delayed; no delay is longer than updateEvery
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {

@@ -58,7 +58,8 @@ func (s *Server) Join(ctx context.Context, cluster string, seeds []string) error
 	return errors.Join(errs...)
 }
 
-// joinAt asks one node to join. If that node does not lead control, it may return the address of the leader.
+// joinAt asks the node at address to add this node to the cluster. If that node does not lead control, joinAt may
+// return the address of the leader.
 func (s *Server) joinAt(ctx context.Context, address, cluster string) (leader string, err error) {
 	conn, err := s.peers.conn(address)
 	if err != nil {

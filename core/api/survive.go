@@ -46,7 +46,7 @@ func (s *Server) survives(shard *replica.Shard) string {
 	return surviveZone
 }
 
-// placementSurvives returns the smallest loss that all shards of the default placement survive.
+// placementSurvives returns the largest loss that all shards of the default placement survive.
 func (s *Server) placementSurvives(state *rpc.ControlState) string {
 	survive := ""
 	for _, p := range state.GetPlacements() {

@@ -12,7 +12,7 @@ import (
 
 // Limits of stored filter bundles.
 const (
-	// MaxBundle bounds one bundle, in bytes: 100,000 words are about 4 MiB.
+	// MaxBundle bounds one bundle, in bytes: 100,000 words are about 1 MiB.
 	MaxBundle = 16 << 20
 	// MaxChunk is the size of every chunk except a bundle's last one, in bytes. A log entry has one chunk, so other
 	// commands of control wait only a few milliseconds for it, and not for the whole bundle.

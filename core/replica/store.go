@@ -46,7 +46,7 @@ const (
 	// the store.
 	storeFormat     = pebble.FormatValueSeparation
 	storeL0Stop     = 24
-	storeL0Compact  = 12 // with many rooms each flush overlaps all files, so merge six at once
+	storeL0Compact  = 12 // with many rooms each flush overlaps all files, so merge six at once; Pebble counts each twice
 	storeMemStopAll = 4
 )
 

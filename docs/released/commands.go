@@ -72,13 +72,13 @@ func options(run Run, path ...string) []string {
 	}
 	usage, _, _ := strings.Cut(page, "\n")
 	for _, c := range choice.FindAllStringSubmatch(usage, -1) {
-		if !strings.HasPrefix(strings.TrimPrefix(c[1], "["), "-") { // such as table|json
+		if !strings.HasPrefix(strings.TrimPrefix(c[1], "["), "-") { // skips the values of a flag, such as -o table|json
 			for w := range strings.SplitSeq(c[2], "|") {
 				lines = append(lines, name+" takes "+w)
 			}
 		}
 	}
-	if len(path) == 1 { // a process may be
+	if len(path) == 1 { // only a top-level command can be a process
 		for _, v := range variables(run, name) {
 			lines = append(lines, name+" $"+v)
 		}
@@ -86,9 +86,9 @@ func options(run Run, path ...string) []string {
 	return lines
 }
 
-// variables are those that a process reads its configuration from; a command that is no
-// process has none. Given a value, each is either named in an error or shown as the
-// origin of its key.
+// variables returns the environment variables from which a process reads its
+// configuration. Other commands have none. It sets each candidate and runs "config show".
+// A real variable is then named in an error, or shown as the origin of its key.
 func variables(run Run, process string) (found []string) {
 	show := []string{"config", "show", "--for", process, "-o", "json"}
 	settings, _ := run(nil, show...)
@@ -103,7 +103,7 @@ func variables(run Run, process string) (found []string) {
 			environ = append(environ, name+"=x")
 		}
 		output, _ := run(environ, show...)
-		is := map[string]bool{} // whether it is a variable, of those that are named
+		is := map[string]bool{} // for each name in the output: whether the process reads it
 		for line := range strings.Lines(output) {
 			line, _, unknown := strings.Cut(line, " names no key")
 			for _, name := range envName.FindAllString(line, -1) {

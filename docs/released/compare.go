@@ -64,8 +64,9 @@ func Compare(list string, present []string) string {
 	return problem
 }
 
-// missing gives the lines of last that present lacks. Lines "owner: member" belong
-// together: owners may get other names as long as one has all of the members.
+// missing returns the lines of last that present lacks. Lines of the form "owner: member"
+// are compared by owner. An owner may be renamed, as long as one present owner has all of
+// its members.
 func missing(last, present []string) (lines []string) {
 	has := map[string]bool{}
 	for _, line := range present {
@@ -119,8 +120,8 @@ func lacking(members, present []string) (left []string) {
 	return left
 }
 
-// nearest is the line of the present that says something else of the same thing; "" if
-// there is none.
+// nearest returns the present line that describes the same name differently, such as a
+// function with a new signature; "" if there is none.
 func nearest(line string, present []string) string {
 	words := strings.Fields(line)
 	if len(words) < 3 {

@@ -92,7 +92,7 @@ func (w *goWriter) typeName(folder string, o *types.TypeName, generated bool) {
 			all = append(all, m.Name())
 			generated = generated || !m.Exported()
 		}
-		if !generated { // who implements it needs to know that nothing was added
+		if !generated { // a new method would break implementations in other programs
 			w.add("%s type %s interface with nothing but %s", folder, o.Name(), strings.Join(all, ", "))
 		}
 	default:
@@ -105,7 +105,8 @@ func (w *goWriter) typeName(folder string, o *types.TypeName, generated bool) {
 	w.methods(folder, o.Name(), types.NewMethodSet(types.NewPointer(o.Type())), types.NewMethodSet(o.Type()))
 }
 
-// methods lists those of a type; those that only a pointer has, which ofValue lacks, say so.
+// methods lists the exported methods in all. One that is not in ofValue needs a pointer,
+// and is marked with a star.
 func (w *goWriter) methods(folder, name string, all, ofValue *types.MethodSet) {
 	for m := range all.Methods() {
 		f, ok := m.Obj().(*types.Func)

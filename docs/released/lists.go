@@ -39,17 +39,18 @@ func (t *Tree) Lists() (map[string][]string, error) {
 // tokens.
 func (t *Tree) json() (lines []string) {
 	for _, v := range t.values(jsonCodecs) {
-		if !strings.HasPrefix(v.owner, "github.com/") { // others keep what is theirs
+		if !strings.HasPrefix(v.owner, "github.com/") { // types of other modules are not ours to keep stable
 			lines = append(lines, v.members(inJSON)...)
 		}
 	}
-	return slices.DeleteFunc(lines, func(line string) bool { // says nothing
+	return slices.DeleteFunc(lines, func(line string) bool { // such lines name no member
 		return strings.HasSuffix(line, ": anything") || strings.HasSuffix(line, ": * anything") || strings.HasSuffix(line, ": * text")
 	})
 }
 
-// configuration lists the keys of processes, by their names, and of files that people
-// write, by the types that hold them.
+// configuration lists the configuration keys. A key of a process is listed under the name
+// of that process. A key of another YAML file is listed under the Go type that holds it.
+// The words of wordLists are included.
 func (t *Tree) configuration() (lines []string) {
 	for _, v := range t.values(yamlCodecs) {
 		lines = append(lines, v.members(inYAML)...)

@@ -11,7 +11,7 @@ import (
 type format struct {
 	tag      string
 	asText   string // the method of types that are written as a text
-	itself   string // the method of types that decide themselves; "" if there is none
+	itself   string // the method of types that have their own encoding; "" if there is none
 	untagged bool   // fields without a tag are members too
 }
 
@@ -20,8 +20,8 @@ var (
 	inYAML = format{"yaml", "UnmarshalText", "", false}
 )
 
-// add lists what somebody finds in a value of type t, or can write for one, such as
-// "policy.verbs[] text". at is where the value stands, within are the types around it.
+// add appends a line for each member of type t, with its path and kind, such as
+// "policy.verbs[] text". at is the path of t itself. within are the types that enclose t.
 func (f format) add(lines *[]string, at string, t types.Type, within []types.Type) {
 	t = types.Unalias(t)
 	if p, ok := t.Underlying().(*types.Pointer); ok {
@@ -82,7 +82,7 @@ func (f format) fields(lines *[]string, at string, s *types.Struct, within []typ
 			f.add(lines, at, field.Type(), within)
 		case name != "":
 			f.add(lines, join(at, name), field.Type(), within)
-		case f.untagged && tag.Get("yaml") == "": // what is for YAML is in JSON for ourselves only
+		case f.untagged && tag.Get("yaml") == "": // a field with only a yaml tag is not public in JSON
 			f.add(lines, join(at, field.Name()), field.Type(), within)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// texts visits the constant texts of the program, the largest first: "BARRAGE_" +
-// "CONFIG" is one.
+// texts visits the constant strings of the program. A constant expression such as
+// "BARRAGE_" + "CONFIG" is visited as a whole, and its parts are not.
 func (t *Tree) texts(visit func(text string)) {
 	for _, s := range t.packages {
 		for _, f := range s.files {
@@ -30,11 +30,11 @@ func (t *Tree) texts(visit func(text string)) {
 	}
 }
 
-// between are names that processes and clients tell each other apart by, beside those in
-// the schemas: protocols of TLS and WebSocket, identities, and metadata of gRPC.
+// between matches the names that processes and clients exchange outside the protobuf
+// schemas: ALPN protocols, WebSocket subprotocols, identities, and keys of gRPC metadata.
 var between = regexp.MustCompile(`^(barrage(-raft)?/\d+|barrage\.v\d+\.[a-z]+|barrage-(actor|forwarded)|spiffe://barrage/)$`)
 
-// variable is one of the environment that no flag stands for.
+// variable matches the whole name of one of our environment variables.
 var variable = regexp.MustCompile(`^BARRAGE_[A-Z_]*[A-Z]$`)
 
 // environment lists the variables that the program reads by their whole names. Those
@@ -56,9 +56,9 @@ func (t *Tree) environment() (lines []string) {
 	return lines
 }
 
-// disk lists how files and directories are called, what files of our own formats begin
-// with, and the first bytes of keys in the stores of core nodes. What is behind them is in
-// core/room/testdata.
+// disk lists the names of files and directories, the magic strings of our file formats,
+// and the first bytes of keys in the stores of core nodes. The format of the stored
+// values is checked with the files in core/room/testdata.
 func (t *Tree) disk() (lines []string) {
 	t.calls(func(s *source, _ *ast.FuncDecl, call *ast.CallExpr, callee *types.Func) {
 		if callee == nil || callee.FullName() != "path/filepath.Join" {

@@ -1,6 +1,6 @@
 // Package released lists what somebody can use from outside: Go names, commands,
 // the wire, metrics and more. Text files beside it keep these lists as they were in
-// the last release, and its tests compare. It reads sources and starts nothing.
+// the last release, and its tests compare. It reads sources, with the help of go list.
 package released
 
 import (
@@ -58,7 +58,7 @@ type listed struct {
 func Read(ctx context.Context, root string) (*Tree, error) {
 	args := []string{"list", "-e", "-export", "-deps", "-json=ImportPath,Dir,GoFiles,Export,Error", "."}
 	for _, p := range public {
-		if _, err := os.Stat(filepath.Join(root, p)); err == nil { // one that is gone is a line that is missing
+		if _, err := os.Stat(filepath.Join(root, p)); err == nil { // Compare reports a removed package as missing lines
 			args = append(args, "./"+p)
 		}
 	}

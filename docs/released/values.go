@@ -21,8 +21,8 @@ var (
 	yamlCodecs = codecs{module + "/protocol/ops.ReadYAML": 1, module + "/protocol/ops.ParseYAML": 2}
 )
 
-// A value is something that goes through a codec: a type, or a map that is written with
-// its members in place.
+// A value is an argument of a codec. It is described by its type or, for a map literal,
+// by the keys in that literal.
 type value struct {
 	owner   string // the type's name, or that of the function where it has none
 	of      types.Type
@@ -58,7 +58,8 @@ type finder struct {
 	found   []value
 }
 
-// follow finds out what an expression is, where its own type does not say.
+// follow records the value of an expression. If its type is an interface, it looks for
+// the concrete type in the variable or the call that the value comes from.
 func (f *finder) follow(s *source, in *ast.FuncDecl, e ast.Expr) {
 	e = ast.Unparen(e)
 	if f.seen[e] {
@@ -86,7 +87,8 @@ func (f *finder) follow(s *source, in *ast.FuncDecl, e ast.Expr) {
 	}
 }
 
-// variable follows what a variable was given, or has callers answer for a parameter.
+// variable follows every value that is assigned to v. If v is a parameter, the function
+// becomes a codec itself, so that the arguments of its callers are followed.
 func (f *finder) variable(s *source, in *ast.FuncDecl, v types.Object) {
 	self, ok := s.info.Defs[in.Name].(*types.Func)
 	if !ok {
@@ -118,7 +120,8 @@ func (f *finder) variable(s *source, in *ast.FuncDecl, v types.Object) {
 	})
 }
 
-// results follows what a function of ours returns in one place.
+// results follows the result with index at in each return statement of one of our
+// functions.
 func (f *finder) results(callee *types.Func, at int) {
 	if callee == nil {
 		return
@@ -132,7 +135,7 @@ func (f *finder) results(callee *types.Func, at int) {
 			ast.Inspect(function.body, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.FuncLit:
-					return false // returns for itself
+					return false // its return statements are not those of callee
 				case *ast.ReturnStmt:
 					if at < len(n.Results) && len(n.Results) == self.Signature().Results().Len() {
 						f.follow(s, function.decl, n.Results[at])

@@ -88,7 +88,8 @@ func streamed(is bool, name string) string {
 	return strings.TrimPrefix(name, ".")
 }
 
-// codeName tells names from what other tables say about codes.
+// codeName matches the name of a code. It leaves out other texts in tables of codes, such
+// as descriptions.
 var codeName = regexp.MustCompile(`^[a-z_]+$`)
 
 // codes lists the numbers of protocol.Code with their names, from the table that gives

@@ -46,8 +46,8 @@ const (
 	stateProber = 1 << 2
 	stateTold   = 1 << 3
 	stateGuess  = 1 << 4
-	stateHeld   = 5 // bits below held, which has two
-	stateTested = 7 // bits below the time at which the bracket was tested
+	stateHeld   = 5 // shift of held, which has two bits
+	stateTested = 7 // shift of the time at which the bracket was tested, in units of testedUnit seconds
 	testedUnit  = 2 * 60
 )
 

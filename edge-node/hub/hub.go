@@ -94,7 +94,7 @@ type Hub struct {
 	lateMu sync.Mutex // guards the fields below
 	late   map[*Room]struct{}
 	again  []*Member     // members whose history read has to be retried
-	asking []waitingJoin // joins that need the room's head from core
+	asking []waitingJoin // joins that wait for a read from core: the room's head, or a page of history
 
 	failing atomic.Bool // the last read from core failed
 

@@ -148,7 +148,7 @@ func (h *Hub) joinBehind(ctx context.Context, m *Member) {
 	default: // the tail came from a replica that is ahead of this one: the member catches up later
 		reply.Recovered = true
 	}
-	if list := m.retractionsIn(epoch, req.Since, reply.GetGap().GetLast()); len(list) > 0 { // catchUp continues from the first
+	if list := m.retractionsIn(epoch, req.Since, reply.GetGap().GetLast()); len(list) > 0 { // end the gap before the first retraction; catchUp sends the rest
 		start = list[0].seq - 1
 		if reply.Gap.Last = start; start == req.Since {
 			reply.Gap, reply.Recovered = nil, true

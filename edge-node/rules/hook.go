@@ -139,8 +139,8 @@ func (h *Hook) Ask(ctx context.Context, req *rpc.CheckRequest, then func(a Answe
 	}, func(answered bool) { then(a, answered) })
 }
 
-// Wait returns when a message that was refused because the hook did not answer may be
-// sent again.
+// Wait returns how long a client should wait before it sends a message again that was
+// refused because the hook did not answer. It does not block.
 func (h *Hook) Wait() time.Duration { return h.calls.RetryAfter() }
 
 // Failed implements backend.Observer.

@@ -16,7 +16,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// maxReconnect is shorter than the pauses between calls to a service that does not respond.
+// maxReconnect is the longest wait between two attempts to connect. It is shorter than the
+// longest pause between calls to a service that does not respond.
 const maxReconnect = 5 * time.Second
 
 // A grpcService is an external check that implements barrage.hook.v1.

@@ -23,7 +23,7 @@ type pace struct {
 	// million sessions, most of the time is spent on loading them.
 	tracker    heartbeat.Tracker
 	rules      *heartbeat.Rules
-	early      time.Duration  // silence before the first heartbeat; 0: that one was sent
+	early      time.Duration  // shortens the silence before the next heartbeat only: see Server.phase and applyChanges; 0: no limit
 	repeat     time.Duration  // time after which an unanswered heartbeat is sent again
 	version    uint32         // version of the class's estimate that the last plan used
 	mode       heartbeat.Mode // the mode that tracker was given last

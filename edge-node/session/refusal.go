@@ -46,8 +46,8 @@ var (
 	}
 )
 
-// coreRefusal returns the error for a code from core. A code that is not in messages gets
-// the message otherwise.
+// coreRefusal returns the error for a code from core. If messages has no text for the
+// code, the argument otherwise is used.
 func coreRefusal(code protocol.Code, messages map[protocol.Code]string, otherwise string) *protocol.Error {
 	e := &protocol.Error{Code: code, Message: cmp.Or(messages[code], otherwise)}
 	if code >= firstInternalCode {

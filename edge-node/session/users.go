@@ -23,9 +23,9 @@ type users struct {
 func newUsers(limit int) *users { return &users{limit: limit, of: make(map[string][]*Session)} }
 
 // enter adds a connection of a user. At the limit it replaces the connection that has
-// been silent for longest, if that one has been silent since before; the caller must end
-// that connection. If there is no such connection, ok is false and the new connection is
-// not added.
+// been silent for longest, if its heardUntil is earlier than the argument before. The
+// caller must end that connection. If there is no such connection, ok is false and the
+// new connection is not added.
 func (u *users) enter(user string, s *Session, before time.Time) (gone *Session, ok bool) {
 	if u.limit <= 0 {
 		return nil, true

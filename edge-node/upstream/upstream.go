@@ -47,8 +47,8 @@ type Config struct {
 	// Age is how long a connection to core is used before a new one replaces it, plus or
 	// minus a quarter; 0: no limit.
 	Age time.Duration
-	// Credentials secure the connection; nil means plaintext, which core accepts only in
-	// tests and inside one process.
+	// Credentials secure the connection; nil means plaintext, which only the fake core
+	// of tests accepts.
 	Credentials credentials.TransportCredentials
 	// Dial opens connections; nil means TCP.
 	Dial dialer.Dial

@@ -114,7 +114,8 @@ func listName(path string) string {
 	return strings.TrimSuffix(base, filepath.Ext(base))
 }
 
-// openBundle opens a bundle. It checks the signature if pub has the keys for it.
+// openBundle opens a bundle. If pub names a file of public keys, one of them must have
+// signed it. If pub is empty, the signature is not checked.
 func openBundle(data []byte, pub string) (*bundle.Bundle, error) {
 	if pub == "" {
 		return bundle.Unverified(data)

@@ -13,7 +13,8 @@ import (
 
 // tidy converts a file that was saved or exported in another format into an ordinary
 // list. It handles separators, quotes, bullets, columns, several words in one line, and
-// JSON arrays. notes say what was removed. Words keep their line numbers.
+// JSON arrays. notes say what was removed. Words keep their line numbers, unless a line
+// with several words is split.
 //
 // Only commands that read files of users do this. The result is what gets compiled, so
 // edges never have to guess.

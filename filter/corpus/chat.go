@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// chatData has the fixed half of the messages: a section for each kind of message, and
+// chatData has the templates of messages: a section for each kind of message, and
 // one for each {name} in the templates.
 //
 //go:embed data/chat.txt

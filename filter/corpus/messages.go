@@ -35,7 +35,7 @@ func Clean(n int, seed uint64) [][]byte {
 	return out
 }
 
-// Numbers of messages in the canary corpus.
+// The seed of the canary corpus, and the number of its random messages.
 const (
 	canarySeed = 20_000
 	canaryRuns = 1_200

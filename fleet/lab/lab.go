@@ -310,7 +310,7 @@ func (l *Lab) Cut(ctx context.Context, region string, cut bool) error {
 	return errors.Join(err, network.Uplink(r, !cut))
 }
 
-// Power switches a node off or on. If node is empty, it switches all nodes of the region
+// Power switches a node off or on. If name is empty, it switches all nodes of the region
 // and its control plane. After switching on, it waits until everything is ready. Disks
 // keep their data.
 func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {

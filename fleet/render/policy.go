@@ -10,9 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// others returns the networks of the other clusters; nil if there are no other
-// clusters. An empty list means all addresses. In a mesh of clusters that identifies
-// pods by name, such as Cilium's, no block of addresses would match them.
+// others returns the networks of the other clusters; nil if there are no other clusters.
+// If one of them has no peers, the list is empty, which allows every peer. A block of all
+// addresses would not do: a mesh of clusters such as Cilium's identifies pods by name,
+// and no block matches them.
 func (c *cluster) others() []networkingv1.NetworkPolicyPeer {
 	var blocks []networkingv1.NetworkPolicyPeer
 	for _, r := range c.f.Regions {

@@ -15,7 +15,7 @@ func (c *cluster) environment(memory int64) []corev1.EnvVar {
 		return env
 	}
 	env = append(env, corev1.EnvVar{Name: "OTEL_EXPORTER_OTLP_ENDPOINT", Value: t.Collector})
-	if t.Protocol != spec.OverHTTP { // the default of the processes
+	if t.Protocol != spec.OverHTTP { // HTTP is the default of the processes
 		env = append(env, corev1.EnvVar{Name: "OTEL_EXPORTER_OTLP_PROTOCOL", Value: t.Protocol})
 	}
 	return env

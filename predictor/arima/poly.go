@@ -13,7 +13,7 @@ const maxPacf = 1 - 1e-10
 //
 // With the sine, u is equally informative everywhere, because the variance of a partial
 // autocorrelation is (1-r^2)/n. Also, if the best moving average is on the unit circle,
-// the optimum is smooth and at a right angle. With tanh (Monahan 1984) it would be at
+// the optimum is a smooth one at u = ±pi/2. With tanh (Monahan 1984) it would be at
 // infinity.
 func fromPacf(dst, u []float64) {
 	for k, v := range u {

@@ -50,9 +50,9 @@ func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *floa
 	}
 	want := max(need, min(most, c.zoned(c.cheapest(&b.up, m.start))))
 	if want < have {
-		// Fewer pods are enough. But keep those that are still worth their cost, then
-		// or in the ticks before new ones could start, and those that would soon be
-		// started again.
+		// Fewer pods are enough. But keep those that are still worth their cost, in the
+		// tick in which a new pod would begin to serve (up) or in the ticks before it
+		// (hold). Also keep those that would soon be started again.
 		keep := max(c.cheapest(&b.up, m.keep), c.cheapest(&b.hold, m.keep))
 		want = min(have, max(want, min(most, c.zoned(keep))))
 		for n := have; n > want; n-- {

@@ -107,8 +107,8 @@ func (o *backtestOptions) judge(ctx context.Context, s streams, name string) (re
 	return newBacktestReport(name, y, r), nil
 }
 
-// methods returns the requested methods for which the series is long enough, in the order
-// of the table: ours first, then from simple to complex.
+// methods returns the methods that o.Methods names, in that order. Without names it
+// returns all methods for the seasons of t: ours first, then from simple to complex.
 func (o *backtestOptions) methods(t backtest.Options) (list []backtest.Method, err error) {
 	own, err := backtest.Ensemble(t.Horizon, t.Seasons)
 	if err != nil {

@@ -54,7 +54,7 @@ func (x *extension) side(buf []float64, end, dir, n, room int, spacing float64) 
 	step := max(1, int(spacing/perExtremum))
 	samples := min(room, int(math.Ceil(extendBy*spacing)))
 	steps := (samples+step-1)/step + 2
-	if steps > maxSteps { // extrema are at least two samples apart, so this is not possible
+	if steps > maxSteps { // not possible, because spacing is less than 2*perExtremum steps
 		steps = maxSteps
 		samples = min(samples, (steps-2)*step)
 	}

@@ -62,7 +62,7 @@ const (
 	// average, and twice as many in each following mode. Modes with runs up to fastRun
 	// are treated as noise.
 	fastRun = 4.0
-	// fewRuns is the number of runs up to which an oscillation cannot be learnt.
+	// fewRuns is the number of runs below which an oscillation cannot be learnt.
 	fewRuns = 10
 )
 

@@ -67,8 +67,8 @@ func (v *view) addSmoothers(horizon int) {
 // at returns sample i in this scale. The sample must still be stored.
 func (v *view) at(i int) float64 { return v.z[i&v.mask] }
 
-// earlier returns the last stored index that is a whole number of seasons before i
-// and not after the newest sample, -1 if there is none.
+// earlier goes back from index i by whole seasons, until it is not after the newest
+// sample. The result is negative if the series is too short.
 func (v *view) earlier(i, season int) int {
 	for i >= v.n {
 		i -= season

@@ -1,10 +1,11 @@
 // Package lease elects the leader of several predictors in a region, with a Lease of
 // Kubernetes.
 //
-// All predictors read the same demand, make the same forecast and answer autoscalers.
-// If followers answered 0 or an error, the number of edges would change whenever a
-// Service sends an autoscaler to another predictor. The leader is only the one whose
-// metrics are used in queries and dashboards.
+// All predictors read the same demand, make the same forecast and answer autoscalers. If
+// followers answered 0 or an error, the number of edges would change whenever a Service
+// sends an autoscaler to another predictor. Leading means only two things: queries and
+// dashboards use the leader's metrics, and the leader writes the deletion costs of the
+// edges.
 package lease
 
 import (

@@ -32,7 +32,7 @@ type Repairs struct {
 	Missing   int // places without a point
 	Duplicate int // several points for one place: the last one in the input counts
 	Unordered int // points with an earlier time than the one before them
-	Negative  int // demand is not negative: not used
+	Negative  int // below 0, which demand cannot be: not used
 	NotFinite int // NaN or infinite: not used
 	TooLarge  int // above MaxLoad: not used
 	Outside   int // before the beginning or after the end of the series
@@ -161,8 +161,9 @@ const (
 
 // findStep returns the most frequent distance between sorted points, if most distances
 // are equal; of several equally frequent ones, the shortest. Otherwise it returns the
-// longest common step of which nearly all distances are a multiple, within a small
-// tolerance; then late is true.
+// longest step in rounds of which nearly all distances are a multiple, within a small
+// tolerance; then late is true. If no such step fits, it returns the most frequent
+// distance after all.
 func findStep(sorted []Point) (step time.Duration, late bool, err error) {
 	counts := map[time.Duration]int{}
 	all := 0

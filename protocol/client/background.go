@@ -23,9 +23,9 @@ func (c *Client) IdleLimits() IdleLimits {
 	return c.known
 }
 
-// SetBackground reports whether the application is in the background, where nobody uses
-// it. The server then sends heartbeats as rarely as the network allows, which saves
-// battery; a broken connection may be noticed later.
+// SetBackground tells the client whether the application is in the background, where
+// nobody uses it. The server then sends heartbeats as rarely as the network allows, which
+// saves battery; a broken connection may be noticed later.
 func (c *Client) SetBackground(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

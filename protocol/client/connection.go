@@ -29,7 +29,8 @@ const (
 // A connection is one connection that an edge has accepted. Its reader and writer
 // goroutines own reading and writing. Client.mu guards all fields that change.
 type connection struct {
-	// Set by connect, never changed.
+	// Set by connect. Only info changes later: Expires when the token is refreshed, and
+	// HeartbeatTimeout when the server sends a heartbeat policy.
 	conn      Conn
 	codec     codec
 	endpoint  string
@@ -40,7 +41,8 @@ type connection struct {
 
 	ack protocol.Published // owned by the reader
 
-	// The heartbeat part of the connect command and its answer, until beginPaceLocked.
+	// The heartbeat part of the connect command and its answer. Later changes are not
+	// recorded here.
 	policy         *wire.HeartbeatPolicy
 	saidBackground bool // the connect command said that the application is in the background
 

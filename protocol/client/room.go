@@ -42,7 +42,7 @@ type Room struct {
 	retryAt      time.Time
 	tries        int
 	members      uint64
-	role         string     // as of the last join
+	role         string     // as the server reported it last
 	first        chan error // receives the result of the first join; nil afterwards
 
 	reactions reactionTotals // guarded by Client.mu

@@ -54,8 +54,8 @@ type Message struct {
 	// protocol.GoneWithheld for a message that this user may not see. Do not show a
 	// withheld message.
 	Gone string
-	// Shadow: only the sender and moderators receive the message, and this user is one of
-	// them.
+	// Shadow: only the sender and moderators receive the message. Only moderators see this
+	// flag; other senders receive their own message without it.
 	Shadow bool
 	// Moderator: the sender was a moderator or an owner. Samples never leave such a
 	// message out.

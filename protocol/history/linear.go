@@ -33,8 +33,8 @@ var logModel = porcupine.Model{
 // CheckLinearizable checks each room with Porcupine: is there one order of all appends
 // that fits every call, acknowledgement and first delivery in real time? It checks only
 // rooms with at most 2,000 messages whose whole log was read, and spends at most limit on
-// each. Violations are added to report. It returns the rooms that it could not decide in
-// time. An append without an answer may have happened at any later time.
+// each. Violations are added to report. It returns the rooms that it skipped or could not
+// decide in time. An append without an answer may have happened at any later time.
 func CheckLinearizable(events []Event, limit time.Duration, report *Report) (undecided []string) {
 	scratch := &Report{}
 	rooms, names := gather(scratch, events)
@@ -69,7 +69,7 @@ func (r *room) operations() []porcupine.Operation {
 		case m.log != nil:
 			seq = m.log.Seq
 		default:
-			continue // no answer and no delivery: treat it as not appended
+			continue // not acknowledged and not in the log: treat it as not appended
 		}
 		add(operation{append: true, seq: seq}, m.send.At, back)
 		if m.seen != nil {

@@ -209,7 +209,7 @@ func typeName(t reflect.Type) string {
 
 // set parses a parameter. An empty one counts as absent.
 func (p *parameter) set(v reflect.Value, values []string) error {
-	// Other bytes cannot be passed on to core.
+	// Invalid UTF-8 cannot be passed on to core in a protobuf string.
 	if p.in != inHeader && slices.ContainsFunc(values, func(s string) bool { return !utf8.ValidString(s) }) {
 		return Invalid("%s is not UTF-8; convert it to UTF-8 before you put it into the URL", p.name)
 	}

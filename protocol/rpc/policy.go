@@ -32,8 +32,8 @@ const (
 
 const maxSeverity = 4 // of a filter entry
 
-// EffectivePolicy returns a copy of p with defaults filled in and values cut to their
-// limits. nil means the built-in default policy.
+// EffectivePolicy returns a copy of p with defaults filled in. Numbers that have a default
+// are also cut to their limits. nil means the built-in default policy.
 func EffectivePolicy(p *Policy) *Policy {
 	e := &Policy{Pattern: "*"}
 	if p != nil {

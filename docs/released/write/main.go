@@ -60,7 +60,7 @@ func write(ctx context.Context, version, program, to string) error {
 	lists["commands"] = released.Commands(func(environ []string, args ...string) (string, int) {
 		cmd := exec.CommandContext(ctx, program, args...)
 		cmd.Dir, cmd.Env = dir, environ
-		output, _ := cmd.CombinedOutput() // refusals are among what is asked for
+		output, _ := cmd.CombinedOutput() // Commands expects some runs to fail, and reads their errors
 		return string(output), cmd.ProcessState.ExitCode()
 	})
 	for name, lines := range lists {

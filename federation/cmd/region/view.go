@@ -95,7 +95,7 @@ func votesElsewhere(state *rpc.ControlState, voters []string, region string) boo
 
 func writeRegions(w io.Writer, views []regionView) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(t, "REGION\tSTATE\tSINCE\tNODES\tLEADS\tEDGES\tSESSIONS\tREASON") // Flush reports
+	_, _ = fmt.Fprintln(t, "REGION\tSTATE\tSINCE\tNODES\tLEADS\tEDGES\tSESSIONS\tREASON") // Flush returns any error
 	for _, v := range views {
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\n", operator.Printable(v.Region), v.State, since(v), len(v.Nodes), len(v.Leads),
 			len(v.Edges), v.Sessions, cmp.Or(operator.Printable(v.Reason), "-"))
@@ -112,7 +112,7 @@ func since(v regionView) string {
 
 func writeRegion(w io.Writer, v regionView) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	row := func(name, format string, args ...any) { _, _ = fmt.Fprintf(t, name+"\t"+format+"\n", args...) } // Flush reports
+	row := func(name, format string, args ...any) { _, _ = fmt.Fprintf(t, name+"\t"+format+"\n", args...) } // Flush returns any error
 	row("region", "%s", operator.Printable(v.Region))
 	row("state", "%s", v.State)
 	row("since", "%s", since(v))

@@ -32,7 +32,7 @@ func (c *client) audit(ctx context.Context, _ []string) error {
 
 func writeAudit(w io.Writer, views []view.Audit, more bool) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(t, "TIME\tWHERE\tACTOR\tACTION\tDETAIL") // Flush reports
+	_, _ = fmt.Fprintln(t, "TIME\tWHERE\tACTOR\tACTION\tDETAIL") // Flush returns any error
 	for _, v := range views {
 		where := "control"
 		if v.Shard != 0 {

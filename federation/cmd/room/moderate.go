@@ -137,7 +137,7 @@ func (c *client) sanctions(ctx context.Context, args []string) error {
 
 func writeSanctions(w io.Writer, m view.Moderation) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(t, "USER\tACTION\tUNTIL\tBY\tREASON") // Flush reports
+	_, _ = fmt.Fprintln(t, "USER\tACTION\tUNTIL\tBY\tREASON") // Flush returns any error
 	for _, s := range m.Sanctions {
 		until := "no end"
 		if s.Until != nil {

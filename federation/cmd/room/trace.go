@@ -65,7 +65,7 @@ func writeTrace(w io.Writer, parts []trace.Part) error {
 	for _, p := range parts {
 		if p.Trace != last {
 			began, last = p.Start, p.Trace
-			_, _ = fmt.Fprintf(t, "trace %s, %s\nAT\tTOOK\tNODE\tREGION\tWHAT\n", p.Trace, ops.Time(p.Start)) // Flush reports
+			_, _ = fmt.Fprintf(t, "trace %s, %s\nAT\tTOOK\tNODE\tREGION\tWHAT\n", p.Trace, ops.Time(p.Start)) // Flush returns any error
 		}
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", short(p.Start.Sub(began)), short(p.End.Sub(p.Start)),
 			operator.Printable(p.Node), operator.Printable(p.Region), operator.Printable(describe(p)))

@@ -16,7 +16,7 @@ import (
 
 func writeRooms(w io.Writer, rooms []view.Room, more bool) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tBYTES\tACTIVE\tSURVIVE") // Flush reports
+	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tBYTES\tACTIVE\tSURVIVE") // Flush returns any error
 	for _, r := range rooms {
 		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, r.Bytes,
 			ops.Time(r.Active), r.Survive)
@@ -36,7 +36,7 @@ func flushList(t *tabwriter.Writer, w io.Writer, more bool) error {
 func writeRoom(w io.Writer, r view.Room) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name string, format string, args ...any) {
-		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) // Flush reports
+		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) // Flush returns any error
 	}
 	row("room", "%s", operator.Printable(r.Room))
 	row("shard", "%d, led by %s", r.Shard, r.Leader)
@@ -84,7 +84,7 @@ func milliseconds(ms uint64) time.Duration { return time.Duration(ms) * time.Mil
 
 func writeMessages(w io.Writer, messages []view.Message) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(t, "SEQ\tTIME\tSENDER\tKIND\tTEXT") // Flush reports
+	_, _ = fmt.Fprintln(t, "SEQ\tTIME\tSENDER\tKIND\tTEXT") // Flush returns any error
 	for _, m := range messages {
 		text := operator.Printable(m.Text)
 		if len(m.Data) > 0 {

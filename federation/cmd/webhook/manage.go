@@ -86,7 +86,8 @@ func runSet(ctx context.Context, args []string, stdout, _ io.Writer) error {
 	return o.connect(ctx, stdout, func(ctx context.Context, c *call) error { return c.set(ctx, rest, o) })
 }
 
-// set changes what the flags name. Everything else stays as it is.
+// set adds a webhook, or changes what the flags name. Everything else stays as it is,
+// except that the webhook is switched on unless --off is given.
 func (c *call) set(ctx context.Context, args []string, o setOptions) error {
 	var h view.Webhook
 	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)

@@ -92,7 +92,7 @@ func (b *builder) named(r rune) (rune, bool) {
 	}
 	m := byName.FindStringSubmatch(c.name)
 	if m == nil || strings.Contains(m[4], "LETTER") {
-		return 0, false // or one character for two letters, such as ǅ
+		return 0, false // no Latin letter in the name, or one character for two letters, such as ǅ
 	}
 	to := rune(m[3][0])
 	if m[1] == "SMALL " && m[2] != "SMALL CAPITAL " {

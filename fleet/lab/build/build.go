@@ -263,7 +263,7 @@ func (t target) key(dir string) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, runtime.Version(), runtime.GOARCH, flags())
 	files := []string{filepath.Join(dir, "go.mod"), filepath.Join(dir, "go.sum")}
-	if strings.HasPrefix(t.source, ".") { // from another module: go.sum identifies its content
+	if strings.HasPrefix(t.source, ".") { // a folder of the lab; go.sum already covers other modules
 		own, err := filepath.Glob(filepath.Join(dir, t.source, "*.go"))
 		if err != nil {
 			return "", err

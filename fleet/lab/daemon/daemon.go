@@ -133,8 +133,9 @@ func Tail(dir, name string) string {
 
 func pidFile(dir, name string) string { return filepath.Join(dir, name+".pid") }
 
-// stat returns a process's state and its start time in ticks since boot: fields 3 and 22
-// of proc(5)'s stat, empty if there is no such process.
+// stat returns a process's state, its number of threads and its start time in ticks since
+// boot: fields 3, 20 and 22 of proc(5)'s stat. They are empty if there is no such
+// process.
 func stat(pid int) (state string, threads int, start string) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

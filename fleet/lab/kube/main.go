@@ -4,7 +4,7 @@
 //
 // Pass the version to the linker, or the API server reports none:
 //
-//	-X k8s.io/component-base/version.gitVersion=v1.35.4
+//	-X k8s.io/component-base/version.gitVersion=v1.36.4
 package main
 
 import (

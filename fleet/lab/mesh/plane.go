@@ -49,7 +49,7 @@ type pool struct {
 	weight   uint32
 	places   []place
 	outliers bool   // eject nodes that fail
-	peer     string // prefix of the identity to ask for over the mesh's TLS; empty: the edge's own
+	peer     string // prefix of the identity that nodes must show over the mesh's TLS; empty: the edge uses its own TLS
 }
 
 // A place is the location of some of a pool's nodes. The places with the lowest priority

@@ -28,7 +28,8 @@ type ForecastData struct {
 }
 
 // Forecasts draws the series with the fans, and below it the modes of the window before
-// the last fan, which are the input of EMD-ARIMA.
+// the last fan. They are modes of the samples themselves; EMD-ARIMA decomposes means of
+// several samples.
 func Forecasts(file string, d ForecastData) error {
 	main := newPanel(d.Title, panelHeight*1.3)
 	main.x.ticks = timeTicks(d.Start, d.Step)

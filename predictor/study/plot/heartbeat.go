@@ -49,7 +49,8 @@ func Heartbeats(file string, d HeartbeatData) error {
 	return write(file, []*panel{search, cost})
 }
 
-// points returns points for scales without a zero.
+// points pairs x and y. It raises values to a small positive number, because a
+// logarithmic axis cannot show 0.
 func points(x, y []float64) []point {
 	const least = 1e-4
 	p := make([]point, len(x))

@@ -33,7 +33,8 @@ func (n notation) String() string {
 	return "point"
 }
 
-// bare removes the thousands separators of both notations.
+// bare removes the thousands separators that cannot be a decimal separator: spaces,
+// apostrophes and underscores.
 var bare = strings.NewReplacer(" ", "", "\u00a0", "", "\u202f", "", "\u2009", "", "'", "", "’", "", "_", "")
 
 // notationOf returns the notation that a number shows. grouped says that its only separator is

@@ -125,8 +125,9 @@ func (s *sheet) understand(o Options) (p plan, err error) {
 	return p, nil
 }
 
-// times chooses the column with the times. It prefers a written date to a number, then a
-// unit that gives current times to others, then the leftmost column.
+// times chooses the column with the times. It prefers written dates to numbers. Among
+// numbers it tries the units in their order, so those that give a time near the present
+// come first. Among equal columns it takes the leftmost.
 func (s *sheet) times(o Options, width int) (best fit, err error) {
 	columns := make([]int, 0, width)
 	if o.Time != "" {

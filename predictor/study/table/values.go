@@ -102,8 +102,9 @@ func (s *sheet) notation(p *plan, o Options) error {
 		p.decimal = point
 		return nil
 	}
-	// In each number with a separator, it is before three digits. If commas separate the
-	// columns, points must be decimal points. Otherwise both readings are possible.
+	// Every separator stands before three digits, so it may be a thousands separator.
+	// Both readings are likely if semicolons separate the columns, or if tabs do and the
+	// time contains a dot. All other tables are read with a decimal point.
 	cell := s.cell(grouped, p.value)
 	if s.separator != ';' && !(s.separator == '\t' && strings.Contains(s.cell(grouped, p.when.index), ".")) {
 		p.decimal = point

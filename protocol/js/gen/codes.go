@@ -20,7 +20,8 @@ func codes() string {
 	return b.String()
 }
 
-// limits are the constants that the SDK keeps to. A bundle holds those that are used.
+// limits returns the source of limits.ts: the protocol's limits as constants. The bundler
+// drops those that the SDK does not use.
 func limits() string {
 	var b strings.Builder
 	b.WriteString(header("protocol/limits.go"))
@@ -53,7 +54,7 @@ func limits() string {
 
 func ms(d time.Duration) int64 { return d.Milliseconds() }
 
-// grouped writes thousands apart, as TypeScript may.
+// grouped formats n as a TypeScript number with underscores between thousands: 65_536.
 func grouped(n int64) string {
 	s := fmt.Sprint(n)
 	for i := len(s) - 3; i > 0; i -= 3 {

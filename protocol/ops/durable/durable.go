@@ -10,12 +10,14 @@ import (
 	"path/filepath"
 )
 
-// Suffix ends the name of a file that is being written. A crash can leave such a file
-// behind; the next write by a process with the same id replaces it.
+// Suffix marks a file that is being written. Its name is the target's name, then Suffix,
+// then the process id. A crash can leave such a file behind; the next write by a process
+// with the same id replaces it.
 const Suffix = ".new"
 
 // Write replaces the file at path with the parts, and returns when that is on disk. If
-// it fails, the file is as it was. Different processes may write the same file.
+// it fails, the file is as it was, unless only the final sync of the directory failed.
+// Different processes may write the same file.
 func Write(path string, mode fs.FileMode, parts ...[]byte) error {
 	part := fmt.Sprint(path, Suffix, os.Getpid())
 	f, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, mode)

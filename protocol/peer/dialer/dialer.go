@@ -29,7 +29,7 @@ func TCP(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // Race returns the connection that is established first. The addresses are tried in
-// order: the next one after AttemptDelay, or as soon as all earlier ones have failed.
+// order: the next one after AttemptDelay, or as soon as an earlier attempt fails.
 func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, address string) (Conn, error), addresses ...string) (Conn, error) {
 	var none Conn
 	ctx, cancel := context.WithCancel(ctx)

@@ -1,5 +1,6 @@
 // Package keys reads the public keys of token issuers, for every process that verifies
-// tokens: from files and from JSON Web Key Sets. It does not fetch them.
+// tokens: from files and from JSON Web Key Sets. Remote downloads a set; the caller
+// decides when, and keeps the keys.
 package keys
 
 import (

@@ -288,7 +288,8 @@ func (s *session) Closed(err error) {
 	close(s.ended)
 }
 
-// leave ends the member's connection permanently, without counting it as broken.
+// leave marks the end of the member's connection as expected, so that it is not counted as
+// broken. The caller closes the connection.
 func (m *member) leave() {
 	s := m.session.Load()
 	if s != nil {

@@ -187,7 +187,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		members = append(members, &member{d: d, target: target, room: room, track: track, lost: &lost})
 	}
 	for server := range servers {
-		add(server, "publisher", nil) // so it receives nothing
+		add(server, "publisher", nil) // a room without messages, so that the publisher receives nothing
 	}
 	for i := range o.rooms * o.members {
 		room := i % o.rooms
