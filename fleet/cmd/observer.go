@@ -134,11 +134,24 @@ func (e *observer) judge(ctx context.Context, region, cluster string, gate spec.
 		return g
 	}
 	known, figures, broken := e.canary.Account(region, w.from.at)
-	if g.Figures != "" {
-		figures = g.Figures + "; " + figures
+	return combine(g, rollout.Gate{Known: known, Broken: broken, Figures: figures}, now.at.Sub(w.from.at))
+}
+
+// canaryWait is how long a bound that the metrics have broken waits for the canary's
+// verdict. The canary needs 15 seconds, unless it cannot connect.
+const canaryWait = time.Minute
+
+// combine joins the results of the metrics and of the canary, after a window of this
+// length. A broken bound is a result, even if the other measurement is missing.
+func combine(metrics, canary rollout.Gate, window time.Duration) rollout.Gate {
+	if metrics.Figures != "" {
+		canary.Figures = metrics.Figures + "; " + canary.Figures
 	}
-	// A broken bound is a result, even if another measurement is missing.
-	return rollout.Gate{Known: g.Known && known || len(broken) > 0, Broken: append(g.Broken, broken...), Figures: figures}
+	return rollout.Gate{
+		Known:   metrics.Known && canary.Known || len(canary.Broken) > 0 || len(metrics.Broken) > 0 && window >= canaryWait,
+		Broken:  slices.Concat(metrics.Broken, canary.Broken),
+		Figures: canary.Figures,
+	}
 }
 
 func (e *observer) count(ctx context.Context, cluster string) (map[string]rollout.Sample, error) {
