@@ -182,7 +182,7 @@ func (c *cluster) scaler() object {
 		target := fmt.Sprint(c.f.Edge.PerPod)
 		triggers := list{object{"type": "cpu", "metricType": "Utilization", "metadata": object{"value": "70"}}}
 		if c.f.Predictor.Prometheus != "" {
-			triggers = append(triggers, object{"type": "prometheus", "metadata": object{"serverAddress": c.f.Predictor.Prometheus, "query": "sum(barrage_edge_connections)", "threshold": target}})
+			triggers = append(triggers, object{"type": "prometheus", "metadata": object{"serverAddress": c.f.Predictor.Prometheus, "query": c.connectionsQuery(), "threshold": target}})
 		}
 		triggers = append(triggers, object{"type": "external", "metadata": object{"scalerAddress": fmt.Sprintf("predictor.%s:%d", c.f.Namespace, spec.KEDAPort), "targetSize": target, "region": c.region.Name}})
 		return made("keda.sh/v1alpha1", "ScaledObject", "edge", object{

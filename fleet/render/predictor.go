@@ -10,12 +10,17 @@ import (
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 
+// connectionsQuery asks Prometheus for the connections of this fleet's edges.
+func (c *cluster) connectionsQuery() string {
+	return fmt.Sprintf("sum(barrage_edge_connections{namespace=%q})", c.f.Namespace)
+}
+
 // predictor is the forecast, and the API through which an autoscaler reads it.
 func (c *cluster) predictor() part {
 	p := part{name: "predictor", after: []string{"base"}}
 	demand := object{"dns": fmt.Sprintf("edge-ops.%s.svc:%d", c.f.Namespace, spec.OpsPort)}
 	if c.f.Predictor.Prometheus != "" {
-		demand = object{"prometheus": c.f.Predictor.Prometheus, "query": fmt.Sprintf("sum(barrage_edge_connections{namespace=%q})", c.f.Namespace)}
+		demand = object{"prometheus": c.f.Predictor.Prometheus, "query": c.connectionsQuery()}
 	}
 	conf := object{
 		"region": c.region.Name, "mode": c.f.Predictor.Mode, "demand": demand, "state": "/var/lib/barrage/state",

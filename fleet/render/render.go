@@ -152,6 +152,10 @@ func (c *cluster) build(p part) error {
 		}
 		patches = append(patches, object{"path": file, "target": object{"kind": q.kind, "name": q.name}, "options": object{"allowNameChange": true}})
 	}
+	if c.f.Flux.Pull != "" {
+		add := object{"op": "add", "path": "/spec/template/spec/imagePullSecrets", "value": list{object{"name": c.f.Flux.Pull}}}
+		patches = append(patches, object{"patch": string(text(list{add})), "target": object{"kind": "Deployment|StatefulSet"}})
+	}
 	if len(patches) > 0 {
 		k["patches"] = patches
 	}

@@ -54,7 +54,7 @@ type Flux struct {
 	Registry string        `yaml:"registry" help:"where its images come from"`
 	Images   bool          `yaml:"images" help:"look for new images, and write their digests into this description"`
 	Policy   string        `yaml:"policy" help:"range of versions for new images, such as 1.x; with images"`
-	Pull     string        `yaml:"pull" help:"name of the Secret with which images are pulled, here and by Flux; empty: none is needed"`
+	Pull     string        `yaml:"pull" help:"name of the Secret with which images are pulled, in the namespaces of Barrage and of Flux; empty: none is needed"`
 	Webhook  string        `yaml:"webhook" help:"name of the Secret in Flux's namespace with the token of a webhook; empty: polling only"`
 	Alerts   string        `yaml:"alerts" help:"URL to which Flux reports events, with generic-hmac; empty: none"`
 	AlertKey string        `yaml:"alert_key" help:"name of the Secret with the key of alerts"`
@@ -152,7 +152,7 @@ type Cluster struct {
 	Voters  int      `yaml:"voters" help:"core nodes that vote"`
 	Learner int      `yaml:"learners" help:"core nodes that replicate without a vote"`
 	Core    []string `yaml:"core" help:"host:port of each of its core nodes for other clusters; empty: derived from domain"`
-	Peers   []string `yaml:"peers" help:"networks (CIDR) of other clusters' pods, or of the gateways in front of them; empty: any"`
+	Peers   []string `yaml:"peers" help:"networks (CIDR) from which this cluster's pods reach other clusters: their own, or those of their gateways; empty: any"`
 	Min     int      `yaml:"min" help:"edges at least"`
 	Max     int      `yaml:"max" help:"edges at most"`
 }

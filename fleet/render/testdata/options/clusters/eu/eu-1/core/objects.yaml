@@ -140,6 +140,8 @@ spec:
           name: rollout
           readOnly: true
       enableServiceLinks: false
+      imagePullSecrets:
+      - name: registry
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch

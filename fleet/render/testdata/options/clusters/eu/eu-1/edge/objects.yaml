@@ -165,6 +165,8 @@ spec:
         - mountPath: /var/lib/barrage/filter
           name: filter
       enableServiceLinks: false
+      imagePullSecrets:
+      - name: registry
       securityContext:
         fsGroup: 65532
         runAsGroup: 65532
@@ -468,7 +470,7 @@ spec:
     metricType: Utilization
     type: cpu
   - metadata:
-      query: sum(barrage_edge_connections)
+      query: sum(barrage_edge_connections{namespace="barrage"})
       serverAddress: http://prometheus.monitoring:9090
       threshold: "20000"
     type: prometheus

@@ -116,6 +116,8 @@ spec:
           name: tls
           readOnly: true
       enableServiceLinks: false
+      imagePullSecrets:
+      - name: registry
       securityContext:
         fsGroup: 65532
         runAsGroup: 65532

@@ -144,6 +144,8 @@ spec:
         - mountPath: /var/lib/barrage
           name: state
       enableServiceLinks: false
+      imagePullSecrets:
+      - name: registry
       securityContext:
         fsGroup: 65532
         runAsGroup: 65532
