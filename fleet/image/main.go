@@ -50,7 +50,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.image, "image", "barrage", "repository, such as registry.example.com/barrage; with http:// before it: without TLS")
 	flags.StringVar(&o.tag, "tag", "", "tag, and the version that the program reports (default: from Git)")
 	flags.StringVar(&o.platforms, "platforms", "linux/amd64,linux/arm64", "platforms to build the image for")
-	flags.StringVar(&o.out, "out", "bin/image", "folder of the OCI layout; an existing one is replaced")
+	flags.StringVar(&o.out, "out", "bin/image", "folder of the OCI layout; an existing layout is replaced")
 	flags.StringVar(&o.program, "program", ".", "main package that becomes /barrage")
 	flags.BoolVar(&o.push, "push", false, "push the image, with the credentials of docker login")
 	flags.BoolVar(&o.load, "load", false, "load the image for this machine into Docker or Podman, with its tag and with the tag latest")
@@ -70,6 +70,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	}
 	if o.push && !strings.Contains(o.image, "/") {
 		return fmt.Errorf("image %q names no registry to push to; want HOST/NAME, such as registry.example.com/barrage", o.image)
+	}
+	if err := mayReplace(o.out); err != nil {
+		return err
 	}
 	var engine string
 	if o.load {
@@ -97,7 +100,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		programs = append(programs, p)
 	}
 	tag := repository.Tag(programs[0].tag())
-	digest, err := write(o.out, tag, programs)
+	digest, err := write(filepath.Clean(o.out), tag, programs)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", o.out, err)
 	}
@@ -115,6 +118,21 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	}
 	_, err = fmt.Fprintln(stdout, digest)
 	return err
+}
+
+// mayReplace refuses an output that has anything but an OCI layout in it, because write
+// would delete that.
+func mayReplace(out string) error {
+	entries, err := os.ReadDir(out)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("--out: %w", err)
+	}
+	for _, e := range entries {
+		if name := e.Name(); name != "oci-layout" && name != "index.json" && name != "blobs" {
+			return fmt.Errorf("--out %s would be replaced, but %s in it is no part of an image; name an empty or new folder", out, name)
+		}
+	}
+	return nil
 }
 
 // write writes the OCI layout into a new folder, which then replaces out.

@@ -233,6 +233,26 @@ func TestInvalidArguments(t *testing.T) {
 	}
 }
 
+func TestOnlyAnImageIsReplaced(t *testing.T) {
+	dir := t.TempDir()
+	notes := filepath.Join(dir, "notes.txt")
+	if err := os.WriteFile(notes, []byte("mine"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for out, want := range map[string]string{dir: "notes.txt in it is no part of an image", notes: "not a directory"} {
+		if _, err := build(t, "--out", out); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("--out %s: %v; want %q", out, err, want)
+		}
+		if text, err := os.ReadFile(notes); string(text) != "mine" {
+			t.Fatalf("--out %s has changed the file: %q, %v", out, text, err)
+		}
+	}
+	image, _ := small(t)
+	if err := mayReplace(image); err != nil {
+		t.Errorf("an image is not replaced: %v", err)
+	}
+}
+
 func indexOf(t *testing.T, dir, digest string) v1.ImageIndex {
 	t.Helper()
 	hash, err := v1.NewHash(digest)
