@@ -206,6 +206,16 @@ func lineAnswers(t *testing.T, in string) []map[string]any {
 	return answers
 }
 
+func TestAnInvalidOpeningChangesNothing(t *testing.T) {
+	a := lineAnswers(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.5]}
+{"trace":"x","capacity":-1}
+{"origin":12,"y":[1,2,3,4,1,2,3,4,1,2,3,4]}
+`)
+	if len(a) != 3 || a[1]["error"] == nil || a[2]["mean"] == nil {
+		t.Errorf("answers %v", a)
+	}
+}
+
 func TestLines(t *testing.T) {
 	a := lineAnswers(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.1,0.5,0.9]}
 {"origin":12,"y":[1,2,3,4,1,2,3,4,1,2,null,4]}

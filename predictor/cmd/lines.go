@@ -117,10 +117,12 @@ func decode(line []byte, into any) error {
 	return nil
 }
 
-func (l *lines) open(o lineOpening) (err error) {
+func (l *lines) open(o lineOpening) error {
 	if o.Trace != nil {
-		l.forecaster = nil
-		l.policy, err = newLinePolicy(o)
+		policy, err := newLinePolicy(o)
+		if err == nil {
+			l.forecaster, l.policy = nil, policy
+		}
 		return err
 	}
 	f, err := forecast.New(forecast.Config{Horizon: o.Horizon, Quantiles: o.Quantiles, Seasons: o.Seasons})
