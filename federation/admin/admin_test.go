@@ -331,6 +331,14 @@ func TestClientsAreToldWhereToGo(t *testing.T) {
 	}
 }
 
+func TestAClientCannotChooseItsAddress(t *testing.T) {
+	for _, lines := range [][]string{{"10.0.0.1"}, {"6.6.6.6, 10.0.0.1"}, {"6.6.6.6", "10.0.0.1"}} {
+		if got := address(&http.Request{Header: http.Header{"X-Forwarded-For": lines}}, true).String(); got != "10.0.0.1" {
+			t.Errorf("with the lines %q, the client is %s", lines, got)
+		}
+	}
+}
+
 func TestOneAddressIsBounded(t *testing.T) {
 	x := newTester(t)
 	x.api.proxied = true

@@ -48,7 +48,7 @@ func (l *rates) allow(from netip.Addr, now time.Time) bool {
 // X-Forwarded-For, because the client can write the others itself.
 func address(r *http.Request, proxied bool) netip.Addr {
 	if proxied {
-		list := strings.Split(r.Header.Get("X-Forwarded-For"), ",")
+		list := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",") // some proxies add a line of their own
 		if a, err := netip.ParseAddr(strings.TrimSpace(list[len(list)-1])); err == nil {
 			return a.Unmap()
 		}
