@@ -131,13 +131,7 @@ func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Join
 	r.formats[m.format]++
 	r.count++
 	r.wishes[m.wish]++
-	var s *memberGroup
-	if len(r.groups)*groupSize < r.count {
-		s = &memberGroup{}
-		r.groups = append(r.groups[:len(r.groups):len(r.groups)], s)
-	} else {
-		s = r.groups[r.count%len(r.groups)]
-	}
+	s := r.takeSeat()
 	r.mu.Unlock()
 	s.add(m)
 	r.markMissedPushes(m, reply)
@@ -180,6 +174,7 @@ func (h *Hub) Leave(m *Member) {
 	}
 	r := m.room
 	r.mu.Lock()
+	m.group.seats--
 	r.formats[m.format]--
 	r.count--
 	r.wishes[m.wish]--

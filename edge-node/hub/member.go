@@ -2,6 +2,7 @@ package hub
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -112,12 +113,28 @@ func (m *Member) Room() *Room { return m.room }
 // group at a time. The group's lock is held while they write to its members, which takes
 // one or two milliseconds.
 type memberGroup struct {
+	seats int // members, with those that are about to be added; guarded by Room.mu
+
 	mu      sync.Mutex // guards members, and the fields of Member that are marked as such
 	members []*Member
 }
 
 // groupSize bounds how long a group's lock is held: 128 writes of 7 µs each take 0.9 ms.
 const groupSize = 128
+
+// takeSeat returns a group that is not full, and counts one more member in it. Caller
+// holds mu.
+func (r *Room) takeSeat() *memberGroup {
+	for _, s := range slices.Backward(r.groups) {
+		if s.seats < groupSize {
+			s.seats++
+			return s
+		}
+	}
+	s := &memberGroup{seats: 1}
+	r.groups = append(slices.Clip(r.groups), s) // flushes keep the old list
+	return s
+}
 
 func (s *memberGroup) add(m *Member) {
 	s.mu.Lock()

@@ -53,6 +53,7 @@ func (a *arena) Subscribe(_ string, feed upstream.Feed) {
 }
 
 func (*arena) Enter(_, _, _ string) {}
+func (*arena) Exit(_, _ string)     {}
 func (*arena) Crowded(string, bool) {}
 
 func (a *arena) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {

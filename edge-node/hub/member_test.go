@@ -1,0 +1,26 @@
+package hub
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestGroupsStayWithinTheirSizeAndAreFilledAgain(t *testing.T) {
+	inArena(t, 0, func(t *testing.T, a *arena) {
+		const groups = 4
+		var members []*Member
+		for i := range groups * groupSize {
+			members = append(members, a.join(fmt.Sprint("u", i), -1, JoinRequest{}).member)
+		}
+		a.hub.Leave(members[0])
+		room := a.join("late", -1, JoinRequest{}).member.Room()
+		if len(room.groups) != groups {
+			t.Errorf("%d groups; want %d", len(room.groups), groups)
+		}
+		for i, s := range room.groups {
+			if len(s.members) != groupSize {
+				t.Errorf("group %d has %d members; want %d", i, len(s.members), groupSize)
+			}
+		}
+	})
+}
