@@ -59,6 +59,11 @@ type acceptor interface {
 	Close() error
 }
 
+// closeImage returns the function that makes the close frames of a listener.
+func (l *listeners) closeImage(udp bool) func(transport.Format, *protocol.Error) []byte {
+	return func(f transport.Format, err *protocol.Error) []byte { return l.edge.sessions.CloseImage(f, udp, err) }
+}
+
 func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listeners, err error) {
 	l := &listeners{failed: make(chan error, 1), cancel: func() {}}
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -67,7 +72,7 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
 		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
-		Close:   func(f transport.Format, err *protocol.Error) []byte { return l.edge.sessions.CloseImage(f, err) },
+		Close:   l.closeImage(false),
 	}
 	defer func() {
 		if err != nil {
@@ -104,7 +109,9 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 		}
 	}
 	for scheme, address := range configured("tcp", cfg.Listen.TCP, "tcps", cfg.Listen.TCPS, "quic", cfg.Listen.QUIC) {
-		ln, err := listen(scheme, address, secure, l.options)
+		options := l.options
+		options.Close = l.closeImage(scheme == "quic")
+		ln, err := listen(scheme, address, secure, options)
 		if err != nil {
 			return nil, err
 		}

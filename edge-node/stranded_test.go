@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // An edge that loses core becomes not ready, and then packets of its QUIC clients are
@@ -50,6 +51,27 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	}
 	if list := tcp.received(asked); len(list) > 0 {
 		t.Errorf("a client over TCP was asked to move: %v", list)
+	}
+}
+
+// UDP may be blocked in the network of a client that has come over TCP.
+func TestCloseFramesOfferUDPOnlyToClientsOverUDP(t *testing.T) {
+	t.Parallel()
+	core := startCore(t)
+	cert, key, roots := writeCertificate(t, t.TempDir(), 1)
+	e := startEdge(t, core, func(c *Config) {
+		c.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0", QUIC: "127.0.0.1:0", Cert: cert, Key: key}
+		c.Limits.MaxConnections = 1
+	})
+	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"quic://other.example", "tcp://other.example:1"}})
+	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 2 })
+	enter(t, e, "tcp", "ann")
+	for scheme, want := range map[string]int{"tcp": 1, "quic": 2} {
+		c := dialURL(t, endpoints(e, scheme)[0], transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})
+		f := c.wait("the close frame", func(f *wire.ServerFrame) bool { return f.GetClose() != nil })
+		if got := f.GetClose().GetReconnect().GetEndpoints(); len(got) != want {
+			t.Errorf("a client over %s is offered %v", scheme, got)
+		}
 	}
 }
 

@@ -168,7 +168,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	}
 	if err != nil {
 		s.met.closed.WithLabelValues(err.Code.Name()).Inc()
-		conn.CloseWith(s.CloseImage(info.Format, err), err.Code)
+		conn.CloseWith(s.CloseImage(info.Format, transportOf(info.Transport).OverUDP(), err), err.Code)
 		return nil
 	}
 	s.count.Add(1)
@@ -199,11 +199,11 @@ func countedAddress(addr net.Addr) string {
 }
 
 // CloseImage returns a close frame. If the client may reconnect, it says when and where.
-// The transports use it too.
-func (s *Server) CloseImage(f transport.Format, err *protocol.Error) []byte {
+// udp says whether the client has connected over UDP. The transports use it too.
+func (s *Server) CloseImage(f transport.Format, udp bool, err *protocol.Error) []byte {
 	frame := &wire.Close{Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message}
 	if err.Code.Reconnect() {
-		frame.Reconnect = s.hint(f, err.Code.Name(), err.RetryAfter)
+		frame.Reconnect = s.hint(udp, err.Code.Name(), err.RetryAfter)
 	}
 	return f.AppendImage(nil, protocol.AppendServer(nil, f.Encoding(), &wire.ServerFrame{Body: &wire.ServerFrame_Close{Close: frame}}))
 }
@@ -211,11 +211,11 @@ func (s *Server) CloseImage(f transport.Format, err *protocol.Error) []byte {
 // hint says how long a disconnected client should wait before it reconnects. The more
 // clients were disconnected recently, the longer the range, so that they do not all
 // reconnect at once.
-func (s *Server) hint(f transport.Format, reason string, atLeastMS int64) *wire.Reconnect {
+func (s *Server) hint(udp bool, reason string, atLeastMS int64) *wire.Reconnect {
 	wait := minHintWait + time.Duration(s.closes.add(time.Now())*hintPerClose)*time.Millisecond
 	least := uint64(max(atLeastMS, 0))
 	return &wire.Reconnect{
-		Reason: reason, WaitMinMs: least, WaitMaxMs: least + uint64(min(wait, maxHintWait).Milliseconds()), Endpoints: s.OtherEndpoints(f == transport.Stream),
+		Reason: reason, WaitMinMs: least, WaitMaxMs: least + uint64(min(wait, maxHintWait).Milliseconds()), Endpoints: s.OtherEndpoints(udp),
 	}
 }
 

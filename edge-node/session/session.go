@@ -202,7 +202,7 @@ func (s *Session) guard() {
 		s.srv.met.panics.Inc()
 		s.srv.log.Error("panic in a session", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 		e := protocol.Errorf(protocol.CloseInternal, "internal server error; connect again")
-		s.conn.CloseWith(s.srv.CloseImage(s.format, e), e.Code)
+		s.conn.CloseWith(s.srv.CloseImage(s.format, s.overUDP(), e), e.Code)
 	}
 }
 
@@ -224,7 +224,7 @@ func (s *Session) endLocked(err *protocol.Error) {
 		return
 	}
 	s.phase = closing
-	image := s.srv.CloseImage(s.format, err)
+	image := s.srv.CloseImage(s.format, s.overUDP(), err)
 	if len(s.out) > 0 { // send the waiting replies first
 		image = append(s.format.AppendImage(nil, s.out), image...)
 		s.out = nil
