@@ -42,7 +42,7 @@ func (d *diskGuard) layBallast() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(unix.Fallocate(int(f.Fd()), 0, 0, d.node.cfg.Disk.Ballast), f.Close())
+	return errors.Join(allocate(f, d.node.cfg.Disk.Ballast), f.Close())
 }
 
 func (d *diskGuard) statfs() (free, total uint64, err error) {
