@@ -347,6 +347,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	await.True(t, "clients may come to eu again", func() bool { return known() == 6 })
 
 	ann.Close()
+	stopping := time.Now()
 	stop()
 	var last map[string]any
 	await.True(t, "core is missed", func() bool {
@@ -362,6 +363,9 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 				want += 2
 			}
 		}
+	}
+	if at, err := time.Parse(time.RFC3339Nano, last["at"].(string)); err != nil || at.Before(stopping) && want != 6 {
+		t.Errorf("the status from before the stop has lost edges: %v, %v", last, err)
 	}
 	if n := known(); n != want || len(last["regions"].([]any)) != 3 {
 		t.Errorf("without core, clients get %d endpoints, want %d; the last status is %v", n, want, last)

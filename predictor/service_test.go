@@ -279,6 +279,9 @@ func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	s.open(t.Context(), now)
 	took := time.Since(begun) // at least as long as the service has measured
 	pause := time.Duration(learnPause * testutil.ToFloat64(s.m.fitTime) * float64(time.Second))
+	if pause < 3*cfg.Step {
+		t.Skip("learning is too fast here for a sample to be missed within its pause")
+	}
 	for range min(3, pause/(3*cfg.Step)) { // on a very fast machine, the pause ends sooner
 		now = now.Add(3 * cfg.Step) // two samples are missed
 		s.tick(t.Context(), now)
