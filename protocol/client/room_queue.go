@@ -149,7 +149,6 @@ func (c *Client) unsendLocked(l *connection) {
 // it restarts with one publish at a time, and the window grows with every
 // acknowledgement: fast up to half of its size at the refusal, then by one per round, as
 // in TCP.
-
 func (rq *roomQueue) full() bool { return rq.window > 0 && rq.open >= rq.window }
 
 func (rq *roomQueue) narrow() {
