@@ -31,8 +31,12 @@ func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) 
 	}
 	m.Cluster = rand.Text()
 	// The directory gets its final name only when it is complete, so that no node can start with an incomplete one.
-	partial := filepath.Clean(to) + ".new"
-	if err := os.RemoveAll(partial); err != nil {
+	parent := filepath.Dir(filepath.Clean(to))
+	if err := os.MkdirAll(parent, 0o700); err != nil {
+		return "", "", err
+	}
+	partial, err := os.MkdirTemp(parent, filepath.Base(to)+".incomplete-")
+	if err != nil {
 		return "", "", err
 	}
 	cfg := replica.Config{Node: m.Node, Dir: from, Shards: m.all(), Machine: api.NewMachine, Codec: api.NewCodec}

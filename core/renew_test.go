@@ -37,9 +37,17 @@ func TestOneNodesDataBecomeANewLife(t *testing.T) {
 		return out.String(), err
 	}
 	old := c.nodes[0].cfg.Data
+	// An operator who has renewed a cluster before keeps its data under this name.
+	if err := os.Rename(old, dir+".new"); err != nil {
+		t.Fatal(err)
+	}
+	old = dir + ".new"
 	out, err := run("--data", old, "--to", dir)
 	if err != nil || !strings.Contains(out, "node n1") {
 		t.Fatalf("%s, %v", out, err)
+	}
+	if left, err := os.ReadDir(filepath.Dir(dir)); err != nil || len(left) != 2 {
+		t.Errorf("there are %v, %v; want only the old and the new directory", left, err)
 	}
 	for why, args := range map[string][]string{
 		"already exists": {"--data", old, "--to", dir},
