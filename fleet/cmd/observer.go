@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/canary"
 	"github.com/barrage-im/barrage/fleet/observe"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
@@ -18,7 +17,7 @@ import (
 type observer struct {
 	f          *spec.Fleet
 	kubeconfig string
-	canary     *canary.Canary     // nil: no wave wants one
+	canary     messageCheck       // nil: no wave wants one
 	windows    map[string]*window // by cluster
 
 	mu       sync.Mutex // guards the fields below
@@ -26,9 +25,19 @@ type observer struct {
 	readings int
 }
 
+// messageCheck is what an observer needs of a canary.Canary.
+type messageCheck interface {
+	Account(region string, since time.Time) (known bool, figures string, broken []string)
+	Close()
+}
+
 func (o rolloutFlags) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
+	e := &observer{f: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
 	canary, err := o.Messages.start(ctx, f)
-	return &observer{f: f, kubeconfig: o.Kubeconfig, canary: canary, windows: map[string]*window{}}, err
+	if canary != nil {
+		e.canary = canary
+	}
+	return e, err
 }
 
 func (e *observer) close() {
@@ -49,9 +58,10 @@ func (e *observer) seen() ([]row, int) {
 // stays between one and two times windowSpan behind, so that an hour without errors
 // cannot hide a minute with errors.
 type window struct {
-	commit        string  // the commit that moved the cluster
-	from, between counted // the beginning, and the next one
-	disturbed     bool    // by a rollout step in another cluster
+	commit        string    // the commit that moved the cluster
+	opened        time.Time // when it was first judged; the beginning until the counters could be read
+	from, between counted   // the beginning, and the next one
+	disturbed     bool      // by a rollout step in another cluster
 }
 
 // counted has the counters of all edges at one time.
@@ -112,9 +122,21 @@ func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]r
 	return seen
 }
 
-// judge judges a cluster by its service's metrics, from the beginning of the window
-// until now.
+// judge judges a cluster by its service's metrics and by the canary, from the beginning
+// of the window until now.
 func (e *observer) judge(ctx context.Context, region, cluster string, gate spec.Gate, w *window) rollout.Gate {
+	w.opened = cmp.Or(w.opened, time.Now())
+	g := e.judgeMetrics(ctx, cluster, gate, w)
+	if !gate.Canary || e.canary == nil {
+		return g
+	}
+	since := cmp.Or(w.from.at, w.opened)
+	known, figures, broken := e.canary.Account(region, since)
+	return combine(g, rollout.Gate{Known: known, Broken: broken, Figures: figures}, time.Since(since))
+}
+
+// judgeMetrics reads the counters of the edges, and moves the window.
+func (e *observer) judgeMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
 	now := counted{at: time.Now()}
 	bounds := rollout.Bounds{Errors: gate.Errors, Latency: gate.Latency, Reconnects: gate.Reconnects}
 	if bounds != (rollout.Bounds{}) {
@@ -129,12 +151,7 @@ func (e *observer) judge(ctx context.Context, region, cluster string, gate spec.
 	case now.at.Sub(w.between.at) > windowSpan:
 		w.from, w.between = w.between, now
 	}
-	g := rollout.Judge(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
-	if !gate.Canary || e.canary == nil {
-		return g
-	}
-	known, figures, broken := e.canary.Account(region, w.from.at)
-	return combine(g, rollout.Gate{Known: known, Broken: broken, Figures: figures}, now.at.Sub(w.from.at))
+	return rollout.Judge(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
 }
 
 // canaryWait is how long a bound that the metrics have broken waits for the canary's

@@ -1,10 +1,12 @@
 package cmd
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/spec"
 )
 
 // A version that breaks a bound is rolled back, also if it keeps the canary from connecting.
@@ -28,5 +30,30 @@ func TestABrokenBoundNeedsNoOtherMeasurement(t *testing.T) {
 		if g := combine(c.metrics, c.canary, c.window); g.Known != c.known || len(g.Broken) != c.broken {
 			t.Errorf("%s: %+v", c.name, g)
 		}
+	}
+}
+
+// losingCanary has lost a message since every time that it is asked about.
+type losingCanary struct{ since []time.Time }
+
+func (*losingCanary) Close() {}
+
+func (c *losingCanary) Account(_ string, since time.Time) (known bool, figures string, broken []string) {
+	c.since = append(c.since, since)
+	return true, "9 of 10", []string{"a message was lost"}
+}
+
+func TestTheCanaryCountsWhileMetricsCannotBeRead(t *testing.T) {
+	c := &losingCanary{}
+	f := &spec.Fleet{Regions: []spec.Region{{Name: "eu", Clusters: []spec.Cluster{{Name: "eu-1", Context: "eu-1"}}}}}
+	e := &observer{f: f, kubeconfig: filepath.Join(t.TempDir(), "missing"), canary: c}
+	w, began := &window{}, time.Now()
+	for range 2 {
+		if g := e.judge(t.Context(), "eu", "eu-1", spec.Gate{Errors: 1, Canary: true}, w); !g.Known || len(g.Broken) != 1 {
+			t.Fatalf("the gate is %+v", g)
+		}
+	}
+	if c.since[0].Before(began) || !c.since[1].Equal(c.since[0]) {
+		t.Errorf("the canary was asked since %v; want the first attempt both times", c.since)
 	}
 }
