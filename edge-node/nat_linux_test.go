@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A nat has three network namespaces: one for clients, one for the server, and between
@@ -44,18 +46,18 @@ var natKinds = map[string]struct {
 
 var natCount atomic.Int32
 
-// newNAT creates the namespaces, and deletes them at the end of the test. If they are not
-// permitted, the test is skipped, but it fails in CI.
+// newNAT creates the namespaces, and deletes them at the end of the test.
 func newNAT(t *testing.T, kind string, forgets time.Duration) *nat {
 	t.Helper()
+	need.Root(t, "to create network namespaces")
+	for _, program := range []string{"ip", "nft", "sysctl"} {
+		need.Program(t, program)
+	}
 	name := fmt.Sprintf("barrage-%d-%d-", os.Getpid(), natCount.Add(1))
 	n := &nat{client: name + "client", box: name + "nat", server: name + "server"}
 	for _, space := range []string{n.client, n.box, n.server} {
 		if out, err := command("ip", "netns", "add", space); err != nil {
-			if os.Getenv("CI") != "" {
-				t.Fatalf("network namespaces are not permitted: %v: %s", err, out)
-			}
-			t.Skipf("network namespaces are not permitted: %v: %s", err, out)
+			t.Skipf("needs network namespaces: %v: %s", err, out)
 		}
 		t.Cleanup(func() {
 			if out, err := command("ip", "netns", "del", space); err != nil {

@@ -31,6 +31,8 @@ import (
 	"github.com/barrage-im/barrage/predictor/signal"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // A server is Debian's Prometheus, which scrapes one page.
@@ -45,9 +47,7 @@ type server struct {
 // prometheusOf starts a Prometheus that scrapes a page four times a second.
 func prometheusOf(t *testing.T, target string) *server {
 	t.Helper()
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		t.Skip("SKIPPED: there is no prometheus; make test installs it")
-	}
+	need.Program(t, "prometheus")
 	s := &server{t: t, dir: t.TempDir(), address: freePort(t)}
 	text := "global: {scrape_interval: 250ms, scrape_timeout: 250ms}\nscrape_configs:\n- job_name: edge\n  static_configs: [{targets: [\"" + target + "\"]}]\n"
 	writeFile(t, filepath.Join(s.dir, "prometheus.yml"), text)
@@ -69,7 +69,7 @@ func (s *server) start() {
 	s.cmd = exec.CommandContext(context.WithoutCancel(s.t.Context()), "prometheus", "--config.file="+filepath.Join(s.dir, "prometheus.yml"), "--storage.tsdb.path="+filepath.Join(s.dir, "data"),
 		"--web.listen-address="+s.address, "--query.lookback-delta=3s", "--log.level=error")
 	s.cmd.Stdout, s.cmd.Stderr = &s.out, &s.out
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	s.cmd.SysProcAttr = proc.Child(syscall.SIGKILL)
 	if err := s.cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}

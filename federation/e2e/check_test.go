@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -25,8 +26,8 @@ func TestExternalChecks(t *testing.T) {
 		file string
 		run  []string
 	}{
-		{"check.mjs", []string{need(t, "node", "nodejs")}},
-		{"check.php", []string{need(t, "php", "php-cli"), "-S", addresses[1]}},
+		{"check.mjs", []string{need.Program(t, "node")}},
+		{"check.php", []string{need.Program(t, "php"), "-S", addresses[1]}},
 	}
 	for i, c := range checks {
 		path := guideProgram(t, "filter.md", c.file)

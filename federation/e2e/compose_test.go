@@ -16,6 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 const composeDir = "../../fleet/compose"
@@ -108,7 +109,7 @@ func (c *composition) balance(t *testing.T) {
 	if err := os.WriteFile(path, []byte(cfg), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := newProcess(t, "balancer", need(t, "haproxy", "haproxy"), "", "-db", "-f", path)
+	p := newProcess(t, "balancer", need.Program(t, "haproxy"), "", "-db", "-f", path)
 	p.start(t)
 }
 

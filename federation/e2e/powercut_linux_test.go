@@ -14,6 +14,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // ext4Shutdown is EXT4_IOC_SHUTDOWN; noLogFlush makes the file system forget
@@ -34,9 +36,8 @@ type volume struct {
 // possible: not root, or no loop devices.
 func newVolume(t *testing.T, name string, megabytes int) *volume {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: a power cut needs root, to mount file systems that lose what was not synced")
-	}
+	need.Root(t, "to mount file systems that lose what was not synced")
+	need.Program(t, "mkfs.ext4")
 	base := t.TempDir()
 	v := &volume{image: filepath.Join(base, name+".img"), dir: filepath.Join(base, name)}
 	if err := os.Mkdir(v.dir, 0o755); err != nil {
@@ -53,7 +54,7 @@ func newVolume(t *testing.T, name string, megabytes int) *volume {
 		t.Fatalf("mkfs.ext4: %v: %s", err, out)
 	}
 	if err := v.mount(); err != nil {
-		t.Skipf("SKIPPED: this machine mounts no loop devices: %v", err)
+		t.Skipf("needs loop devices: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := v.unmount(); err != nil {

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // binaries is where the programs are kept, so that rebuilding them is quick.
@@ -84,7 +86,7 @@ func (p *process) start(t *testing.T) {
 	cmd := exec.Command(p.bin, p.args...) //nolint:noctx // it is ended by kill and stop
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append(os.Environ(), p.env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = proc.Child(syscall.SIGKILL)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start %s: %v", p.name, err)
 	}

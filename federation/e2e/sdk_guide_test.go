@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 const sdkDir = "../../protocol/js"
@@ -48,7 +49,7 @@ func busyPage(t *testing.T, argument string) {
 // buildSDK compiles what the scripts import.
 func buildSDK(t *testing.T) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), need(t, "npm", "npm"), "run", "build")
+	cmd := exec.CommandContext(t.Context(), need.Program(t, "npm"), "run", "build")
 	cmd.Dir = sdkDir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("npm run build: %v\n%s", err, out)
@@ -59,7 +60,7 @@ func buildSDK(t *testing.T) {
 func packSDK(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), need(t, "npm", "npm"), "pack", "--json", "--pack-destination", dir)
+	cmd := exec.CommandContext(t.Context(), need.Program(t, "npm"), "pack", "--json", "--pack-destination", dir)
 	cmd.Dir = sdkDir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("npm pack: %v\n%s", err, out)
@@ -118,9 +119,9 @@ func TestTokensOfBackEnds(t *testing.T) {
 		file string
 		run  []string
 	}{
-		{"token.mjs", []string{need(t, "node", "nodejs"), "--input-type=module", "-e", `import { chatToken } from "./token.mjs"; console.log(await chatToken({ id: "ada", name: "` + name + `" }))`}},
+		{"token.mjs", []string{need.Program(t, "node"), "--input-type=module", "-e", `import { chatToken } from "./token.mjs"; console.log(await chatToken({ id: "ada", name: "` + name + `" }))`}},
 		{"chat_token.py", []string{debianPython(t), "-c", `import chat_token; print(chat_token.chat_token({"id": "ada", "name": "` + name + `"}))`}},
-		{"chat_token.php", []string{need(t, "php", "php-cli"), "-r", `require "chat_token.php"; echo chat_token(["id" => "ada", "name" => "` + name + `"]);`}},
+		{"chat_token.php", []string{need.Program(t, "php"), "-r", `require "chat_token.php"; echo chat_token(["id" => "ada", "name" => "` + name + `"]);`}},
 	} {
 		t.Run(b.file, func(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(dir, b.file), []byte(guideFile(t, "javascript.md", b.file)), 0o600); err != nil {
@@ -168,12 +169,8 @@ func enterWith(t *testing.T, endpoint, token, name string) {
 func debianPython(t *testing.T) string {
 	t.Helper()
 	const python = "/usr/bin/python3"
-	has := func() error { return exec.CommandContext(t.Context(), python, "-c", "import jwt, cryptography").Run() }
-	if has() != nil && !testing.Short() && os.Geteuid() == 0 {
-		install(t, "python3-jwt", "python3-cryptography")
-	}
-	if err := has(); err != nil {
-		missing(t, "Python's packages are missing: apt-get install python3-jwt python3-cryptography")
+	if err := exec.CommandContext(t.Context(), python, "-c", "import jwt, cryptography").Run(); err != nil {
+		t.Skip("needs the modules jwt and cryptography for " + python)
 	}
 	return python
 }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // A webCrowd is clients on the JavaScript SDK, half of them in Node and half in a page
@@ -68,7 +69,7 @@ func startWebCrowd(t *testing.T, l *load, n int, pause time.Duration) *webCrowd 
 	}
 	cmd := exec.Command(node, "--no-warnings", "--experimental-websocket", "sdk-load.mjs") //nolint:noctx // it closes its browser and exits when its input ends
 	cmd.Dir = webDir
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	cmd.SysProcAttr = proc.Child(syscall.SIGTERM)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 var devToken = regexp.MustCompile(`export TOKEN=(\S+)`)
@@ -22,11 +24,11 @@ func TestServerAPIGuide(t *testing.T) {
 		file string
 		run  []string
 	}{
-		{"shop.sh", []string{need(t, "bash", "bash"), "-eu"}},
-		{"shop.mjs", []string{need(t, "node", "nodejs")}},
-		{"shop.py", []string{need(t, "python3", "python3")}},
-		{"shop.php", []string{need(t, "php", "php-cli")}},
-		{"shop.go", []string{need(t, "go", "golang"), "run"}},
+		{"shop.sh", []string{need.Program(t, "bash"), "-eu"}},
+		{"shop.mjs", []string{need.Program(t, "node")}},
+		{"shop.py", []string{need.Program(t, "python3")}},
+		{"shop.php", []string{need.Program(t, "php")}},
+		{"shop.go", []string{need.Program(t, "go"), "run"}},
 	} {
 		t.Run(c.file, func(t *testing.T) {
 			d := startDev(t)

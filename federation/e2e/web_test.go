@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -10,12 +9,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 const (
 	webDir = "web"
-	// chromium is the path in Debian's package; CHROMIUM overrides it.
-	chromium = "/usr/bin/chromium"
 	// scriptTime bounds one script on a busy machine.
 	scriptTime = 3 * time.Minute
 )
@@ -37,48 +36,9 @@ func script(t *testing.T, command string, args ...string) {
 	}
 }
 
-// need finds a program, or installs it with apt-get if possible. Without it a short run skips;
-// a full one fails, since nothing would have been tested.
-func need(t *testing.T, program, debian string) string {
-	t.Helper()
-	if path, err := exec.LookPath(program); err == nil {
-		return path
-	}
-	if !testing.Short() && os.Geteuid() == 0 {
-		install(t, debian)
-		if path, err := exec.LookPath(program); err == nil {
-			return path
-		}
-	}
-	missing(t, fmt.Sprintf("%s is missing: apt-get install %s", program, debian))
-	return ""
-}
-
-// installing is held while a test installs packages: apt-get and npm cannot run twice at once.
-var installing sync.Mutex
-
-func install(t *testing.T, debian ...string) {
-	t.Helper()
-	installing.Lock()
-	defer installing.Unlock()
-	for _, args := range [][]string{{"update"}, append([]string{"install", "-y", "--no-install-recommends"}, debian...)} {
-		if out, err := exec.CommandContext(t.Context(), "apt-get", args...).CombinedOutput(); err != nil {
-			t.Logf("apt-get %s: %v\n%s", args[0], err, out)
-		}
-	}
-}
-
-func missing(t *testing.T, what string) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("SKIPPED: " + what)
-	}
-	t.Fatal(what)
-}
-
 func TestIndependentClient(t *testing.T) {
 	t.Parallel()
-	node := need(t, "node", "nodejs")
+	node := need.Program(t, "node")
 	d := startDev(t)
 	d.moderator(t)
 	script(t, node, "--no-warnings", "--experimental-websocket", "client.mjs", d.endpoint(0), "mia")
@@ -86,27 +46,39 @@ func TestIndependentClient(t *testing.T) {
 
 var devWebTransport = regexp.MustCompile(`WebTransport (https://\S+), whose certificate has the SHA-256 ([0-9a-f]{64})`)
 
+// chromium is the path of Chromium or Chrome, or empty. The scripts find it in CHROMIUM.
+var chromium = sync.OnceValue(func() string {
+	for _, name := range []string{
+		os.Getenv("CHROMIUM"), "chromium", "chromium-browser", "google-chrome",
+		"/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
+	} {
+		if path, err := exec.LookPath(name); err == nil && os.Setenv("CHROMIUM", path) == nil {
+			return path
+		}
+	}
+	return ""
+})
+
 // browser finds node, Chromium and its driver, and returns the path of node.
 func browser(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("SKIPPED: starts a browser several times")
+		t.Skip("SKIPPED with -short: starts a browser several times")
 	}
-	node := need(t, "node", "nodejs")
-	if os.Getenv("CHROMIUM") == "" {
-		need(t, chromium, "chromium")
+	node := need.Program(t, "node")
+	if chromium() == "" {
+		t.Skip("needs the program chromium, which is not in PATH; CHROMIUM may name it, or Chrome")
 	}
-	npm := need(t, "npm", "npm")
-	installing.Lock()
-	defer installing.Unlock()
-	if _, err := os.Stat(webDir + "/node_modules/playwright-core"); err != nil {
-		cmd := exec.CommandContext(t.Context(), npm, "ci", "--ignore-scripts", "--no-audit", "--no-fund")
-		cmd.Dir = webDir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			missing(t, fmt.Sprintf("npm ci: %v\n%s", err, out))
-		}
-	}
+	installed(t, webDir)
 	return node
+}
+
+// installed skips the test unless the npm packages of a folder are installed.
+func installed(t *testing.T, dir string) {
+	t.Helper()
+	if _, err := os.Stat(dir + "/node_modules/.package-lock.json"); err != nil {
+		t.Skipf("needs the npm packages of %s; make test installs them if npm is in PATH", dir)
+	}
 }
 
 // TestBrowser drives the page with Chromium, and WebTransport from it. With BARRAGE_SCREENSHOT it also

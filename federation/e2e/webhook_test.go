@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/signature"
 )
@@ -25,10 +26,10 @@ type webhookReceiver struct {
 
 func receivers() []webhookReceiver {
 	return []webhookReceiver{
-		{"webhook.mjs", func(t *testing.T, path, _ string) []string { return []string{need(t, "node", "nodejs"), path} }},
-		{"webhook.py", func(t *testing.T, path, _ string) []string { return []string{need(t, "python3", "python3"), path} }},
+		{"webhook.mjs", func(t *testing.T, path, _ string) []string { return []string{need.Program(t, "node"), path} }},
+		{"webhook.py", func(t *testing.T, path, _ string) []string { return []string{need.Program(t, "python3"), path} }},
 		{"webhook.php", func(t *testing.T, path, address string) []string {
-			return []string{need(t, "php", "php-cli"), "-S", address, path}
+			return []string{need.Program(t, "php"), "-S", address, path}
 		}},
 		{"webhook.go", func(t *testing.T, path, _ string) []string {
 			program := strings.TrimSuffix(path, ".go")
@@ -107,7 +108,7 @@ func TestTheOfficialLibraryVerifiesPublicKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, accepted := range map[string]bool{"shop": true, "other": false} {
-		cmd := exec.CommandContext(t.Context(), need(t, "node", "nodejs"), "--input-type=module", "-e", `
+		cmd := exec.CommandContext(t.Context(), need.Program(t, "node"), "--input-type=module", "-e", `
 			import { WebhookAsymmetric } from "standardwebhooks";
 			const [name, request] = process.argv.slice(1);
 			const { key, headers, body } = JSON.parse(request);

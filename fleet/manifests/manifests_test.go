@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // promtool is in Debian's package prometheus.
@@ -18,9 +20,7 @@ func promtool(t *testing.T, args ...string) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: runs promtool")
 	}
-	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("no promtool; make test installs it")
-	}
+	need.Program(t, "promtool")
 	if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
 		t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 	}

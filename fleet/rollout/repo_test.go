@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // remote is a bare repository with one commit on main.
@@ -157,9 +158,7 @@ func signer(t *testing.T) string {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: runs ssh-keygen")
 	}
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Skip("SKIPPED: there is no ssh-keygen")
-	}
+	need.Program(t, "ssh-keygen")
 	key := filepath.Join(t.TempDir(), "key")
 	if out, err := exec.CommandContext(t.Context(), "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).CombinedOutput(); err != nil {
 		t.Fatalf("%s %v", out, err)

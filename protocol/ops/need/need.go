@@ -1,0 +1,31 @@
+// Package need skips a test on a machine that cannot run it, and says why. make lists the
+// skipped tests at the end; in CI a skip is a failure.
+package need
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// Program returns the path of the first of the named programs that is in PATH. Without
+// any, it skips the test.
+func Program(t testing.TB, name string, otherNames ...string) string {
+	t.Helper()
+	for _, n := range append([]string{name}, otherNames...) {
+		if path, err := exec.LookPath(n); err == nil {
+			return path
+		}
+	}
+	t.Skipf("needs the program %s, which is not in PATH", name)
+	return ""
+}
+
+// Root skips the test unless it runs as root. The reason continues "needs root", for
+// example "to mount a file system".
+func Root(t testing.TB, reason string) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root " + reason)
+	}
+}
