@@ -20,8 +20,9 @@ const sdkDir = "../../protocol/js"
 // TestSDKGuide follows docs/javascript.md from an empty folder to two browsers that chat.
 func TestSDKGuide(t *testing.T) {
 	node := browser(t)
+	need.Program(t, "npm")
 	d := startDev(t)
-	script(t, node, "--no-warnings", "sdk-guide.mjs", "http://"+d.pages[0], packSDK(t))
+	script(t, node, "--no-warnings", "sdk-guide.mjs", "http://"+d.pages[0])
 }
 
 // TestLongSDKInTheLifeOfAPage drives what happens to pages: background, sleep, back and
@@ -54,22 +55,6 @@ func buildSDK(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("npm run build: %v\n%s", err, out)
 	}
-}
-
-// packSDK returns the file that would be published.
-func packSDK(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), need.Program(t, "npm"), "pack", "--json", "--pack-destination", dir)
-	cmd.Dir = sdkDir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("npm pack: %v\n%s", err, out)
-	}
-	packed, err := filepath.Glob(filepath.Join(dir, "*.tgz"))
-	if err != nil || len(packed) != 1 {
-		t.Fatalf("npm pack made %v: %v", packed, err)
-	}
-	return packed[0]
 }
 
 // guideFile is a file that a page of docs shows.

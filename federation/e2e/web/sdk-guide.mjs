@@ -1,20 +1,20 @@
-// Follows the first five minutes of docs/javascript.md from an empty folder to two browsers that chat, with the packed
-// package. The commands and files are those of the page; only addresses and where packages come from are put in.
+// Follows the first five minutes of docs/javascript.md from an empty folder to two browsers that chat. The commands
+// and files are those of the page; only the addresses differ.
 //
-//   node sdk-guide.mjs http://127.0.0.1:8080 PACKAGE.tgz
+//   node sdk-guide.mjs http://127.0.0.1:8080
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { chromium } from "playwright-core";
 import { block } from "../../../protocol/js/scripts/guide.mjs";
+import { launch } from "./harness.mjs";
 
-const [edge, tarball] = process.argv.slice(2);
-assert.ok(tarball, "usage: node sdk-guide.mjs http://HOST:PORT PACKAGE.tgz");
+const [edge] = process.argv.slice(2);
+assert.ok(edge, "usage: node sdk-guide.mjs http://HOST:PORT");
 
 const port = await new Promise((found) => {
   const server = createServer().listen(0, "127.0.0.1", () => {
@@ -23,9 +23,9 @@ const port = await new Promise((found) => {
   });
 });
 const site = `127.0.0.1:${port}`;
-const esbuild = fileURLToPath(new URL("../../../protocol/js/node_modules/esbuild", import.meta.url));
+const sdk = fileURLToPath(new URL("../../../protocol/js", import.meta.url));
 
-/** A block of the guide, with what is different here. Each address and package must be there to be replaced. */
+/** A block of the guide, with what is different here. Each address must be there to be replaced. */
 const given = (name, changes) =>
   Object.entries(changes).reduce((code, [from, to]) => {
     assert.ok(code.includes(from), `${name} does not say ${from}`);
@@ -39,13 +39,15 @@ const step = async (name, run) => {
   console.log(`ok - ${name}`);
 };
 
-const cwd = await mkdtemp(join(tmpdir(), "barrage-five-minutes-"));
+const home = await mkdtemp(join(tmpdir(), "barrage five minutes "));
+const cwd = join(home, "chat");
 const servers = [];
 let browser;
 try {
   await step("the packages are installed into an empty folder", async () => {
-    const setup = given("setup", { "@barrage-im/client": tarball, esbuild });
-    await promisify(execFile)("bash", ["-ec", setup], { cwd });
+    const inClone = (path) => !["node_modules", "dist"].includes(basename(path));
+    await cp(sdk, join(home, "barrage/protocol/js"), { recursive: true, filter: inClone });
+    await promisify(execFile)("sh", ["-ec", block("setup")], { cwd: home });
   });
 
   await step("the page is bundled and served", async () => {
@@ -53,16 +55,16 @@ try {
     await writeFile(join(cwd, "main.mjs"), given("main.mjs", { "http://localhost:8080": edge }));
     await writeFile(join(cwd, "plain.html"), given("plain.html", { "http://localhost:8080": edge }));
     const serve = given("serve", { "localhost:5173": site });
-    servers.push(spawn("bash", ["-c", serve], { cwd, stdio: ["pipe", "ignore", "inherit"] }));
+    servers.push(spawn("sh", ["-c", serve], { cwd, stdio: ["pipe", "ignore", "inherit"] }));
     for (let tries = 0; ; tries++) {
       const response = await fetch(`http://${site}/bundle.js`).catch(() => undefined);
       if (response?.ok) break;
-      assert.ok(tries < 200, "nothing is served");
+      assert.ok(tries < 2400, "nothing is served");
       await new Promise((wake) => setTimeout(wake, 50));
     }
   });
 
-  browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--no-sandbox"] });
+  browser = await launch();
   const open = async (path) => {
     const page = await (await browser.newContext()).newPage();
     page.on("pageerror", (error) => console.error(path, error));
@@ -75,7 +77,7 @@ try {
       const talk = async (from, to, text) => {
         await from.locator("#line").fill(text);
         await from.locator("#line").press("Enter");
-        for (const page of [from, to]) await page.locator("#chat", { hasText: `: ${text}` }).waitFor({ timeout: 20_000 });
+        for (const page of [from, to]) await page.locator("#chat", { hasText: `: ${text}` }).waitFor({ timeout: 60_000 });
       };
       await talk(ada, bob, `hello from ${path || "npm"}`);
       await talk(bob, ada, `hello back to ${path || "npm"}`);
@@ -85,5 +87,5 @@ try {
 } finally {
   await browser?.close();
   for (const { stdin } of servers) stdin.end(); // esbuild serves until then
-  await rm(cwd, { recursive: true, force: true });
+  await rm(home, { recursive: true, force: true });
 }

@@ -1,82 +1,60 @@
-// Makes `dist`: declarations by TypeScript, and the code of each entry in one file. Minifiers of applications never shorten the names
-// of members, so this does it for those that only the package itself sees.
-import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+// Compiles `src` to `dist`. npm also runs this when it packs or links the package, perhaps in a clone without node_modules.
+import { spawnSync } from "node:child_process";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { build } from "esbuild";
 
-export const root = fileURLToPath(new URL("..", import.meta.url));
+const root = fileURLToPath(new URL("..", import.meta.url));
 
-const tsc = (...args) => execFileSync(`${root}node_modules/.bin/tsc`, ["-p", root, ...args], { encoding: "utf8" });
+/** What the compilation needs, of all the tools. */
+const compiler = ["typescript", "@types/react"];
 
-/** All words of a file but those in comments. */
-const words = (file) =>
-  readFileSync(file, "utf8")
-    .replace(/\/\*[^]*?\*\/|\/\/.*/g, "")
-    .match(/[\w$]+/g) ?? [];
-
-/** A name of the protocol, as `read.ts` gives it. */
-const asRead = (name) => name.replace(/_ms$|_(\w)/g, (_, letter = "") => letter.toUpperCase());
-
-/**
- * Members that only the client itself sees, in no data that others write or read, and the short name of each: these make a smaller
- * file than those that esbuild would choose. Any letter that is free will do for a new one.
- */
-const internal =
-  "accepted:E addOlder:J arrive:Z asSent:_ ask:A asked:h asking:i brokeAt:y broken:W call:$ changed:Y checkSilence:G " +
-  "currentSession:m doubtful:O draft:X drop:M emit:q end:a endedBy:r endsAt:z entries:F fail:j heldUntil:R hello:c hide:v " +
-  "interrupt:k joinAgain:N outbox:t sequences:I lastAt:f lastWord:S leaving:B listen:T lose:L made:n maxOpen:o newHandle:H old:s " +
-  "oldest:u open:w openRooms:U owed:e presentRule:g pump:C quiet:K receive:x renewAt:P startedAt:d succeed:Q suspend:p " +
-  "tick:b triedUntil:V unanswered:D underWay:l";
-
-/** Those of them that are also words of the runtime, but that the client uses only on objects of its own. */
-const common = "ask call changed drop end entries fail hide open suspend".split(" ");
-
-/** The client's modules, in the order that compresses best. Others follow by themselves. */
-const order =
-  "errors clock message pace room publish bytes read heartbeat connection events list stream page routes token session";
-
-/** Fails when one of them is a word of the runtime, of the API, of the protocol, or of what two copies of the package say to each other. */
-function shortened() {
-  const runtime = tsc("--listFilesOnly").match(/^.*\/lib\.[^/]*\.d\.ts$/gm);
-  const own = ["types", "errors", "frames", "pace"].map((name) => `${root}src/${name}.ts`);
-  const known = new Set([...runtime, ...own].flatMap(words).flatMap((name) => [name, asRead(name)]));
-  const short = Object.fromEntries(internal.split(" ").map((pair) => pair.split(":")));
-  const names = Object.keys(short);
-  const wrong = names.filter((name) => known.has(name) && !common.includes(name));
-  if (wrong[0]) throw new Error(`scripts/build.mjs: these members are seen by others, give them another name: ${wrong}`);
-  return { mangleProps: new RegExp(`^(${names.join("|")})$`), mangleCache: short };
+/** All output goes to stderr: the stdout of `npm pack` is the name of the tarball. */
+function run(command, args, options) {
+  const { status, error } = spawnSync(command, args, { stdio: ["ignore", 2, 2], ...options });
+  if (status !== 0) throw new Error(`${[command, ...args].join(" ")}: ${error?.message ?? `exit status ${status}`}`);
 }
 
-/** The main entry, behind imports that set the order of its modules. */
-const ordered = () => ({
-  stdin: { contents: `${order.replace(/\w+/g, 'import "./$&.js";')} export * from "./index.js";`, resolveDir: `${root}src` },
-  ignoreAnnotations: true, // or "sideEffects": false would remove these imports
-});
+/** Uses the installed compiler, or else installs it into `work` alone, in the version of the lock file. */
+function provideCompiler(work) {
+  const installed = compiler.every((name) => fs.existsSync(join(root, "node_modules", name)));
+  const tools = JSON.parse(fs.readFileSync(join(root, "tools/package.json"), "utf8")).devDependencies;
+  const dependencies = Object.fromEntries(compiler.map((name) => [name, tools[name]]));
+  fs.writeFileSync(join(work, "package.json"), JSON.stringify({ type: "module", dependencies }));
+  if (installed) return fs.symlinkSync(join(root, "node_modules"), join(work, "node_modules"), "junction");
 
-/** Options of esbuild for the code that is shipped. */
-export const shipped = (entry) => ({
-  absWorkingDir: root,
-  bundle: true,
-  minify: true,
-  format: "esm",
-  target: "es2022",
-  charset: "utf8",
-  external: ["react"],
-  tsconfigRaw: {},
-  ...(entry === "index" ? { ...ordered(), ...shortened() } : { entryPoints: [`src/${entry}.ts`] }),
-});
+  fs.copyFileSync(join(root, "package-lock.json"), join(work, "package-lock.json"));
+  // The npm that runs this script passes its own options on, in the environment.
+  const options = ["--prefix=.", "--include=dev", "--include=optional", "--no-global", "--no-dry-run", "--no-package-lock-only"];
+  const quiet = ["--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error"];
+  run("npm", ["install", ...options, ...quiet], { cwd: work, shell: process.platform === "win32" });
+}
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  try {
-    tsc("--emitDeclarationOnly");
-  } catch ({ stdout }) {
-    console.error(stdout);
-    process.exit(1);
+const filesIn = (folder) =>
+  fs.readdirSync(folder, { recursive: true }).filter((name) => fs.statSync(join(folder, name)).isFile());
+
+/** Writes only what differs, since a linked application or another test may be reading `to`. */
+function update(from, to) {
+  const names = filesIn(from);
+  for (const name of names) {
+    const [content, file] = [fs.readFileSync(join(from, name)), join(to, name)];
+    if (fs.existsSync(file) && content.equals(fs.readFileSync(file))) continue;
+    fs.mkdirSync(dirname(file), { recursive: true });
+    fs.writeFileSync(file, content);
   }
-  const files = { outdir: "dist", sourcemap: true, sourcesContent: false, logLevel: "warning" };
-  for (const entry of ["index", "follow", "react", "reactions", "share"])
-    await build({ ...shipped(entry), ...files, entryNames: entry });
-  // The fake server is for tests: it stays readable.
-  await build({ ...files, absWorkingDir: root, bundle: true, format: "esm", target: "es2022", entryPoints: ["src/testing.ts"] });
+  for (const name of filesIn(to)) if (!names.includes(name)) fs.rmSync(join(to, name));
+}
+
+const work = fs.mkdtempSync(join(tmpdir(), "barrage-build-"));
+try {
+  for (const name of ["src", "tsconfig.json"]) fs.cpSync(join(root, name), join(work, name), { recursive: true });
+  provideCompiler(work);
+  run(process.execPath, ["node_modules/typescript/bin/tsc"], { cwd: work });
+  update(join(work, "dist"), join(root, "dist"));
+} catch (error) {
+  console.error(`build @barrage-im/client: ${error.message}`);
+  process.exitCode = 1;
+} finally {
+  fs.rmSync(work, { recursive: true, force: true });
 }

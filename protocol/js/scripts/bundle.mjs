@@ -12,6 +12,7 @@ export async function bundle(contents, options) {
   const result = await build({
     stdin: { contents, resolveDir: `${root}dist` },
     absWorkingDir: root,
+    nodePaths: [`${root}tools/node_modules`], // React
     bundle: true,
     minify: true,
     format: "esm",

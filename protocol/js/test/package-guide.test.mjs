@@ -23,7 +23,7 @@ before(async () => {
   dir = await mkdtemp(join(tmpdir(), "barrage-guide-"));
   await mkdir(join(dir, "node_modules/@barrage-im"), { recursive: true });
   await symlink(root, join(dir, "node_modules/@barrage-im/client"));
-  for (const name of ["react", "@types"]) await symlink(join(root, "node_modules", name), join(dir, "node_modules", name));
+  await symlink(join(root, "node_modules/@types"), join(dir, "node_modules/@types"));
 });
 
 after(() => rm(dir, { recursive: true, force: true }));

@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { createClient } from "@barrage-im/client";
 import { follow } from "@barrage-im/client/follow";
-import { useConnection, useRoom } from "@barrage-im/client/react";
 import { createServer } from "@barrage-im/client/testing";
 import { Window } from "happy-dom";
-import { act, createElement as h, StrictMode, useEffect, useState } from "react";
-import { renderToString } from "react-dom/server";
+import { source, tool } from "./source.mjs";
+
+const { useConnection, useRoom } = await source("react");
+const { act, createElement: h, StrictMode, useEffect, useState } = tool("react");
+const { renderToString } = tool("react-dom/server");
 
 const page = new Window({ url: "http://localhost/" });
 after(() => page.happyDOM.close());
@@ -16,7 +18,7 @@ after(() => page.happyDOM.close());
 function dom() {
   const globals = { window: page, document: page.document, navigator: page.navigator, IS_REACT_ACT_ENVIRONMENT: true };
   for (const [name, value] of Object.entries(globals)) Object.defineProperty(globalThis, name, { value, configurable: true });
-  return import("react-dom/client");
+  return tool("react-dom/client");
 }
 
 const wait = (ms) => new Promise((done) => setTimeout(done, ms));

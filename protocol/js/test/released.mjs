@@ -1,6 +1,7 @@
 // Lists what the built package offers, one fact a line. `npm run released` writes the list to docs/released/npm.txt.
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
 import { API, ObjectFlags, SignatureKind, SymbolFlags, TypeFlags } from "typescript/sync";
 
 const root = new URL("..", import.meta.url);
@@ -48,16 +49,29 @@ function* declared(api, entry, file) {
   }
 }
 
+/** The values that a module exports. It is not run, since `/react` finds no React here. */
+async function values(file) {
+  const { metafile } = await build({
+    entryPoints: [path(file)],
+    bundle: true,
+    external: ["react"],
+    format: "esm",
+    write: false,
+    metafile: true,
+  });
+  return Object.values(metafile.outputs)[0].exports;
+}
+
 export async function offered() {
   const { name, exports } = JSON.parse(readFileSync(path("package.json"), "utf8"));
-  const lines = Object.keys(await import("../barrage.js")).map((value) => `/sdk/barrage.js exports ${value}`);
+  const lines = (await values("barrage.js")).map((value) => `/sdk/barrage.js exports ${value}`);
   const api = new API({ cwd: path(".") });
   try {
     for (const [subpath, files] of Object.entries(exports)) {
       const entry = name + subpath.slice(1);
       lines.push(`${entry} is an entry`);
       if (!files.types) continue;
-      for (const value of Object.keys(await import(entry))) lines.push(`${entry} exports ${value}`);
+      for (const value of await values(files.default)) lines.push(`${entry} exports ${value}`);
       lines.push(...declared(api, entry, path(files.types)));
     }
   } finally {

@@ -1,6 +1,16 @@
 // Parts of the package that no application can import, for tests of their own.
 import { build } from "esbuild";
-import { fileURLToPath } from "node:url";
+import { createRequire } from "node:module";
+import { fileURLToPath, pathToFileURL } from "node:url";
+
+/** Loads a package of the workspace `tools`. React is found only there. */
+export const tool = createRequire(new URL("../tools/package.json", import.meta.url));
+
+const react = {
+  name: "react",
+  setup: (build) =>
+    build.onResolve({ filter: /^react$/ }, () => ({ path: pathToFileURL(tool.resolve("react")).href, external: true })),
+};
 
 /** Imports `src/<name>.ts`. */
 export async function source(name) {
@@ -10,6 +20,7 @@ export async function source(name) {
     format: "esm",
     target: "es2022",
     write: false,
+    plugins: [react],
   });
   return import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
 }
