@@ -21,6 +21,8 @@ import (
 	"syscall"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/barrage-im/barrage/fleet/release/pack"
 )
 
 type options struct {
@@ -43,13 +45,13 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err error) {
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	var o options
 	flags := flag.NewFlagSet("image", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.StringVar(&o.image, "image", "barrage", "repository, such as registry.example.com/barrage; with http:// before it: without TLS")
 	flags.StringVar(&o.tag, "tag", "", "tag, and the version that the program reports (default: from Git)")
-	flags.StringVar(&o.platforms, "platforms", "linux/amd64,linux/arm64", "platforms to build the image for")
+	flags.StringVar(&o.platforms, "platforms", "", "platforms to build the image for (default: linux/amd64,linux/arm64)")
 	flags.StringVar(&o.out, "out", "bin/image", "folder of the OCI layout; an existing layout is replaced")
 	flags.StringVar(&o.program, "program", ".", "main package that becomes /barrage")
 	flags.BoolVar(&o.push, "push", false, "push the image, with the credentials of docker login")
@@ -60,7 +62,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	if flags.NArg() > 0 {
 		return fmt.Errorf("%q is not a flag; --help lists the flags", flags.Arg(0))
 	}
-	platforms, err := parsePlatforms(o.platforms)
+	platforms, err := pack.ParsePlatforms(o.platforms, pack.Platforms("linux"))
 	if err != nil {
 		return err
 	}
@@ -86,25 +88,21 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		}
 	}
 
-	work, err := os.MkdirTemp("", "barrage-image-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	var programs []program
+	var programs []pack.Program
+	var built []string
 	for _, platform := range platforms {
-		p, err := compile(ctx, o.program, o.tag, platform, filepath.Join(work, platform.Architecture), stderr)
+		p, err := pack.Compile(ctx, pack.Source{Package: o.program, Version: o.tag}, platform, stderr)
 		if err != nil {
 			return err
 		}
-		programs = append(programs, p)
+		programs, built = append(programs, p), append(built, platform.String())
 	}
-	tag := repository.Tag(programs[0].tag())
+	tag := repository.Tag(programs[0].Tag())
 	digest, err := write(filepath.Clean(o.out), tag, programs)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", o.out, err)
 	}
-	fmt.Fprintf(stderr, "%s holds %s for %s\n", o.out, tag, o.platforms)
+	fmt.Fprintf(stderr, "%s holds %s for %s\n", o.out, tag, strings.Join(built, ","))
 	if o.push {
 		if err := push(ctx, o.out, tag); err != nil {
 			return err
@@ -112,7 +110,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		fmt.Fprintf(stderr, "pushed %s@%s\n", tag, digest)
 	}
 	if o.load {
-		if err := load(ctx, engine, o.out, strings.TrimPrefix(o.image, "http://"), programs[0].tag(), stderr); err != nil {
+		if err := load(ctx, engine, o.out, strings.TrimPrefix(o.image, "http://"), programs[0].Tag(), stderr); err != nil {
 			return err
 		}
 	}
@@ -136,7 +134,7 @@ func mayReplace(out string) error {
 }
 
 // write writes the OCI layout into a new folder, which then replaces out.
-func write(out string, tag fmt.Stringer, programs []program) (v1.Hash, error) {
+func write(out string, tag fmt.Stringer, programs []pack.Program) (v1.Hash, error) {
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return v1.Hash{}, err
 	}
@@ -148,7 +146,7 @@ func write(out string, tag fmt.Stringer, programs []program) (v1.Hash, error) {
 	if err := os.Chmod(part, 0o755); err != nil {
 		return v1.Hash{}, err
 	}
-	digest, err := pack(part, tag.String(), programs)
+	digest, err := pack.WriteLayout(part, tag.String(), programs)
 	if err != nil {
 		return v1.Hash{}, err
 	}

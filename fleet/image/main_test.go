@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -89,6 +90,9 @@ func TestAProgramKnowsItsVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if runtime.GOOS != "linux" {
+		return // only Linux can run the program
+	}
 	if said := say(t, filesOf(t, image)["barrage"]); said != "1.2.3" {
 		t.Errorf("the program reports version %q", said)
 	}
@@ -121,7 +125,7 @@ func TestWhatAnImageHolds(t *testing.T) {
 		}
 		files := filesOf(t, image)
 		names := slices.Sorted(maps.Keys(files))
-		if want := []string{"barrage", "data", "etc", "etc/ssl", "etc/ssl/certs", "etc/ssl/certs/ca-certificates.crt", "tmp"}; !slices.Equal(names, want) {
+		if want := []string{"LICENSES.txt", "barrage", "data", "etc", "etc/ssl", "etc/ssl/certs", "etc/ssl/certs/ca-certificates.crt", "tmp"}; !slices.Equal(names, want) {
 			t.Errorf("%s holds %q", d.Platform, names)
 		}
 		if pool := x509.NewCertPool(); !pool.AppendCertsFromPEM(files["etc/ssl/certs/ca-certificates.crt"]) {
@@ -134,7 +138,7 @@ func TestWhatAnImageHolds(t *testing.T) {
 		if slices.ContainsFunc(program.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
 			t.Error("the program is not static: it needs a loader, and the image has none")
 		}
-		if d.Platform.Architecture == runtime.GOARCH {
+		if runtime.GOOS == "linux" && d.Platform.Architecture == runtime.GOARCH {
 			say(t, files["barrage"])
 		}
 	}
@@ -204,24 +208,28 @@ func checkList(t *testing.T, list v1.Image) {
 		versions[p.PackageName] = p.PackageVersion
 	}
 	if versions["github.com/barrage-im/barrage"] != "1.2.3" || versions["stdlib"] != strings.TrimPrefix(runtime.Version(), "go") ||
-		versions["golang.org/x/sync"] == "" || versions[roots] == "" {
+		versions["golang.org/x/sync"] == "" || versions["golang.org/x/crypto/x509roots/fallback"] == "" {
 		t.Errorf("the list says %v", versions)
 	}
 }
 
 func TestInvalidArguments(t *testing.T) {
+	stopped := httptest.NewServer(nil)
+	stopped.Close()
+	nobody := stopped.Listener.Addr().String()
 	for _, c := range []struct {
 		args []string
 		want string
 	}{
-		{[]string{"--platforms", "linux/mips"}, `platform "linux/mips": images are made for linux/amd64 and linux/arm64`},
-		{[]string{"--platforms", "linux/amd64,"}, `platform "": images are made for`},
+		{[]string{"--platforms", "linux/mips"}, `platform "linux/mips": want one or more of linux/amd64, linux/arm64`},
+		{[]string{"--platforms", "linux/amd64,"}, `platform "": want one or more of`},
+		{[]string{"--platforms", "darwin/arm64"}, `platform "darwin/arm64": want one or more of`},
 		{[]string{"--image", "Registry/Barrage"}, "want HOST/NAME, such as registry.example.com/barrage"},
 		{[]string{"--tag", "1.2.3+dirty"}, "want letters, digits, dots and dashes"},
 		{[]string{"--push"}, "names no registry to push to"},
 		{[]string{"push"}, `"push" is not a flag`},
-		{[]string{"--image", "127.0.0.1:1/barrage", "--push"}, "no registry answers at 127.0.0.1:1"},
-		{[]string{"--platforms", "linux/amd64", "--program", "./testdata/none"}, "go build for linux/amd64"},
+		{[]string{"--image", nobody + "/barrage", "--push"}, "no registry answers at " + nobody},
+		{[]string{"--platforms", "linux/amd64", "--program", "./testdata/none"}, "go list for linux/amd64"},
 	} {
 		out := filepath.Join(t.TempDir(), "image")
 		if digest, err := build(t, append(c.args, "--out", out)...); err == nil || !strings.Contains(err.Error(), c.want) || digest != "" {
@@ -283,7 +291,7 @@ func filesOf(t *testing.T, image v1.Image) map[string][]byte {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if owned := header.Name == "data"; owned != (header.Uid == userID) || header.Mode&0o022 != 0 && header.Name != "tmp" {
+		if owned := header.Name == "data"; owned != (header.Uid == 65532) || header.Mode&0o022 != 0 && header.Name != "tmp" {
 			t.Errorf("%s: users other than root may write to it: %o", header.Name, header.Mode)
 		}
 		if files[header.Name], err = io.ReadAll(archive); err != nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // An image that is pushed to a real registry can be pulled unchanged, by tag and by
@@ -39,7 +41,7 @@ func TestPushAndPull(t *testing.T) {
 		t.Error(err)
 	}
 
-	lists, err := remote.Referrers(repository.Digest(digest), remote.WithContext(t.Context()), remote.WithFilter("artifactType", typeSPDX))
+	lists, err := remote.Referrers(repository.Digest(digest), remote.WithContext(t.Context()), remote.WithFilter("artifactType", "application/spdx+json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,9 +88,7 @@ func registry(t *testing.T, password string) (host string) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: starts a registry")
 	}
-	if _, err := exec.LookPath("docker-registry"); err != nil {
-		t.Skip("SKIPPED: there is no docker-registry; make test installs it")
-	}
+	program := need.Program(t, "docker-registry")
 	dir := t.TempDir()
 	config := "version: 0.1\nlog: {level: info}\nstorage: {filesystem: {rootdirectory: " + dir + "}}\nhttp: {addr: \"127.0.0.1:0\"}\n"
 	if password != "" {
@@ -105,7 +105,7 @@ func registry(t *testing.T, password string) (host string) {
 	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("docker-registry", "serve", path) //nolint:noctx // ended below, after the test's context
+	cmd := exec.Command(program, "serve", path) //nolint:noctx // ended below, after the test's context
 	log, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

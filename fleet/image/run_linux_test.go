@@ -24,6 +24,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A container runs an image's entry point with the image's files and a network
@@ -57,10 +59,7 @@ func newContainer(t *testing.T, image v1.Image) *container {
 	}
 	c := &container{network: fmt.Sprintf("barrage-image-%d", os.Getpid()), env: config.Config.Env}
 	if out, err := exec.CommandContext(t.Context(), "ip", "netns", "add", c.network).CombinedOutput(); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatalf("network namespaces are not permitted: %v: %s", err, out)
-		}
-		t.Skipf("network namespaces are not permitted: %v: %s", err, out)
+		t.Fatalf("create a network namespace: %v: %s", err, out)
 	}
 	t.Cleanup(func() {
 		if out, err := exec.Command("ip", "netns", "del", c.network).CombinedOutput(); err != nil { //nolint:noctx // the test's context has ended
@@ -190,6 +189,9 @@ func TestTheImageRunsATrial(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles and starts a trial")
 	}
+	need.Root(t, "to create a network namespace")
+	need.Program(t, "ip")
+	need.Program(t, "chroot")
 	dir := filepath.Join(t.TempDir(), "image")
 	if _, err := build(t, "--program", "../../federation/dev/trial", "--platforms", "linux/"+runtime.GOARCH, "--out", dir); err != nil {
 		t.Fatal(err)
