@@ -1,4 +1,4 @@
-// How much a client keeps. Bundlers write a number that is imported in place of its name.
+// How much a client keeps.
 
 /** Publishes that may wait for their outcome. */
 export const maxPending = 4096;

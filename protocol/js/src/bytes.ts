@@ -1,36 +1,43 @@
 // Bytes and text, without what React Native and plain-HTTP pages lack: btoa, TextEncoder, crypto.randomUUID.
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/** Cuts a row of bits that comes in pieces of one size into pieces of another; what is left over at the end is dropped. */
-const cut = (pieces: Iterable<number>, from: number, to: number): number[] => {
-  const made: number[] = [];
-  let bits = 0;
-  let held = 0;
-  for (const piece of pieces) {
-    bits = (bits << from) | piece;
-    for (held += from; held >= to; ) made.push((bits >> (held -= to)) & (2 ** to - 1));
-  }
-  return made;
-};
-
 /** Standard base64 with padding. */
-export const toBase64 = (bytes: Uint8Array) =>
-  cut([...bytes, 0, 0], 8, 6)
-    .slice(0, Math.ceil(bytes.length / 3) * 4)
-    .map((six, i) => (i < (bytes.length / 3) * 4 ? letters[six] : "="))
-    .join("");
+export function toBase64(bytes: Uint8Array): string {
+  let text = "";
+  for (let i = 0; i < bytes.length; i += 3) {
+    const group = (bytes[i]! << 16) | ((bytes[i + 1] ?? 0) << 8) | (bytes[i + 2] ?? 0);
+    const used = bytes.length - i + 1; // n bytes fill n + 1 letters
+    for (let k = 0; k < 4; k++) text += k < used ? letters[(group >> (18 - 6 * k)) & 63] : "=";
+  }
+  return text;
+}
 
-export const fromBase64 = (text: string) =>
-  new Uint8Array(
-    cut(
-      [...text.replace(/=/g, "")].map((letter) => letters.indexOf(letter)),
-      6,
-      8,
-    ),
-  );
+export function fromBase64(padded: string): Uint8Array {
+  const text = padded.replace(/=+$/, "");
+  const bytes = new Uint8Array(Math.floor((text.length * 6) / 8));
+  let bits = 0;
+  let unread = 0; // how many of the lowest bits are in no byte yet
+  let length = 0;
+  for (const letter of text) {
+    bits = (bits << 6) | letters.indexOf(letter);
+    unread += 6;
+    if (unread >= 8) {
+      unread -= 8;
+      bytes[length++] = bits >> unread;
+    }
+  }
+  return bytes;
+}
 
-/** How many bytes of UTF-8 a JSON text takes. */
-export const size = (json: string) => encodeURI(json).replace(/%../g, "-").length;
+/** How many bytes a text takes in UTF-8. */
+export function size(text: string): number {
+  let bytes = 0;
+  for (const character of text) {
+    const point = character.codePointAt(0)!;
+    bytes += point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
+  }
+  return bytes;
+}
 
-/** About 100 random bits, as digits. */
-export const randomKey = () => `${Math.random()}${Math.random()}`;
+/** About 100 random bits, as letters and digits. */
+export const randomKey = () => Math.random().toString(36).slice(2) + Math.random().toString(36).slice(2);

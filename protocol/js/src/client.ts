@@ -18,8 +18,9 @@ export const createClient = (options: ClientOptions = {}): Client => {
 
   /** Storage may be full, forbidden, or hold what others wrote: then a refresh of the page finds nothing. */
   const store = (use: (storage: StorageLike, name: string) => void) => {
+    if (options.storage === false) return;
     try {
-      use((options.storage ?? sessionStorage) as StorageLike, `barrage ${options.endpoints ?? options.discover}`);
+      use(options.storage ?? sessionStorage, `barrage ${options.endpoints ?? options.discover}`);
     } catch {}
   };
   /** For the page that follows. Only the end of this one hands the client over: a copy of the page must not take it. */
@@ -66,7 +67,7 @@ export const createClient = (options: ClientOptions = {}): Client => {
     reconnect: core.reconnect,
     close() {
       unwatch();
-      core.fail(new BarrageError("closed"));
+      core.fail(new BarrageError("closed", "The client was closed"));
       save();
     },
   };

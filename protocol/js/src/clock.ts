@@ -21,3 +21,6 @@ export const between = (low: number, high = 2 * low) => low + Math.random() * (h
 
 /** The time in `wait` milliseconds, or up to twice as many. */
 export const after = (wait: number) => now() + between(wait);
+
+/** A pause that doubles with each failure in a row. */
+export const backOff = (first: number, longest: number, failures: number) => Math.min(first * 2 ** failures, longest);

@@ -1,8 +1,8 @@
 // Which connection there is: dialling, moving, returning, giving up. Two may live at once, so that nothing is interrupted when one
 // follows the other. Everything that happens to them by the clock happens in `tick`.
-import { after, between, type Due, never, now } from "./clock.js";
+import { after, backOff, between, type Due, never, now } from "./clock.js";
 import type { Core } from "./core.js";
-import { BarrageError, refusal, temporary as passing, warn } from "./errors.js";
+import { BarrageError, needsNewToken, refusal, temporary, warn } from "./errors.js";
 import type { Events } from "./events.js";
 import { heartbeat } from "./heartbeat.js";
 import { type Session, newSession } from "./session.js";
@@ -10,7 +10,7 @@ import type { PageClient } from "./page.js";
 import { outbox } from "./publish.js";
 import type { Frame } from "./read.js";
 import { endpointsOf, merge } from "./routes.js";
-import { besideAfter, longest, patience, stable } from "./times.js";
+import { awayFromHome, besideAfter, firstRenewalPause, longest, longestRenewalPause, patience, stable } from "./times.js";
 import { tokens } from "./token.js";
 import type { ClientEvents, ClientOptions, ConnectionState } from "./types.js";
 
@@ -33,6 +33,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   let dialAt = 0; // not before
   let tries = 0; // of dialling, since a connection has held
   let chosen = false; // by the server, that is
+  let failedRenewals = 0; // in a row
   let timer: ReturnType<typeof setTimeout> | undefined;
 
   const setState = (state: ConnectionState) =>
@@ -64,7 +65,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     else if (frame.connected) accept(session, frame.connected);
     else if (frame.reconnect) {
       session.leaving = true;
-      failed(session, refusal({ code: 4000 }), frame.reconnect);
+      failed(session, refusal({ code: 4000, message: "The edge asks its clients to move" }), frame.reconnect);
     } else {
       const room = core.openRooms.get((Object.values(frame)[0] as { room?: string })?.room!);
       if (!room) beat.listen(session, frame);
@@ -85,12 +86,13 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     beat.presentRule = connected.heartbeat ?? {};
     core.resume = connected.resume;
     // What one user has written is not said by another.
-    if (core.state.user && core.state.user !== user) core.outbox.fail(new BarrageError("user_changed"));
+    if (core.state.user && core.state.user !== user)
+      core.outbox.fail(new BarrageError("user_changed", `The user has changed from ${core.state.user} to ${user}`));
     // Those that are known keep their places: the next one may be there since others keep nobody.
-    urls = merge([session.endpoint, ...endpoints.filter((url) => !urls.find((other) => other === url))], urls);
+    urls = merge([session.endpoint, ...endpoints.filter((url) => !urls.includes(url))], urls);
     if (session.endpoint === first) home = region;
     // A crowd that had to go returns little by little.
-    homeAt = region === home ? never : after(300_000);
+    homeAt = region === home ? never : after(awayFromHome);
     renewIn(connected.expires);
     core.old?.end();
     core.old = core.currentSession;
@@ -102,7 +104,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
 
   const ended = (session: Session, error?: BarrageError, hint?: Frame["reconnect"]) => {
     const current = session === core.currentSession;
-    if (session === core.old) core.old = error = undefined;
+    if (session === core.old) core.old = undefined;
     if (current) {
       core.currentSession = undefined;
       core.openRooms.forEach((room) => room.interrupt());
@@ -114,11 +116,17 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     if (error && (current || session === dialling)) failed(session, error, hint);
   };
 
+  /** Each round tries all endpoints without a pause. The pause before a round grows. */
+  const pauseBeforeDialling = () => {
+    const perRound = urls.length || 1;
+    return tries % perRound === 0 ? between(0, backOff(100, longest, tries / perRound)) : 0;
+  };
+
   /** What follows the end of a connection or of an attempt: when to dial next, and where, or to give up. */
   const failed = (session: Session, error: BarrageError, hint: Frame["reconnect"] = {}) => {
     const { status = 0, retryAfter = 0 } = error;
     const { waitMin = retryAfter, waitMax = 2 * retryAfter } = hint;
-    const expired = status > 4199 && status < 4300;
+    const expired = needsNewToken(error);
     const lost = !core.currentSession;
     dialling = undefined;
     token.drop();
@@ -129,8 +137,8 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       urls = [...urls.filter((url) => url !== session.endpoint), session.endpoint];
     urls = merge(hint.endpoints ?? [], urls);
     chosen = waitMax > 0;
-    const round = tries++ / (urls.length || 1);
-    const wait = chosen ? between(waitMin, waitMax) : round % 1 ? 0 : between(0, Math.min(longest, 100 * 2 ** round));
+    const wait = chosen ? between(waitMin, waitMax) : pauseBeforeDialling();
+    tries++;
     dialAt = now() + wait;
     if (lost) {
       if (!core.state.endpoint && tries < 2) warn(error);
@@ -140,17 +148,23 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   };
 
   const renewIn = (expires = never) => {
+    failedRenewals = 0;
+    token.expires = expires;
     token.renewAt = now() + Math.max(0.8 * (expires - core.time()), 1000);
   };
 
   const renew = async () => {
     token.renewAt = never;
     try {
-      renewIn((await core.call({ refresh: { token: await token.get() } })).refreshed!.expires);
+      const { refreshed } = await core.call({ refresh: { token: await token.get() } });
+      const { expires = never } = refreshed ?? {};
+      // A token that ends no later than the last one may be from the application's cache.
+      token.refused = expires <= token.expires;
+      renewIn(expires);
     } catch (error) {
       if ((error as BarrageError).code === "token_refused") core.fail(error as BarrageError);
       token.refused = !!(error as BarrageError).status;
-      token.renewAt = after(5000);
+      token.renewAt = after(backOff(firstRenewalPause, longestRenewalPause, failedRenewals++));
     }
     core.tick();
   };
@@ -174,7 +188,8 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       if (core.endedBy || core.currentSession) waiting.splice(0).forEach((go) => go());
       if (core.endedBy) return;
       if (!(core.openRooms.size || core.outbox.unanswered.size || waiting[0] || core.currentSession?.owed)) {
-        return core.state.phase !== "idle" && stop({ phase: "idle" });
+        if (core.state.phase !== "idle") stop({ phase: "idle" });
+        return;
       }
       const time = now();
       let next = never;
@@ -189,13 +204,17 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       if (current && due(token.renewAt)) renew();
       if (!dialling) {
         if (current && due(homeAt)) {
-          homeAt = after(300_000);
+          homeAt = after(awayFromHome);
           dial(first);
         } else if ((!current || current.leaving || (current.asked && due(current.asked + besideAfter))) && due(dialAt)) dial();
       }
       // A token may take longer than an edge, and slow networks need more time than busy edges.
       if (dialling && due(dialling.startedAt + (dialling.endpoint ? patience + Math.min(tries * 500, patience) : 3 * patience))) {
-        dialling.end(passing(token.asking ? "token_failed" : "unreachable", "No answer"));
+        dialling.end(
+          token.asking
+            ? temporary("token_failed", "The token function did not answer in time")
+            : temporary("unreachable", `${dialling.endpoint || options.discover} did not answer in time`),
+        );
       }
       // More than 2^31 - 1 would fire at once.
       if (next < never) timer = setTimeout(core.tick, Math.min(next - time, 1e9));

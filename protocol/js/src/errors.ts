@@ -1,20 +1,29 @@
 // Errors that say what happened, in `message`, and what a developer can do about it, in `hint`.
-import type { Code } from "./codes.js";
+import { type Code, codes } from "./codes.js";
 import type { LocalCode } from "./types.js";
 
-const check = "Check address, proxy and origin";
-const sign = "Pass a token function, then reconnect()";
 const hints: { [code in Code | LocalCode]?: string } = {
-  no_websocket: "Pass the one of the package ws",
-  bad_endpoint: check,
-  unreachable: check,
-  not_barrage: check,
-  token_failed: sign,
-  token_expired: sign,
-  token_refused: sign,
-  unauthenticated: sign,
-  unsupported_version: "Update the package",
-  malformed: "Half an emoji is not text",
+  no_websocket: "Before Node 22, install the package ws and pass its WebSocket class as the option WebSocket.",
+  bad_endpoint: "Set the option endpoints to the address of an edge, such as wss://chat.example.com. An HTTPS page needs wss.",
+  unreachable: "Check the address, the proxies on the way, and whether the edge's listen.origins allows this page.",
+  not_barrage: "Check the host, the port and the path, which is usually /v1/ws.",
+  token_failed: "The token function must return a string within 15 seconds. It will be called again.",
+  token_refused: "Sign the user in, then call reconnect().",
+  token_expired: "Pass a function as the option token, so that the client can get a new one.",
+  token_invalid: "Compare the new token's key, user and claims with those of the old one.",
+  unauthenticated: "Compare the token's key, issuer, audience and claims with what the edge accepts, then call reconnect().",
+  unsupported_version: "Update @barrage-im/client.",
+  publish_timeout: "Publish again with the same key. The message will not be stored twice.",
+  user_changed: "The previous user wrote this message. Publish it again if the new user should send it.",
+  closed: "Create a new client.",
+  malformed: "Check the types of the values. To shorten a text, use [...text], which never cuts an emoji in half.",
+  bad_room: 'The message says what is wrong with the name. For names that people type, use name.normalize("NFC").',
+  too_large: "Send at most room.state.messageBytes bytes, or raise message_bytes in the room's policy.",
+  key_conflict: "Use a new key for each new message.",
+  forbidden: "The user's token or the room's policy must allow this.",
+  slow_mode: "Wait for retryAfter milliseconds.",
+  rate_limited: "Wait for retryAfter milliseconds.",
+  held: "The message waits for a moderator. Do not send it again.",
 };
 
 /** An error that says what happened and what to do. */
@@ -51,7 +60,8 @@ export class TokenRefused extends Error {
 export const warn = (error: BarrageError) => globalThis.console?.warn("Barrage:", error.message, error.hint);
 
 /** What may be tried again. */
-export const temporary = (code: string, message?: string) => new BarrageError(code, message, { temporary: true });
+export const temporary = (code: Code | LocalCode, message: string, more?: Partial<BarrageError>) =>
+  new BarrageError(code, message, { ...more, temporary: true });
 
 /** What the server says of a command, or of the end of a connection. */
 interface Refusal {
@@ -61,6 +71,17 @@ interface Refusal {
   retryAfter?: number;
 }
 
-/** Its error. Codes of later versions are understood by their range. */
-export const refusal = ({ code = 0, name = `closed_${code}`, message, ...more }: Refusal) =>
-  new BarrageError(name, message, { ...more, status: code, temporary: code > 199 && code < 4300 });
+/** Ranges tell a client what to do, also about a code of a later version (docs/protocol.md, section 10). */
+const firstTemporary = 200;
+export const firstCloseCode = 4000;
+const firstTokenCode = 4200;
+const firstFinalClose = 4300;
+
+/** The error for a refusal. A WebSocket close frame has only the number. */
+export function refusal({ code: status = 0, name, message, ...more }: Refusal): BarrageError {
+  const code = name ?? (codes as Record<number, Code>)[status] ?? `closed_${status}`;
+  return new BarrageError(code, message, { ...more, status, temporary: status >= firstTemporary && status < firstFinalClose });
+}
+
+/** Whether the server has closed the connection because it wants a new token. */
+export const needsNewToken = ({ status = 0 }: BarrageError) => status >= firstTokenCode && status < firstFinalClose;

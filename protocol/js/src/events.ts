@@ -15,7 +15,9 @@ export const events = <E>(): Events<E> => {
         if (name === event) Promise.resolve().then(() => listeners.has(listener) && call(value));
       };
       listeners.add(listener);
-      return () => listeners.delete(listener);
+      return () => {
+        listeners.delete(listener);
+      };
     },
     emit: (event, value) => listeners.forEach((listener) => listener(event, value)),
   };

@@ -3,6 +3,23 @@ import { type Paced, pace } from "./pace.js";
 import { longestHold } from "./times.js";
 import type { Arrival, Off, Room } from "./types.js";
 
+/** Milliseconds between two looks at the player's clock. */
+const lookEvery = 100;
+/** A jump of that clock by more milliseconds than these is a seek. Forward, that holds only in a recording. */
+const seekBack = 2000;
+const seekForward = 10_000;
+/** Milliseconds until history is tried again after an error. */
+const historyPause = 10_000;
+/** A smaller value of the clock is a position in the video, and not a date. */
+const earliestDate = 1e11;
+/** Messages from before a seek's target that are shown too. */
+const context = 50;
+/** Messages that are read from history at once, and how few may be waiting before the next ones are read. */
+const pageSize = 200;
+const lowWater = 50;
+/** Messages that may wait. Above that, the oldest are shown early. */
+const maxWaiting = 5000;
+
 export interface FollowOptions {
   /** Milliseconds that are added to the player's date, where the encoder's clock is slow. */
   offset?: number;
@@ -48,16 +65,16 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
       let from = at + 1;
       if (moment) {
         ({ first: from, head } = await read());
-        from += 50; // so many from before are shown, too
+        from += context;
         for (let end = head + 1; from < end; ) {
           const middle = from + ((end - from) >> 1);
           const [message] = (await read(middle)).messages;
           if (message?.time! > moment) end = middle;
           else from = middle + 1;
         }
-        from -= 50;
+        from -= context;
       }
-      const { messages } = await read(from, 200);
+      const { messages } = await read(from, pageSize);
       if (!free) return;
       if (moment) {
         recorded = true;
@@ -74,38 +91,47 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
     } catch {
       // Without history, what comes live is better than nothing.
       recorded = false;
-      free = shown.now() + 10_000;
+      free = shown.now() + historyPause;
     }
+  }
+
+  /** Whether the player has gone to a moment that the queue does not cover. Infinity stands for a player without a date. */
+  function hasJumped(moment: number, live: number) {
+    const ahead = moment - last;
+    if (Number.isFinite(ahead) && ahead < -seekBack) return true;
+    if (recorded) return ahead > seekForward;
+    return moment < live && moment !== last;
   }
 
   function look() {
     let moment = Infinity;
     try {
       const time = +clock()! + offset;
-      if (time > 1e11) moment = time;
+      if (time > earliestDate) moment = time;
     } catch {} // the player is gone
     const now = shown.now();
     const live = now - longestHold;
     if (now > free) {
-      const ahead = moment - last;
+      const jumped = hasJumped(moment, live);
       last = moment;
-      if ((ahead < -2000 && ahead > -Infinity) || (recorded ? ahead > 10_000 : moment < live && ahead)) load(moment);
-      else if (at < head) queue[50] || load();
-      else if (moment > live) recorded = false;
+      if (jumped) load(moment);
+      else if (at < head) {
+        if (queue.length <= lowWater) load();
+      } else if (moment > live) recorded = false;
     }
     const due = recorded || moment > live ? moment : live;
     for (const { message } of [...queue]) {
-      // What is from the future has the time of a server whose clock is wrong. At most 5000 wait.
-      if (message?.time! > due && message!.time < now + longestHold && !queue[5000]) break;
+      // What is from the future has the time of a server whose clock is wrong.
+      if (message?.time! > due && message!.time < now + longestHold && queue.length <= maxWaiting) break;
       shown.show([queue.shift()!]);
     }
   }
 
-  const timer = setInterval(look, 100);
+  const timer = setInterval(look, lookEvery);
   return () => {
     clearInterval(timer);
     free = 0;
-    (paced as unknown as () => void)();
+    paced();
     if (recorded) {
       shown.replace([]);
       room.older().catch(() => {});

@@ -44,6 +44,11 @@ type Line<T> = { -readonly [K in keyof Entry<T>]: Entry<T>[K] } & {
   made?: Entry<T>;
 };
 
+/** A gap stands just before its first missing message. */
+const gapOffset = 0.25;
+/** A failed message stands just behind the last line. Thousands of them fit before the next gap or message. */
+const failedOffset = 1e-4;
+
 export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
   let told = true;
   let lines: Line<T>[] = [];
@@ -82,14 +87,18 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
   const end = () => lines.filter((line) => line.at < Infinity).at(-1)?.at ?? base;
   const oldest = () => lines.find((line) => line.at === base + line.seq)?.seq ?? 0;
   const put = (line: Line<T>) => {
-    // Where there is none behind it, -1 becomes a large number: the end.
-    lines.splice(lines.findIndex((other) => other.at > line.at) >>> 0, 0, line);
-    if (lines.length > limit) lines.splice(0, lines.length - (limit = options.keep));
+    const next = lines.findIndex((other) => other.at > line.at);
+    lines.splice(next < 0 ? lines.length : next, 0, line);
+    if (lines.length > limit) {
+      limit = options.keep;
+      lines.splice(0, lines.length - limit);
+    }
     change(line);
   };
 
   const change = (line: Line<T>, how?: Partial<Line<T>>) => {
-    Object.assign(line, how).made = undefined;
+    Object.assign(line, how);
+    line.made = undefined;
     touch();
   };
 
@@ -197,7 +206,7 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
           const seq = gap!.last ? gap!.first : 0;
           // In a very busy room messages are merged all the time.
           if (gap!.reason !== "merged")
-            put({ ...blank(), seq, id: `${epoch} ${seq}-`, status: "gap", own: false, gap, at: base + seq - 0.25 });
+            put({ ...blank(), seq, id: `${epoch} ${seq}-`, status: "gap", own: false, gap, at: base + seq - gapOffset });
         }
       }
     },
@@ -224,7 +233,7 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
     },
     failed(key, error) {
       const own = take(key);
-      if (own) put({ ...own, status: "failed", error, at: end() + 1e-4 });
+      if (own) put({ ...own, status: "failed", error, at: end() + failedOffset });
       settle();
     },
     discard: take,

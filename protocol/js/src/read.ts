@@ -16,6 +16,19 @@ export type Read<T> = T extends readonly (infer E)[]
 
 export type Frame = Read<wire.ServerFrame>;
 
-/** Only names are followed by `":`, since quotes inside of values are escaped. */
-export const read = (line: string): Frame =>
-  JSON.parse(line.replace(/_ms(?=":)|_(\w)(?=\w*":)/g, (_, letter = "") => letter.toUpperCase()));
+const localName = (name: string) => name.replace(/_ms$/, "").replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase());
+
+function renamed(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(renamed);
+  if (!value || typeof value !== "object") return value;
+  const result: Record<string, unknown> = {};
+  for (const [name, member] of Object.entries(value)) result[localName(name)] = renamed(member);
+  return result;
+}
+
+/** Throws if the line is not a JSON object. */
+export function read(line: string): Frame {
+  const frame: unknown = JSON.parse(line);
+  if (!frame || typeof frame !== "object") throw new TypeError("a frame must be an object");
+  return renamed(frame) as Frame;
+}

@@ -1,21 +1,24 @@
 // A room of a client, however many handles it has: joining, resuming, and what arrives (docs/protocol.md, section 4).
-import { between } from "./clock.js";
+import { backOff, between } from "./clock.js";
 import type { Core, Publish } from "./core.js";
-import { BarrageError, temporary as passing } from "./errors.js";
+import { BarrageError, temporary } from "./errors.js";
 import { events } from "./events.js";
 import type { Extended } from "./extend.js";
 import type * as wire from "./frames.js";
-import { maxMessage, maxRecent } from "./limits.js";
+import { maxHistory, maxMessage, maxRecent } from "./limits.js";
 import type { Session } from "./session.js";
 import { messageList } from "./list.js";
 import { message } from "./message.js";
 import { type Paced, pace, type Shown } from "./pace.js";
 import type { Frame, Read } from "./read.js";
 import { behind, type Position, stream } from "./stream.js";
-import { linger } from "./times.js";
+import { firstJoinPause, linger, longestRetryPause } from "./times.js";
 import type { Arrival, Member, Message, Room, RoomEvents, RoomOptions, RoomState, Sanction } from "./types.js";
 
 const named = (list: readonly Read<wire.Member>[] = []) => list.map((member) => ({ name: member.user, ...member }) as Member);
+
+/** How often a join is repeated while the edge's replica lacks messages that this client has seen. That takes at most 15 s. */
+const futureTries = 8;
 
 const rules = { slowMode: 0, messageBytes: maxMessage };
 
@@ -27,6 +30,8 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
   let asked: Session | undefined; // the room was joined there, or is being
   let pacer: ((arrivals: readonly Arrival<T>[]) => void) | undefined;
   let lost = false; // `at` is beyond what the edge has: it is to say where it is
+  let refusals = 0; // of the join, in a row
+  let futures = 0; // those of them with the code `future`
   let handles = 0;
   let gone = false;
 
@@ -45,8 +50,8 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     retracted: (seq) => emit("retract", seq),
   });
 
-  const page = async (query?: wire.History) => {
-    const found = query && (await core.call({ history: { room: name, ...query } })).messages;
+  const page = async (query: wire.History) => {
+    const found = (await core.call({ history: { room: name, ...query } })).messages;
     const { epoch = "", messages = [] } = found ?? {};
     return { epoch, first: 0, head: 0, more: false, ...found, messages: messages.map((m) => message(m, epoch, value)) };
   };
@@ -65,9 +70,13 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
 
   /** What is missing may have taken back something that is shown. */
   const reread = async () => {
+    const from = list.oldest;
+    if (!from || !shown || gone) return;
+    // No further than what is shown: `follow` may be holding the rest back.
+    const limit = Math.min(shown.seq - from + 1, maxHistory);
     try {
-      if (list.oldest) list.addOlder((await page({ from: list.oldest, epoch: at!.epoch })).messages);
-    } catch {}
+      if (limit > 0) list.addOlder((await page({ from, limit, epoch: shown.epoch })).messages);
+    } catch {} // the user may not read history
   };
 
   /** Goes on behind a place, and says what will not come because of that. */
@@ -87,7 +96,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     for (const m of messages) {
       if (m.seq! <= at!.seq) continue;
       if (m.seq! > at!.seq + 1 && !holes) {
-        core.currentSession!.end(passing("internal", "A message is missing"));
+        core.currentSession!.end(temporary("internal", `In room ${name}, message ${m.seq} followed message ${at!.seq}`));
         break;
       }
       arrivals.push(...jump(at!.epoch, m.seq! - 1, "merged"), { message: message(m, at!.epoch, value) });
@@ -108,6 +117,23 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
       (error) => list.failed(p.key, error),
     );
     return p.outcome;
+  };
+
+  const joinRefused = (error: BarrageError) => {
+    // `future`: the edge lags, or the room has lost its newest messages. Only a wait tells which.
+    // `already_joined`: the leave before this join is still under way.
+    if (!error.temporary && error.code !== "future" && error.code !== "already_joined") return self.lose(error);
+    if (error.code === "future") lost = ++futures > futureTries;
+    asked = undefined;
+    setTimeout(self.joinAgain, between(error.retryAfter ?? backOff(firstJoinPause, longestRetryPause, refusals++)));
+    setState({ error });
+  };
+
+  /** The seq after which the answer to a join goes on. */
+  const startOf = (joined: Read<wire.Joined>, since?: Position) => {
+    const first = joined.messages?.[0];
+    if (first) return first.seq! - 1;
+    return joined.recovered ? since?.seq : (joined.gap?.last ?? joined.head);
   };
 
   const self = {
@@ -131,15 +157,12 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
           if (gone) {
             if (joined) session.send({ leave: { room: name } });
           } else if (refused) {
-            lost = refused.status === 132;
-            // Already joined: the leave before this is still under way.
-            if (!refused.temporary && !lost && refused.status !== 111) return self.lose(refused);
-            asked = undefined;
-            setTimeout(self.joinAgain, between(refused.retryAfter ?? 200));
-            setState({ error: refused });
+            joinRefused(refused);
           } else if (joined) {
             if (lost) at!.seq = Math.min(at!.seq, joined.head!);
             lost = false;
+            refusals = 0;
+            futures = 0;
             setState({
               phase: "joined",
               members: joined.members ?? 0,
@@ -149,15 +172,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
             } as RoomState);
             emit("push", { joined });
             take(
-              jump(
-                joined.epoch!,
-                joined.messages?.[0]
-                  ? joined.messages[0].seq! - 1
-                  : joined.recovered
-                    ? since!.seq
-                    : (joined.gap?.last ?? joined.head),
-                joined.gap?.reason ?? "trimmed",
-              ),
+              jump(joined.epoch!, startOf(joined, since), joined.gap?.reason ?? "trimmed"),
               joined.messages,
               options.deliverRate !== 0, // a shared connection answers with the sample that it has
             );
@@ -211,12 +226,14 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
         discard: (entry) => list.discard(entry.key!),
         retry: ({ text, kind, data, key }) => handle.publish({ text, kind, data }, { key }),
         async older(limit = 50) {
+          if (list.oldest === 1) return false;
           const found = await handle.history({ before: list.oldest || undefined, limit });
           return list.addOlder(found.messages) && found.more;
         },
         async history({ before, from = 0, limit = 100 } = {}) {
-          // Nothing is before the first one, and 0 would be the newest.
-          return page(before! < 2 ? undefined : { from: before ? before - 1 : from, limit, reverse: !from });
+          if ((before ?? Infinity) > 1) return page({ from: before ? before - 1 : from, limit, reverse: !from });
+          // Nothing is before the first message, but the page still has the room's epoch and bounds.
+          return { ...(await page({ limit: 1, reverse: true })), more: false, messages: [] };
         },
         stream({ since = shown, signal } = {}) {
           signal?.addEventListener("abort", () => emit("shown", []));

@@ -1,6 +1,6 @@
 // One connection to an edge: frames, and who waits for which answer.
 import { type Due, now } from "./clock.js";
-import { BarrageError, refusal, temporary } from "./errors.js";
+import { BarrageError, firstCloseCode, refusal, temporary } from "./errors.js";
 import type * as wire from "./frames.js";
 import { type Frame, type Read, read } from "./read.js";
 import { askAfter } from "./times.js";
@@ -18,6 +18,8 @@ export interface Sequence {
   maxOpen: number;
   /** Until when nothing is sent. */
   heldUntil: number;
+  /** Rounds of temporary refusals since the last final answer. */
+  refusals: number;
 }
 
 export interface Session {
@@ -37,8 +39,8 @@ export interface Session {
   leaving?: boolean;
   /** When it ended; 0: it lives. */
   brokeAt: number;
-  /** By the name of the room and a space, because a room may be called `constructor`. */
-  readonly sequences: Record<string, Sequence>;
+  /** By the name of the room. */
+  readonly sequences: Map<string, Sequence>;
   /** Connects, unless the session has ended meanwhile. */
   open(Socket: WebSocketLike | undefined, endpoint: string, connect: wire.Connect): void;
   send(command: wire.ClientFrame, answer?: Answer): void;
@@ -65,12 +67,12 @@ export const newSession = (
     owed: 0,
     lastAt: now(),
     startedAt: now(),
-    sequences: {},
+    sequences: new Map(),
     quiet: 0,
     brokeAt: 0,
     open(Socket, endpoint, connect) {
       if (over) return;
-      if (!Socket) throw new BarrageError("no_websocket");
+      if (!Socket) throw new BarrageError("no_websocket", "This runtime has no WebSocket");
       session.endpoint = endpoint;
       session.startedAt = now();
       socket = new Socket(endpoint, "barrage.v1.json");
@@ -88,20 +90,23 @@ export const newSession = (
           try {
             frame = read(line);
           } catch {
-            return session.end(temporary("not_barrage", `No Barrage at ${endpoint}`));
+            return session.end(temporary("not_barrage", `${endpoint} sent something that is not a frame of Barrage`));
           }
           const answer = answers.get(frame.id);
           answers.delete(frame.id);
           receive(session, frame);
           answer?.(frame.error && refusal(frame.error), frame);
         }
-        session.owed = answers.size && session.lastAt;
+        session.owed = answers.size ? session.lastAt : 0;
       };
       socket.onerror = (event) => {
         reason = event.message ?? "";
       };
-      socket.onclose = ({ code, reason: message }) =>
-        session.end(code > 3999 ? refusal({ code, message }) : temporary("unreachable", `No answer from ${endpoint} ${reason}`));
+      socket.onclose = ({ code, reason: message }) => {
+        if (code >= firstCloseCode) return session.end(refusal({ code, message }));
+        const what = session.hello ? `The connection to ${endpoint} was lost` : `Cannot connect to ${endpoint}`;
+        session.end(temporary("unreachable", reason ? `${what}: ${reason}` : what));
+      };
     },
     ask() {
       session.send({ ping: {} });
@@ -109,7 +114,7 @@ export const newSession = (
     },
     checkSilence(due, { interval = 0, timeout = 4000, watchdog = interval && interval + timeout }) {
       if (session.asked) {
-        if (due(session.asked + timeout)) session.end(temporary("unreachable", `No answer from ${session.endpoint}`));
+        if (due(session.asked + timeout)) session.end(temporary("unreachable", `${session.endpoint} has stopped answering`));
       } else if ((session.owed && due(session.owed + askAfter)) || (watchdog && due(session.lastAt + watchdog))) session.ask();
     },
     send(command, answer) {

@@ -56,18 +56,24 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
     let own: SocketLike | undefined;
     let take: Take;
     let serving = false;
-    let timer: any;
+    let timer: ReturnType<typeof setTimeout> | undefined;
 
     const post = (...letter: Letter) => channel?.postMessage(letter);
     /** Holds a lock for as long as this socket lives. Where locks are forbidden nobody answers, so that each tab connects by itself. */
     const lock = (name: string, then: () => void) =>
-      navigator.locks.request(name, { signal }, () => (then(), over)).catch(() => {});
+      navigator.locks
+        .request(name, { signal }, () => {
+          then();
+          return over;
+        })
+        .catch(() => {});
     const fire = (event: "onopen" | "onmessage" | "onclose", value: any) => soon.then(() => self[event]?.(value));
 
-    const end = (code = 1006, reason = "") => {
+    const end = (code = 1006, reason = code === moved ? "The shared connection has moved to another tab" : "") => {
       if (signal.aborted) return;
       clearTimeout(timer);
-      channel = channel?.close() as undefined;
+      channel?.close();
+      channel = undefined;
       left.abort();
       own?.close();
       fire("onclose", { code, reason });
@@ -111,7 +117,8 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
           } else if (to === undefined) holder || own ? end(moved) : greet();
           else if (to ? to.includes(me) : from === holder) {
             if (own) return end(moved); // the other tab was only busy
-            timer = clearTimeout(timer);
+            clearTimeout(timer);
+            timer = undefined;
             holder = from;
             if (!to) end(data as number);
             else if (data) fire("onmessage", { data });
@@ -136,9 +143,7 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
 /** Whom a token is for and what it allows: all that it says, but for its times and its number. */
 function bearer(token = ""): unknown {
   try {
-    const { iat, nbf, exp, jti, ...claims } = JSON.parse(
-      atob(token.split(".")[1]!.replace(/[-_]/g, (c) => (c < "." ? "+" : "/"))),
-    );
+    const { iat, nbf, exp, jti, ...claims } = JSON.parse(atob(token.split(".")[1]!.replace(/-/g, "+").replace(/_/g, "/")));
     return claims;
   } catch {
     return token;

@@ -1,5 +1,6 @@
 // Everything that happens in a room, for a loop that takes its time.
 import type * as wire from "./frames.js";
+import { maxHistory } from "./limits.js";
 import type { Arrival, Page } from "./types.js";
 
 export interface Position {
@@ -29,15 +30,15 @@ export async function* stream<T>(
       try {
         if (epoch !== at.epoch) arrivals = [{ gap: { first: 1, reason: "epoch", epoch } }];
         else {
-          const { messages } = await page({ from: first, limit: Math.min(seq - at.seq, 1000), epoch });
+          const { messages } = await page({ from: first, limit: Math.min(seq - at.seq, maxHistory), epoch });
           arrivals = messages[0]
             ? messages.map((message) => ({ message }))
             : [{ gap: { first, last: seq, reason: "trimmed", epoch } }];
         }
       } catch (error: any) {
-        if (error.status === 131) arrivals = [{ gap: { first, last: error.first - 1, reason: "trimmed", epoch } }];
+        if (error.code === "trimmed") arrivals = [{ gap: { first, last: error.first - 1, reason: "trimmed", epoch } }];
         // Future: the edge has not heard of them yet.
-        else if (error.temporary || error.status === 132)
+        else if (error.temporary || error.code === "future")
           await new Promise((resolve) => setTimeout(resolve, error.retryAfter ?? 1000));
         else throw error;
       }

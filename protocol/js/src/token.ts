@@ -6,6 +6,8 @@ import type { ClientOptions } from "./types.js";
 export interface Tokens {
   /** When a new one is needed. */
   renewAt: number;
+  /** When the present one ends, in the server's time of day. */
+  expires: number;
   /** The server did not take the last one. */
   refused: boolean;
   /** What the application has not answered yet. */
@@ -39,6 +41,7 @@ export const tokens = (option: ClientOptions["token"] = ""): Tokens => {
 
   const self: Tokens = {
     renewAt: never,
+    expires: never,
     refused: false,
     get: () => (self.asking ??= ask()),
     drop() {

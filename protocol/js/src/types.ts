@@ -21,7 +21,7 @@ export interface ClientOptions {
   WebSocket?: WebSocketLike;
   /** Name and version of the application, for the operator's logs. */
   app?: string;
-  /** Where a refresh of the page finds its recent messages and unanswered publishes. Default `sessionStorage`; false: nowhere. */
+  /** Where a refresh of the page finds its unanswered publishes. Default `sessionStorage`; false: nowhere. */
   storage?: StorageLike | false;
 }
 
