@@ -6,11 +6,9 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
-	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 func masked(words ...string) (entries []filter.Entry) {
@@ -162,21 +160,8 @@ func everything() []filter.Entry {
 	return append(entries, filter.Entry{Word: "a", Allow: true, Left: true, Right: true}, filter.Entry{Word: "的", Allow: true, Left: true})
 }
 
-// The time for a text of 64 KB grows linearly with its length, whatever the text
-// contains. If it grew with the square, it would take a hundred times the limit below.
-func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
-	if testing.Short() {
-		t.Skip("measures time, with large inputs")
-	}
-	size := 64 << 10
-	if raceDetector {
-		size = 8 << 10
-	}
-	const (
-		// Limits in nanoseconds per byte, for all three calls together: for an ordinary
-		// list, and for one that has several matches at every letter.
-		ordinary, extreme = 400, 20_000
-	)
+// largeTexts returns texts of about one size that might take more than linear time.
+func largeTexts(size int) map[string][]byte {
 	repeat := func(s string) []byte { return bytes.Repeat([]byte(s), size/len(s)+1)[:size] }
 	texts := map[string][]byte{}
 	for _, s := range []string{
@@ -185,46 +170,42 @@ func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
 	} {
 		texts[fmt.Sprintf("%.30q…", s)] = repeat(s)
 	}
-	texts["a word in 64 KB of marks"] = append(append([]byte("b"), repeat("\u0301")...), "ad"...)
-	texts["a word, then 64 KB of marks"] = append([]byte("bad"), repeat("\u0301")...)
-	filters := []struct {
-		name  string
-		f     *filter.Filter
-		nanos int
-	}{
-		{"a list that matches everything", compile(t, everything(), "folded"), extreme},
-		{"a list that matches everything, by cloudflare's engine", compile(t, everything(), "cloudflare"), extreme},
-		{"an ordinary list", compile(t, corpus.List(), ""), ordinary},
-		{"10,000 words", compile(t, listed(t, corpus.Words(10_000)), ""), ordinary},
-	}
-	dst := make([]filter.Span, 0, 1<<20)
+	texts["a word in marks"] = append(append([]byte("b"), repeat("\u0301")...), "ad"...)
+	texts["a word, then marks"] = append([]byte("bad"), repeat("\u0301")...)
+	return texts
+}
+
+// A byte of a text of 64 KB takes no more steps than a byte of a text of 8 KB, whatever the
+// text contains. If the work grew with the square, it would take eight times as many.
+func TestLargeTextsTakeTimeByTheirLength(t *testing.T) { withSteps(t, largeTextsTakeTimeByTheirLength) }
+
+func largeTextsTakeTimeByTheirLength(t *testing.T) {
+	const most = 1.25 // above 1, because matches are sorted
+	small, large := largeTexts(8<<10), largeTexts(64<<10)
+	var dst []filter.Span
 	var out []byte
-	for _, c := range filters {
-		most := time.Duration(c.nanos * size)
-		if raceDetector {
-			most *= 20
+	for name, f := range map[string]*filter.Filter{
+		"a list that matches everything":                         compile(t, everything(), "folded"),
+		"a list that matches everything, by cloudflare's engine": compile(t, everything(), "cloudflare"),
+		"an ordinary list":                                       compile(t, corpus.List(), ""),
+		"10,000 words":                                           compile(t, listed(t, corpus.Words(10_000)), ""),
+	} {
+		perByte := func(text []byte) float64 {
+			return float64(steps(t, func() {
+				dst = f.Scan(dst[:0], text)
+				f.Judge(text, 0)
+				out = f.AppendMasked(out[:0], text, 0)
+			})) / float64(len(text))
 		}
-		slowest := ""
-		worst := time.Duration(0)
-		for what, text := range texts {
-			least := time.Duration(1 << 62)
-			for range 3 {
-				before := proc.CPUTime()
-				dst = c.f.Scan(dst[:0], text)
-				c.f.Judge(text, 0)
-				out = c.f.AppendMasked(out[:0], text, 0)
-				if least = min(least, proc.CPUTime()-before); least < most {
-					break
-				}
+		worst := 0.0
+		for what := range large {
+			few, many := perByte(small[what]), perByte(large[what])
+			if many > most*few {
+				t.Errorf("%s: %s: a byte takes %.1f steps in 8 KB, but %.1f in 64 KB", name, what, few, many)
 			}
-			if least > most {
-				t.Errorf("%s: %s: %v for Scan, Judge and AppendMasked of %d KB, want at most %v", c.name, what, least, len(text)>>10, most)
-			}
-			if least > worst {
-				worst, slowest = least, what
-			}
+			worst = max(worst, many/few)
 		}
-		t.Logf("%s: %v at most, for %s", c.name, worst, slowest)
+		t.Logf("%s: a byte of 64 KB takes at most %.2f times the steps of a byte of 8 KB", name, worst)
 	}
 }
 

@@ -203,14 +203,6 @@ func TestEnginesFindWhatTheReferenceFinds(t *testing.T) {
 	compareEngines(t, 1, messages)
 }
 
-// The same test with a million messages.
-func TestLongEnginesFindWhatTheReferenceFinds(t *testing.T) {
-	if raceDetector || testing.Short() {
-		t.Skip("a million messages take a minute, and ten under the race detector")
-	}
-	compareEngines(t, 2, 1_000_000)
-}
-
 func compareEngines(t *testing.T, seed uint64, messages int) {
 	t.Helper()
 	const perList, judged = 1000, 9

@@ -1,5 +1,8 @@
 package filter
 
+// Steps is incremented by the copy of this package that withSteps compiles.
+var Steps int
+
 // Matches returns all matches of the listed words that the filter's engine finds.
 func (f *Filter) Matches(text []byte) []Span {
 	spans, _ := f.words.collect(nil, text, matchOptions{f: f})

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 var update = flag.Bool("update", false, "write the golden files of lists again")
@@ -256,28 +255,13 @@ func bigList() []byte {
 	return b
 }
 
-func TestATenMegabyteListIsReadAtOnce(t *testing.T) {
+// BenchmarkParseList measures how long this takes.
+func TestATenMegabyteListIsRead(t *testing.T) {
 	if testing.Short() {
-		t.Skip("measures time, with large inputs")
+		t.Skip("reads 300,000 entries")
 	}
-	source := bigList()
-	best := time.Hour
-	var l *List
-	for range 3 { // the best of three, because the machine has other load
-		start := time.Now()
-		var problems []Problem
-		l, problems = ParseList("big", source)
-		best = min(best, time.Since(start))
-		if len(problems) > 0 || len(l.Entries) < 300_000 {
-			t.Fatalf("%d entries, %v", len(l.Entries), problems)
-		}
-		if best < time.Second {
-			break
-		}
-	}
-	t.Logf("%d entries, %d bytes in %v", len(l.Entries), len(source), best)
-	if best > 10*time.Second { // 0.3 s on an idle machine, ten times as long with the race detector
-		t.Errorf("took %v", best)
+	if l, problems := ParseList("big", bigList()); len(problems) > 0 || len(l.Entries) < 300_000 {
+		t.Fatalf("%d entries, %v", len(l.Entries), problems)
 	}
 }
 

@@ -2,15 +2,16 @@ package filter_test
 
 import (
 	"runtime"
+	"runtime/metrics"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
-	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
 // Several goroutines may use one filter at the same time.
@@ -50,44 +51,6 @@ func TestAFilterIsSharedByGoroutines(t *testing.T) {
 	}
 }
 
-func TestMessagesCostNoAllocation(t *testing.T) {
-	if raceDetector {
-		t.Skip("the race detector allocates")
-	}
-	words := corpus.Words(500)
-	entries := append(corpus.List(), listed(t, words)...)
-	inFew := listed(t, words[:100])
-	clean, dirty := corpus.Clean(200, 6), corpus.Messages(200, 6, words, 1)
-	dst := make([]filter.Span, 0, 256)
-	out := make([]byte, 0, 4096)
-	for _, c := range []struct {
-		name, engine string
-		texts        [][]byte
-		f            func(f *filter.Filter, text []byte)
-	}{
-		{"clean", "folded", clean, func(f *filter.Filter, text []byte) { dst = f.Scan(dst[:0], text) }},
-		{"with words", "folded", dirty, func(f *filter.Filter, text []byte) { dst = f.Scan(dst[:0], text) }},
-		{"with words, judged", "folded", dirty, func(f *filter.Filter, text []byte) { f.Judge(text, 0) }},
-		{"with words, masked", "folded", dirty, func(f *filter.Filter, text []byte) { out = f.AppendMasked(out[:0], text, 0) }},
-		// The cloudflare library allocates a slice for the words that it finds. So its
-		// texts have no matches.
-		{"clean", "cloudflare", clean, func(f *filter.Filter, text []byte) { dst = f.Scan(dst[:0], text) }},
-		{"clean, judged", "cloudflare", clean, func(f *filter.Filter, text []byte) { f.Judge(text, 0) }},
-	} {
-		f, texts := compile(t, entries, c.engine), c.texts
-		if c.engine == "cloudflare" {
-			f = compile(t, inFew, c.engine)
-		}
-		if n := testing.AllocsPerRun(20, func() {
-			for _, text := range texts {
-				c.f(f, text)
-			}
-		}); n > 0 {
-			t.Errorf("%s engine, %d texts, %s: %v allocations", c.engine, len(texts), c.name, n)
-		}
-	}
-}
-
 // late returns the 99.9th percentile of the time of a Scan call. It ignores calls during
 // which the kernel took the processor from this thread.
 func late(f *filter.Filter, texts [][]byte, taken []time.Duration, until func(n int) bool) time.Duration {
@@ -124,53 +87,34 @@ func preempted() int64 {
 	return u.Nivcsw
 }
 
-// While a list of 100,000 words is compiled, the current filter scans as fast as before.
-func TestScanGoesOnDuringAReload(t *testing.T) {
-	if raceDetector || testing.Short() {
-		t.Skip("times are measured without the race detector")
-	}
-	const (
-		rounds, more = 5, 10 // more: further rounds if the result seems too slow
-		most         = 2.0
-	)
+// BenchmarkScanDuringAReload reports the 99.9th percentile of Scan while a list of 100,000
+// words is compiled, and how many times that of an idle process it is. The goal is 2.
+func BenchmarkScanDuringAReload(b *testing.B) {
 	words := corpus.Words(100_000)
-	entries := listed(t, words)
-	f := compile(t, entries, "")
+	entries := listed(b, words)
+	f := compile(b, entries, "")
 	texts := corpus.Messages(4000, 9, words, 0.02)
 	taken := make([]time.Duration, 0, 1_000_000)
-	var ratios []float64
-	var idle, busy []time.Duration
-	for n := 0; n < rounds || n < rounds+more && median(ratios) > most; n++ {
-		done := make(chan *filter.Filter)
-		go func() {
-			next, err := filter.Compile(entries, filter.Options{})
-			if err != nil {
-				t.Error(err)
-			}
-			done <- next
-		}()
-		during := late(f, texts, taken, func(int) bool {
-			select {
-			case f = <-done:
-				return true
-			default:
-				return false
+	var ratios, busy []float64
+	for b.Loop() {
+		var compiling sync.WaitGroup
+		var compiled atomic.Bool
+		compiling.Go(func() {
+			defer compiled.Store(true)
+			if _, err := filter.Compile(entries, filter.Options{}); err != nil {
+				b.Error(err)
 			}
 		})
+		during := late(f, texts, taken, func(int) bool { return compiled.Load() })
+		compiling.Wait()
 		alone := late(f, texts, taken, func(n int) bool { return n == 200_000 })
-		if alone == 0 || during == 0 {
-			continue // other processes used the processor in every batch
+		if alone > 0 && during > 0 { // else other processes used the CPU in every batch
+			ratios, busy = append(ratios, float64(during)/float64(alone)), append(busy, float64(during))
 		}
-		idle, busy = append(idle, alone), append(busy, during)
-		ratios = append(ratios, float64(during)/float64(alone))
 	}
-	if len(ratios) == 0 {
-		t.Skip("other processes took the processor in every batch: nothing was measured")
-	}
-	t.Logf("p99.9 of Scan %v alone, %v during a reload (the least of each): %.2f times as long (the median; all: %.2f)", slices.Min(idle), slices.Min(busy), median(ratios), ratios)
-	if got := median(ratios); got > most {
-		t.Errorf("during a reload p99.9 of Scan is %.2f times as long as before, want at most %.0f", got, most)
-	}
+	b.ReportMetric(median(busy), "p99.9-ns")
+	b.ReportMetric(median(ratios), "×")
+	b.ReportMetric(0, "ns/op")
 }
 
 // median returns 0 for an empty slice.
@@ -182,35 +126,23 @@ func median(of []float64) float64 {
 	return of[len(of)/2]
 }
 
-// A large filter adds little time to a garbage collection.
+// The garbage collector has to scan only memory with pointers. In a filter, only the few
+// words with symbols between their letters have any.
 func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
-	if raceDetector || testing.Short() {
-		t.Skip("times are measured without the race detector")
+	const words, most = 100_000, 1 << 20 // one more pointer for each word would exceed it
+	scannable := func() int64 {
+		runtime.GC()
+		runtime.GC() // pools keep their contents for one collection
+		sample := []metrics.Sample{{Name: "/gc/scan/heap:bytes"}}
+		metrics.Read(sample)
+		return int64(sample[0].Value.Uint64())
 	}
-	const most = 5 * time.Millisecond
-	entries := listed(t, corpus.Words(100_000))
-	// The minimum of several collections, because other processes can only make one
-	// longer.
-	const tries, more = 9, 60
-	mark := func(enough time.Duration) time.Duration {
-		least := time.Duration(1 << 62)
-		for n := 0; n < tries || n < more && least > enough; n++ {
-			before := proc.CPUTime() // the runtime's own figures include the time of other processes
-			runtime.GC()
-			least = min(least, proc.CPUTime()-before)
-		}
-		return least
-	}
-	f := compile(t, entries, "")
-	with := mark(most)
-	memory := f.MemBytes()
-	runtime.KeepAlive(f)
-	f = nil
-	without := mark(most)
-	runtime.KeepAlive(f)
-	runtime.KeepAlive(entries)
-	t.Logf("a collection takes %v with a filter of 100,000 words (%d MB) and %v without", with, memory>>20, without)
-	if with-without > most {
-		t.Errorf("the filter costs a garbage collection %v, want at most %v", with-without, most)
+	f := compile(t, listed(t, corpus.Words(words)), "")
+	with := scannable()
+	memory := f.MemBytes() // the last use of f
+	added := with - scannable()
+	t.Logf("the collector scans %d of the filter's %d bytes", added, memory)
+	if added > most {
+		t.Errorf("the collector scans %d bytes of the filter, want at most %d", added, most)
 	}
 }

@@ -1,10 +1,9 @@
 package filter_test
 
 import (
-	"bytes"
 	"fmt"
+	"math"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -115,87 +114,81 @@ func slowest(words []string, r *rand.Rand) []family {
 	}
 }
 
-// costs has the time per byte of the texts: the minimum of several passes. It is
-// processor time, which is more reliable than wall-clock time on a busy machine.
-type costs struct {
-	f      *filter.Filter
-	texts  [][]byte
-	rounds int
-	least  float64
-}
-
-func (c *costs) pass(dst []filter.Span) []filter.Span {
-	bytes := 0
-	before := proc.CPUTime()
-	for range c.rounds {
-		for _, m := range c.texts {
-			dst = c.f.Scan(dst[:0], m)
-			bytes += len(m)
-		}
-	}
-	if each := float64(proc.CPUTime()-before) / float64(bytes); c.least == 0 || each < c.least {
-		c.least = each
-	}
-	return dst
-}
-
+// No text takes many more steps than ordinary chat of the same length.
+// BenchmarkSlowestTexts measures the time of the same texts.
 func TestNoTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
-	if raceDetector || testing.Short() {
-		t.Skip("costs are measured without the race detector")
-	}
+	withSteps(t, noTextIsMuchDearerThanOrdinaryOnes)
+}
+
+func noTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 	const (
-		passes, more = 10, 4 // more: how often a result that seems too slow is measured again
-		most         = 3.0
+		most = 3.0
 		// mostOfHits is the limit for texts that consist only of listed words. They miss
-		// the goal of 3. To find, verify and report a word costs about three times as
-		// much as to scan its letters, and a text with leetspeak symbols is scanned
-		// twice. The limit finds a mistake that makes the time quadratic.
-		mostOfHits = 15.0
+		// the goal of 3: every word is verified and reported, and a text with leetspeak
+		// symbols is scanned twice.
+		mostOfHits = 6.0
 	)
 	for _, n := range []int{1000, 10_000, 100_000} {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			runtime.LockOSThread() // preempted counts for one thread
-			defer runtime.UnlockOSThread()
-			words := corpus.Words(n)
-			f := compile(t, listed(t, words), "folded")
-			families := slowest(words, rand.New(rand.NewPCG(1, 2)))
-			clean := &costs{f: f, texts: corpus.Clean(4000, 5), rounds: 1}
-			all := []*costs{clean}
-			for _, h := range families {
-				all = append(all, &costs{f: f, texts: h.texts, rounds: max(1, 200_000/len(bytes.Join(h.texts, nil)))})
+		words := corpus.Words(n)
+		f := compile(t, listed(t, words), "folded")
+		perByte := func(texts [][]byte) float64 {
+			return float64(steps(t, func() { scanAll(f, texts) })) / float64(bytesOf(texts))
+		}
+		ordinary := perByte(corpus.Clean(4000, 5))
+		t.Logf("%d words: ordinary chat takes %.2f steps a byte", n, ordinary)
+		for _, h := range slowest(words, rand.New(rand.NewPCG(1, 2))) {
+			limit := most
+			if h.hits {
+				limit = mostOfHits
 			}
-			dst := make([]filter.Span, 0, 4096)
-			for range passes {
-				for _, c := range all {
-					dst = c.pass(dst)
-				}
+			ratio := perByte(h.texts) / ordinary
+			t.Logf("%-55s %5.2f times as many", h.name, ratio)
+			if ratio > limit {
+				t.Errorf("%d words: %s: a byte takes %.2f times the steps of ordinary chat, want at most %g", n, h.name, ratio, limit)
 			}
-			t.Logf("%-55s %6.2f ns a byte", "ordinary chat", clean.least)
-			for i, h := range families {
-				c, bound := all[i+1], most
-				if h.hits {
-					bound = mostOfHits
-				}
-				disturbed := 0
-				for n := 0; n < more*passes && c.least > bound*clean.least; n++ {
-					before := preempted()
-					dst = clean.pass(dst)
-					dst = c.pass(dst)
-					if preempted() != before {
-						disturbed++
-					}
-				}
-				// Other processes evict the filter's tables from the processor's caches. That costs
-				// these texts more than ordinary chat, so a busy machine can only check a wider limit.
-				if disturbed > more*passes/2 {
-					bound *= 2
-				}
-				ratio := c.least / clean.least
-				t.Logf("%-55s %6.2f ns a byte, %5.2f times as much", h.name, c.least, ratio)
-				if ratio > bound {
-					t.Errorf("%s: a byte costs %.2f times as much as in ordinary chat, want at most %.0f", h.name, ratio, bound)
-				}
-			}
-		})
+		}
 	}
+}
+
+// BenchmarkSlowestTexts reports the CPU time per byte of each family, and how many times
+// that of ordinary chat it is. The goal is 3. Both times are the minimum of all passes.
+func BenchmarkSlowestTexts(b *testing.B) {
+	ordinary := corpus.Clean(4000, 5)
+	for _, n := range []int{1000, 10_000, 100_000} {
+		words := corpus.Words(n)
+		f := compile(b, listed(b, words), "folded")
+		perByte := func(texts [][]byte) float64 {
+			size := bytesOf(texts)
+			rounds := max(1, 200_000/size)
+			before := proc.CPUTime()
+			for range rounds {
+				scanAll(f, texts)
+			}
+			return float64(proc.CPUTime()-before) / float64(rounds*size)
+		}
+		for _, h := range slowest(words, rand.New(rand.NewPCG(1, 2))) {
+			b.Run(fmt.Sprintf("words=%d/%s", n, h.name), func(b *testing.B) {
+				slow, usual := math.Inf(1), math.Inf(1)
+				for b.Loop() {
+					slow, usual = min(slow, perByte(h.texts)), min(usual, perByte(ordinary))
+				}
+				b.ReportMetric(slow, "ns/byte")
+				b.ReportMetric(slow/usual, "×")
+				b.ReportMetric(0, "ns/op")
+			})
+		}
+	}
+}
+
+func scanAll(f *filter.Filter, texts [][]byte) {
+	for _, text := range texts {
+		benchSpans = f.Scan(benchSpans[:0], text)
+	}
+}
+
+func bytesOf(texts [][]byte) (n int) {
+	for _, text := range texts {
+		n += len(text)
+	}
+	return n
 }

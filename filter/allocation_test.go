@@ -1,0 +1,46 @@
+//go:build !race
+
+package filter_test
+
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/filter/corpus"
+)
+
+// The race detector allocates, so this test is built without it.
+func TestMessagesCostNoAllocation(t *testing.T) {
+	words := corpus.Words(500)
+	entries := append(corpus.List(), listed(t, words)...)
+	inFew := listed(t, words[:100])
+	clean, dirty := corpus.Clean(200, 6), corpus.Messages(200, 6, words, 1)
+	dst := make([]filter.Span, 0, 256)
+	out := make([]byte, 0, 4096)
+	for _, c := range []struct {
+		name, engine string
+		texts        [][]byte
+		f            func(f *filter.Filter, text []byte)
+	}{
+		{"clean", "folded", clean, func(f *filter.Filter, text []byte) { dst = f.Scan(dst[:0], text) }},
+		{"with words", "folded", dirty, func(f *filter.Filter, text []byte) { dst = f.Scan(dst[:0], text) }},
+		{"with words, judged", "folded", dirty, func(f *filter.Filter, text []byte) { f.Judge(text, 0) }},
+		{"with words, masked", "folded", dirty, func(f *filter.Filter, text []byte) { out = f.AppendMasked(out[:0], text, 0) }},
+		// The cloudflare library allocates a slice for the words that it finds. So its
+		// texts have no matches.
+		{"clean", "cloudflare", clean, func(f *filter.Filter, text []byte) { dst = f.Scan(dst[:0], text) }},
+		{"clean, judged", "cloudflare", clean, func(f *filter.Filter, text []byte) { f.Judge(text, 0) }},
+	} {
+		f, texts := compile(t, entries, c.engine), c.texts
+		if c.engine == "cloudflare" {
+			f = compile(t, inFew, c.engine)
+		}
+		if n := testing.AllocsPerRun(20, func() {
+			for _, text := range texts {
+				c.f(f, text)
+			}
+		}); n > 0 {
+			t.Errorf("%s engine, %d texts, %s: %v allocations", c.engine, len(texts), c.name, n)
+		}
+	}
+}
