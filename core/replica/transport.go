@@ -260,12 +260,13 @@ func (n *Node) Handoff(conn net.Conn) {
 }
 
 func (n *Node) handoff(conn net.Conn) error {
-	// Closing the node must not wait for a peer that sends nothing.
-	stop := context.AfterFunc(n.ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
-	defer stop()
 	if err := conn.SetReadDeadline(time.Now().Add(headerTimeout)); err != nil {
 		return err
 	}
+	// Closing the node must not wait for a peer that sends nothing. This comes second, or the deadline above could
+	// replace the one that interrupts the read.
+	stop := context.AfterFunc(n.ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
+	defer stop()
 	r := bufio.NewReaderSize(conn, 512)
 	id, err := binary.ReadUvarint(r)
 	if err != nil {

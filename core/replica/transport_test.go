@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -87,17 +88,27 @@ func TestARaftRequestIsBounded(t *testing.T) {
 	}
 }
 
+// timeless is a connection whose read deadline never passes by itself. Only a deadline that is far in the past
+// interrupts a read.
+type timeless struct{ net.Conn }
+
+func (c timeless) SetReadDeadline(at time.Time) error {
+	if at.After(time.Now().Add(-time.Hour)) {
+		time.Sleep(100 * time.Millisecond) // lets the closing of the node overtake this call
+		at = time.Time{}
+	}
+	return c.Conn.SetReadDeadline(at)
+}
+
 func TestClosingDoesNotWaitForASilentPeer(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	us, them := net.Pipe()
 	defer us.Close()
-	m.Handoff(them)
-	began := time.Now()
-	c.stop("a")
-	if d := time.Since(began); d > headerTimeout-time.Second {
-		t.Fatalf("closing took %s", d)
-	}
+	m.Handoff(timeless{them})
+	var stopped atomic.Bool
+	go func() { c.stop("a"); stopped.Store(true) }()
+	eventually(t, "the node to close", stopped.Load)
 }
 
 // Another node now has the address of a stopped one. Its answers must not count as answers of the stopped node.
