@@ -230,6 +230,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 		},
 		Heartbeat: 300 * time.Millisecond, SegmentBytes: 1 << 20, CacheBytes: 1 << 20,
 		SnapshotInterval: time.Hour,
+		WriteTimeout:     time.Hour, // a stall of the machine must not count as a hanging disk
 		Fatal:            func(err error) { m.fatal <- err },
 	}
 	if c.tune != nil {

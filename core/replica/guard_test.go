@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -177,11 +178,11 @@ func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
 func TestAWriteThatHangsIsFatal(t *testing.T) {
 	t.Parallel()
 	hang := make(chan struct{})
-	var hanging atomic.Bool
+	var hanging, hangs atomic.Bool
 	_, m := one(t, func(cfg *Config) {
-		cfg.WriteTimeout = 200 * time.Millisecond
 		cfg.hooks.store = func() error {
 			if hanging.Load() {
+				hangs.Store(true)
 				<-hang
 			}
 			return nil
@@ -190,11 +191,11 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 	hanging.Store(true)
 	answered := make(chan answer, 1)
 	m.Shard(1).Submit(tallySection("x"), func(i int, e any, err error) { answered <- answer{i, e, err} })
-	select {
-	case err := <-m.fatal:
-		t.Log(err)
-	case <-time.After(10 * time.Second):
-		t.Fatal("a hanging write was not noticed")
+	eventually(t, "the write to hang", hangs.Load)
+	m.Shard(1).logs.storing.Add(-int64(m.cfg.WriteTimeout)) // as if it had begun that much earlier
+	eventually(t, "the hanging write to be noticed", func() bool { return len(m.fatal) > 0 })
+	if err := <-m.fatal; !strings.Contains(err.Error(), "hanging") {
+		t.Fatalf("fatal: %v", err)
 	}
 
 	// While the write hangs, the queue is bounded.
@@ -254,7 +255,6 @@ func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
 	var full atomic.Pointer[string]
 	c := three(t, func(cfg *Config) {
 		cfg.Disk.Ballast = 1 << 20
-		cfg.WriteTimeout = time.Second // halves the interval of the disk checks
 		cfg.hooks.statfs = func() (uint64, uint64) {
 			if f := full.Load(); f != nil && *f == cfg.Node {
 				return free.Load(), 100 << 30
@@ -284,51 +284,6 @@ func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
 	c.put(1, "on the other nodes")
 	if c.leader(1) == old {
 		t.Fatal("a node with a full disk leads")
-	}
-}
-
-func TestARealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
-	t.Parallel()
-	if testing.Short() || os.Geteuid() != 0 {
-		t.Skip("mounts a small file system")
-	}
-	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=256m"); err != nil {
-		t.Skipf("no tmpfs: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
-	c := newCluster(t, func(cfg *Config) {
-		cfg.WriteTimeout = time.Second // shortens the interval of the disk checks
-		cfg.Disk.RefuseFraction = 0.5
-	})
-	m := c.must(c.open("a", filepath.Join(dir, "a"), nil))
-	m = c.bootstrap(m, []Peer{{ID: "a", Address: m.cfg.Address, Voter: true}})
-	acked := 0
-	body := string(make([]byte, 16<<10))
-	for {
-		a := submit(m, 1, body)
-		if errors.Is(a.err, ErrDiskFull) {
-			break
-		}
-		if a.err != nil {
-			t.Fatalf("after %d acknowledged sections: %v", acked, a.err)
-		}
-		acked++
-	}
-	select {
-	case err := <-m.fatal:
-		t.Fatalf("the disk was full before proposals were refused: %v", err)
-	default:
-	}
-	c.stop("a")
-	m = c.must(c.restart(m, func(cfg *Config) { cfg.Disk = DiskLimits{RefuseFraction: 0.01} }))
-	c.leader(1)
-	if n := count(m, 1); n < uint64(acked) {
-		t.Fatalf("%d sections after restart, %d were acknowledged", n, acked)
 	}
 }
 

@@ -104,22 +104,46 @@ func testAnswerBringsForward(t *testing.T) {
 	}
 }
 
-// The followers of an idle shard must learn about a commit much earlier than Raft would notify them.
+// The leader itself tells the followers of an idle shard about a commit. Raft would do that only after an hour here.
+// BenchmarkFollowerDelay measures how long it takes.
 func TestFollowersAreNotifiedOfACommit(t *testing.T) {
 	t.Parallel()
-	c := three(t, steadyLeader)
-	leader := c.leader(1)
-	var took []time.Duration
+	c := three(t, func(cfg *Config) { cfg.Heartbeat, cfg.hooks.commit = patient, time.Hour })
 	for i := range 5 {
 		c.put(1, fmt.Sprint(i))
-		put, want := time.Now(), leader.Shard(1).AppliedIndex()
+		want := c.leader(1).Shard(1).AppliedIndex()
 		for _, m := range c.nodes {
 			eventually(t, m.cfg.Node+" to apply the entry", func() bool { return m.Shard(1).AppliedIndex() >= want })
 		}
-		took = append(took, time.Since(put))
 	}
-	// The median, because a busy machine may delay any one round.
-	if slices.Sort(took); took[len(took)/2] > commitTimeout*9/10 {
-		t.Errorf("all followers had applied the entries after %v", took)
+}
+
+// BenchmarkFollowerDelay reports how long after the leader a follower of an idle shard applies an entry.
+func BenchmarkFollowerDelay(b *testing.B) {
+	c := three(b, steadyLeader)
+	follower, leader := c.followers(1)[0], c.leader(1)
+	type moment struct {
+		index uint64
+		at    time.Time
 	}
+	watch := func(m *member) chan moment {
+		seen := make(chan moment, 100)
+		report := func(_ uint32, index uint64, _ any) { seen <- moment{index, time.Now()} }
+		m.applied.Store(&report)
+		return seen
+	}
+	atLeader, atFollower := watch(leader), watch(follower)
+	var delays []time.Duration
+	for b.Loop() {
+		if a := submit(leader, 1, "quiet"); a.err != nil {
+			b.Fatal(a.err)
+		}
+		l, f := <-atLeader, <-atFollower
+		for f.index < l.index { // from before the benchmark began to watch
+			f = <-atFollower
+		}
+		delays = append(delays, f.at.Sub(l.at))
+	}
+	slices.Sort(delays)
+	b.ReportMetric(float64(delays[len(delays)/2].Microseconds())/1e3, "p50-ms")
 }

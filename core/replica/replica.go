@@ -143,10 +143,12 @@ type hooks struct {
 	statfs  func() (free, total uint64) // replaces the call to the file system
 	request int64                       // replaces maxRequest
 	stall   time.Duration               // replaces maxStall
+	commit  time.Duration               // replaces commitTimeout in Raft
 }
 
 func (h *hooks) requestStall() time.Duration { return cmp.Or(h.stall, maxStall) }
 func (h *hooks) requestBound() int64         { return cmp.Or(h.request, maxRequest) }
+func (h *hooks) commitEvery() time.Duration  { return cmp.Or(h.commit, commitTimeout) }
 
 func (h *hooks) at(step string) error {
 	if h.failAt == nil {

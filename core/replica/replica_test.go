@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"testing"
-	"time"
 )
 
 func TestSectionsAreCommittedInOrderOnEveryNode(t *testing.T) {
@@ -230,45 +228,6 @@ func TestEntriesAreProposedWhileOthersAreInFlight(t *testing.T) {
 	}
 	if got := count(leader, 1) - applied; got > 0 {
 		t.Fatalf("%d sections were applied without a majority", got)
-	}
-}
-
-// Without the notification after a commit, a follower of an idle shard would learn about the commit only with Raft's
-// next message, after one to two commitTimeouts.
-func TestFollowersApplyACommitAtOnce(t *testing.T) {
-	t.Parallel()
-	c := three(t, steadyLeader)
-	f, leader := c.followers(1)[0], c.leader(1)
-	type moment struct {
-		index uint64
-		at    time.Time
-	}
-	watch := func(m *member) chan moment {
-		seen := make(chan moment, 100)
-		report := func(_ uint32, index uint64, _ any) { seen <- moment{index, time.Now()} }
-		m.applied.Store(&report)
-		return seen
-	}
-	atLeader, atFollower := watch(leader), watch(f)
-	var delays []time.Duration
-	for i := range 20 {
-		if a := submit(leader, 1, fmt.Sprint("quiet", i)); a.err != nil {
-			t.Fatal(a.err)
-		}
-		l, m := <-atLeader, <-atFollower
-		for m.index < l.index { // from before the test began to watch
-			m = <-atFollower
-		}
-		delays = append(delays, m.at.Sub(l.at))
-		eventually(t, "a quiet group", func() bool {
-			last := leader.Shard(1).raft.LastIndex()
-			return leader.Shard(1).raft.AppliedIndex() == last && f.Shard(1).raft.LastIndex() == last
-		})
-	}
-	slices.Sort(delays)
-	t.Logf("a follower applies %s after the leader (median; worst %s)", delays[len(delays)/2], delays[len(delays)-1])
-	if d := delays[len(delays)/2]; d > commitTimeout/4 {
-		t.Fatalf("a follower applies %s after the leader", d)
 	}
 }
 

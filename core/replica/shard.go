@@ -227,7 +227,7 @@ func (s *Shard) startRaft() (err error) {
 	cfg.HeartbeatTimeout = n.cfg.Heartbeat
 	cfg.ElectionTimeout = n.cfg.Heartbeat
 	cfg.LeaderLeaseTimeout = n.cfg.Heartbeat * 9 / 10
-	cfg.CommitTimeout = commitTimeout
+	cfg.CommitTimeout = n.cfg.hooks.commitEvery()
 	cfg.MaxAppendEntries = appendEntries
 	// BatchApplyCh stays off. Entries are already packed, and Raft never answers the ones in that buffer when it
 	// stops.
