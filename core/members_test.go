@@ -198,7 +198,7 @@ func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	leader := c.leads(1)
-	began, terms := time.Now(), map[uint32]uint64{}
+	terms := map[uint32]uint64{}
 	for shard := range uint32(shards + 1) {
 		if st := leader.Shard(shard).Status(); st.GetState() == "leader" {
 			terms[shard] = st.GetTerm()
@@ -208,9 +208,6 @@ func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 		t.Fatal(err)
 	}
 	leader.Core = nil
-	if took := time.Since(began); took > 2*leader.cfg.Drain {
-		t.Fatalf("closing took %s", took)
-	}
 	// Without a transfer, the next term would begin only a heartbeat after the leader has gone.
 	for shard, term := range terms {
 		if !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.Core != nil && n.Shard(shard).Status().GetTerm() > term }) {

@@ -37,9 +37,13 @@ func TestANodeTakesAllProcessorsWhenOneIsTooLittle(t *testing.T) {
 }
 
 func TestTheProcessFollowsItsLoad(t *testing.T) {
-	all := runtime.GOMAXPROCS(0)
-	if all == 1 || testing.Short() {
-		t.Skip("needs two processors and some seconds")
+	if testing.Short() {
+		t.Skip("takes some seconds")
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	runtime.SetDefaultGOMAXPROCS() // ignores the variable GOMAXPROCS
+	if runtime.GOMAXPROCS(0) == 1 {
+		t.Skip("needs a machine with two CPUs")
 	}
 	t.Setenv("GOMAXPROCS", "")
 	ctx, cancel := context.WithCancel(t.Context())

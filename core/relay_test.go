@@ -16,12 +16,13 @@ import (
 // gets an error.
 type stallable struct {
 	net.Conn
-	stalled *atomic.Bool
+	address string
+	stalled *atomic.Value // the address to which the network stalls
 	over    <-chan struct{}
 }
 
 func (s *stallable) Write(b []byte) (int, error) {
-	if s.stalled.Load() {
+	if s.stalled.Load() == s.address {
 		<-s.over
 		return 0, net.ErrClosed
 	}
@@ -33,26 +34,28 @@ func (s *stallable) Write(b []byte) (int, error) {
 func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	leader, follower := c.leads(1), c.follows(1)
-	var stalled atomic.Bool
+	follower := c.follows(1)
+	var stalled atomic.Value
 	over := make(chan struct{})
 	defer close(over)
-	follower.kill(t)
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err != nil || address != leader.cfg.Advertise {
-			return conn, err
+		if err != nil {
+			return nil, err
 		}
-		return &stallable{Conn: conn, stalled: &stalled, over: over}, nil
+		return &stallable{Conn: conn, address: address, stalled: &stalled, over: over}, nil
 	}
-	var err error
-	follower.Core, err = core.Start(t.Context(), follower.cfg, core.Options{Credentials: c.credentials(pki.Core, follower.cfg.Node), Dial: dial})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.ready(follower)
-	if now := c.leads(1); now != leader {
-		t.Skip("the leader changed before the test began")
+	leader := follower
+	for leader == follower { // again if the restarted node is elected
+		follower.kill(t)
+		c.leads(1)
+		var err error
+		follower.Core, err = core.Start(t.Context(), follower.cfg, core.Options{Credentials: c.credentials(pki.Core, follower.cfg.Node), Dial: dial})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.ready(follower)
+		leader = c.leads(1)
 	}
 	e := c.attach(follower, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
@@ -60,7 +63,7 @@ func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
 	f.subscribe(room, 0, 0, 10) // the feed may read it only after the publish
 	e.publish(room, "ann", "k0", "m0")
 	_ = e.published()
-	stalled.Store(true)
+	stalled.Store(leader.cfg.Advertise)
 	for i := 1; i < 50; i++ {
 		e.publish(room, fmt.Sprint("user", i), fmt.Sprint("k", i), fmt.Sprint("m", i))
 	}

@@ -238,14 +238,13 @@ func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) { // B63
 			}
 		})
 	}
-	began := time.Now()
+	_, reading := c.nodes[0].Shard(1).Reader() // a read that lasts until the publish is answered
 	e.publish(room, "ann", "live", "live")
 	_ = e.published()
-	took := time.Since(began)
-	wg.Wait()
-	if all := time.Since(began); took > all/2 && took > 5*time.Second {
-		t.Errorf("a publish needed %s during 200 reads, which needed %s", took, all)
+	if err := reading.Close(); err != nil {
+		t.Error(err)
 	}
+	wg.Wait()
 	if n := short.Load(); n > 0 {
 		t.Errorf("%d reads failed or were truncated", n)
 	}
