@@ -28,14 +28,14 @@ func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
 		t.Fatalf("published: %v", f)
 	}
 	core.Headless(true)
-	began := time.Now()
+	began, ran := time.Now(), stopwatch(t)
 	second := ann.send(within("second", 2, stall))
 	third := ann.send(within("third", 3, time.Minute))
 	mute := mia.send(moderate(protocol.Mute, user("eve")))
 	refused(t, ann.reply(second), protocol.Timeout)
 	refused(t, ann.reply(third), protocol.Timeout) // otherwise it would overtake the second
 	refused(t, mia.reply(mute), protocol.Timeout)
-	if took := time.Since(began); took < stall || took > prompt {
+	if took := time.Since(began); took < stall || ran() > prompt {
 		t.Errorf("answered after %v", took)
 	}
 	refused(t, ann.call(within("third", 3, time.Minute)), protocol.OutOfOrder)
@@ -84,7 +84,7 @@ func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
 	core.WhileReading(func() { <-broken })
 	var all []*peer
 	var joins []uint64
-	began := time.Now()
+	ran := stopwatch(t)
 	for range 4 {
 		c := enter(t, e, "tcp", "ann")
 		all, joins = append(all, c), append(joins, c.send(joining("lobby", since(epoch, 10))))
@@ -92,7 +92,7 @@ func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
 	for i, c := range all {
 		refused(t, c.reply(joins[i]), protocol.Unavailable)
 	}
-	if took := time.Since(began); took > prompt+stall { // one after the other, they would take 20 s
+	if took := ran(); took > prompt+stall { // one after the other, they would take 20 s
 		t.Errorf("the last join was answered after %v", took)
 	}
 }

@@ -25,31 +25,28 @@ import (
 // process whose CPU time is not counted. Its value is "URL members".
 const audienceEnv = "EDGE_TEST_AUDIENCE"
 
-// TestAudience is not a test. It is the client process of BenchmarkFanout.
-func TestAudience(t *testing.T) {
-	url, count, ok := strings.Cut(os.Getenv(audienceEnv), " ")
-	if !ok {
-		t.Skip("this only runs as the client process of BenchmarkFanout")
-	}
+// beAudience is the client process of BenchmarkFanout. It reads until its input ends.
+func beAudience(what string) error {
+	url, count, _ := strings.Cut(what, " ")
 	n, err := strconv.Atoi(count)
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 	var readers sync.WaitGroup
 	var conns []*transport.ClientConn
 	for i := range n {
-		conn, err := transport.Dial(t.Context(), url, transport.DialOptions{})
+		conn, err := transport.Dial(context.Background(), url, transport.DialOptions{})
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
 		hello := protocol.AppendClient(nil, protocol.Proto, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: fmt.Sprint("anonymous:user-", i)}}})
 		hello = protocol.AppendClient(hello, protocol.Proto, &wire.ClientFrame{Id: 2, Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby"}}})
 		if err := conn.WriteFrames(hello); err != nil {
-			t.Fatal(err)
+			return err
 		}
 		for range 2 {
 			if _, err := conn.ReadFrame(); err != nil {
-				t.Fatal(err)
+				return err
 			}
 		}
 		conns = append(conns, conn)
@@ -67,6 +64,7 @@ func TestAudience(t *testing.T) {
 		_ = conn.Close()
 	}
 	readers.Wait()
+	return nil
 }
 
 // BenchmarkFanout sends a room's messages to 1000 WebSocket members in another process.
@@ -114,8 +112,9 @@ func drained(b *testing.B, e *Edge, core *coretest.Core) {
 func audience(b *testing.B, url string, members int) (stop func()) {
 	b.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestAudience$")
+	cmd := exec.CommandContext(ctx, os.Args[0])
 	cmd.Env = append(os.Environ(), audienceEnv+"="+url+" "+strconv.Itoa(members))
+	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		b.Fatal(err)

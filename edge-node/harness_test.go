@@ -97,13 +97,39 @@ func tempFile(t testing.TB, content []byte) string {
 }
 
 // promptly is await.True for events that a slower timer, such as a lease or a default
-// timeout, would also cause in the end. It fails if the wait took longer than prompt.
+// timeout, would also cause in the end. It fails if the process ran for longer than prompt.
 func promptly(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	began := time.Now()
+	ran := stopwatch(t)
 	await.True(t, what, ok)
-	if took := time.Since(began); took > prompt {
+	if took := ran(); took > prompt {
 		t.Fatalf("%s: only after %v", what, took)
+	}
+}
+
+// stopwatch measures for how long this process runs until stop is called. It counts the
+// ticks that it receives, so the time of a stall does not count.
+func stopwatch(t testing.TB) (stop func() time.Duration) {
+	const every = 20 * time.Millisecond
+	ctx, cancel := context.WithCancel(t.Context())
+	var ran time.Duration
+	var counting sync.WaitGroup
+	counting.Go(func() {
+		tick := time.NewTicker(every)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				ran += every
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() time.Duration {
+		cancel()
+		counting.Wait()
+		return ran
 	}
 }
 
@@ -276,14 +302,14 @@ func (c *peer) wait(what string, match func(*wire.ServerFrame) bool) *wire.Serve
 func (c *peer) closed() *wire.Close {
 	c.t.Helper()
 	var err error
-	began := time.Now()
+	ran := stopwatch(c.t)
 	await.True(c.t, "connection ends", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		err = c.err
 		return err != nil
 	})
-	if took := time.Since(began); took > patience {
+	if took := ran(); took > patience {
 		c.t.Fatalf("the connection ended only after %v", took)
 	}
 	_ = c.conn.Close()

@@ -323,18 +323,18 @@ func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
 		return nil, ctx.Err()
 	})
 	ann := enter(t, e, "tcp", "ann")
-	began := time.Now()
 	for n := range 3 {
 		ann.send(publish("lobby", fmt.Sprint("k", n), "text"))
 	}
 	for range 3 {
 		<-asked
 	}
+	ran := stopwatch(t)
 	_ = ann.conn.Close()
 	for range 3 {
 		<-ended
 	}
-	if took := time.Since(began); took > 3*time.Second { // the deadline is 4 s
+	if took := ran(); took > 3*time.Second { // the deadline is 4 s
 		t.Errorf("the calls ended only after %v", took)
 	}
 	promptly(t, "no client is connected", func() bool { return e.Sessions() == 0 })

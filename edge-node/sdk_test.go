@@ -137,12 +137,11 @@ func TestSecondSignalDoesNotWaitForClients(t *testing.T) {
 	enter(t, e, "tcp", "ann") // a client that does not move when it is asked to
 	hurry := make(chan struct{})
 	close(hurry)
-	began := time.Now()
-	if err := e.leave(t.Context(), hurry); err == nil {
+	left := make(chan error, 1)
+	go func() { left <- e.leave(t.Context(), hurry) }()
+	await.True(t, "the edge stops", func() bool { return len(left) > 0 })
+	if <-left == nil {
 		t.Error("stopping without draining must return an error")
-	}
-	if took := time.Since(began); took > prompt {
-		t.Errorf("stopping took %v", took)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -18,7 +19,8 @@ import (
 
 // An edge that loses core becomes not ready, and then packets of its QUIC clients are
 // sent to other edges. So it asks these clients to move before that. Clients over TCP
-// keep their connections.
+// keep their connections. That the request comes within session.LostGrace is tested in
+// package session, in virtual time.
 func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
@@ -34,18 +36,19 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	quic.call(connect("anonymous:bob"))
 
 	core.Stop()
-	promptly(t, "the edge has noticed that core is lost", func() bool { return e.Ready() != nil })
-	if !errors.Is(e.Ready(), ops.ErrDraining) {
-		t.Errorf("the edge was not ready before its clients could move: %v", e.Ready())
-	}
+	await.True(t, "the edge has noticed that core is lost", func() bool { return e.Ready() != nil })
+	await.True(t, "the edge is not ready", func() bool {
+		before := e.core.Lost()
+		draining := errors.Is(e.Ready(), ops.ErrDraining)
+		if after := e.core.Lost(); draining && before >= session.LostGrace || !draining && after < session.LostGrace {
+			t.Fatalf("%v after core was lost, the edge counts as draining: %t", after, draining)
+		}
+		return !draining
+	})
 	hint := quic.wait("reconnect", asked).GetReconnect()
-	if !errors.Is(e.Ready(), ops.ErrDraining) {
-		t.Errorf("the client was asked only after the edge was not ready: %v", e.Ready())
-	}
 	if hint.GetWaitMinMs() == 0 || len(hint.GetEndpoints()) != 1 {
 		t.Errorf("asked with %v", hint)
 	}
-	promptly(t, "the edge is not ready", func() bool { return !errors.Is(e.Ready(), ops.ErrDraining) })
 	if f := tcp.call(ping()); f.GetPong() == nil {
 		t.Errorf("ping over TCP: %v", f)
 	}

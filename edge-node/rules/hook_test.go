@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -231,23 +232,35 @@ func TestADeadHookComesBack(t *testing.T) {
 	forEachKind(t, aDeadHookComesBack)
 }
 
-func aDeadHookComesBack(t *testing.T, k kind) {
-	ln := listen(t, "127.0.0.1:0")
-	address := ln.Addr().String()
-	_ = ln.Close() // the port is closed now
-	h := newHook(t, k.scheme+address)
-	for range breakAfter {
-		if a := ask(t, h, ""); a.ok {
-			t.Fatal("got an answer from a closed port")
+// A deadListener closes every connection until it is alive. It keeps its port, which
+// another process could take if the listener were closed.
+type deadListener struct {
+	net.Listener
+	alive atomic.Bool
+}
+
+func (l *deadListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil || l.alive.Load() {
+			return conn, err
 		}
+		_ = conn.Close()
 	}
-	ln, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Skip("another process uses the port now:", err)
-	}
+}
+
+func aDeadHookComesBack(t *testing.T, k kind) {
+	ln := &deadListener{Listener: listen(t, "127.0.0.1:0")}
 	k.serve(t, ln, func(context.Context, *rpc.CheckRequest) (*rpc.CheckResponse, error) {
 		return &rpc.CheckResponse{Verdict: "flag"}, nil
 	})
+	h := newHook(t, k.scheme+ln.Addr().String())
+	for range breakAfter {
+		if a := ask(t, h, ""); a.ok {
+			t.Fatal("got an answer from a dead hook")
+		}
+	}
+	ln.alive.Store(true)
 	await.True(t, "the hook answers after it was started", func() bool { return ask(t, h, "").ok })
 }
 

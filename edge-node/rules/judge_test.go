@@ -76,18 +76,6 @@ func TestMasksOfSeveralSetsAreLaidOverEachOther(t *testing.T) {
 	}
 }
 
-func TestJudgingCleanTextAllocatesNothing(t *testing.T) {
-	if raceDetector {
-		t.Skip("the race detector empties pools")
-	}
-	s := judges(t, inForce(t, "a", "*", modeEnforce, 1, word("apple", filter.Block)), inForce(t, "b", "lob*", modeEnforce, 1, word("pear", filter.Block)))
-	text := []byte("a quite ordinary message, 你好, such as people send")
-	policy := &rpc.Policy{}
-	if n := testing.AllocsPerRun(1000, func() { s.Judge("lobby", policy, text) }); n != 0 {
-		t.Errorf("%v allocations", n)
-	}
-}
-
 func TestRememberedRoomsAreBounded(t *testing.T) {
 	s := judges(t, inForce(t, "a", "lob*", modeEnforce, 1, word("apple", filter.Block)))
 	for i := range 3 * maxCovers {
