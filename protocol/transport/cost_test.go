@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && !race
 
 package transport_test
 
@@ -155,13 +155,11 @@ func benchmarkSends(b *testing.B, w *crowd, send func(int) error) {
 
 // TestAnIdleConnectionIsSmall measures the memory of connections that have received one
 // frame, whose handler needed a deep stack. Kernel memory is not included. The clients,
-// which run in this process too, are bare sockets.
+// which run in this process too, are bare sockets. The race detector needs extra memory, so
+// this file is built without it.
 func TestAnIdleConnectionIsSmall(t *testing.T) {
 	if testing.Short() {
 		t.Skip("opens 4,000 connections")
-	}
-	if transport.RaceDetector {
-		t.Skip("the race detector needs extra memory; make test also runs this test without it")
 	}
 	const n = 2000
 	t.Run("tcp", func(t *testing.T) {
@@ -193,7 +191,8 @@ func checkIdle(t *testing.T, w *crowd, before int64, frame []byte, n int) {
 	await.True(t, "all frames arrive", func() bool { return handled.Load() >= int64(n) })
 	per := (transport.InUse() - before) / int64(n)
 	// The last handlers may not have released their stacks yet.
-	for deadline := time.Now().Add(5 * time.Second); per > idleBytes && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for tries := 0; per > idleBytes && tries < 100; tries++ {
+		time.Sleep(50 * time.Millisecond)
 		per = (transport.InUse() - before) / int64(n)
 	}
 	t.Logf("heap and stacks: %d bytes per connection", per)

@@ -54,23 +54,6 @@ func (guest) OnClose(error)    {}
 // idleLimits bound the memory of an idle connection, in bytes.
 var idleLimits = map[string]int64{"quic": 48_000, "wt": 85_000}
 
-// TestAnIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against
-// a limit: about thirty times that of a TCP connection. Operators need to know this number.
-func TestAnIdleQUICConnectionIsBounded(t *testing.T) {
-	if testing.Short() || RaceDetector {
-		t.Skip("measures memory, with hundreds of connections; the race detector needs extra memory")
-	}
-	for name, limit := range idleLimits {
-		t.Run(name, func(t *testing.T) {
-			came := make(guest, guests)
-			r := newRig(t, name, Options{HandshakeTimeout: time.Minute}, func(Conn) Handler { return came })
-			if per := idleUse(t, r.url, came, limit); per > limit || per < 10<<10 {
-				t.Errorf("an idle connection takes %d bytes; want 10,240 to %d", per, limit)
-			}
-		})
-	}
-}
-
 // BenchmarkIdleBareQUIC measures the same for servers that use only quic-go or
 // webtransport-go. "make bench" shows it beside the figures of this package.
 func BenchmarkIdleBareQUIC(b *testing.B) {
@@ -156,7 +139,8 @@ func idleUse(t testing.TB, url string, came guest, limit int64) int64 {
 		wait(t, "a frame from every client", came)
 	}
 	per := (inUse() - before) / guests
-	for deadline := time.Now().Add(10 * time.Second); per > limit && time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+	for tries := 0; per > limit && tries < 50; tries++ {
+		time.Sleep(200 * time.Millisecond)
 		per = (inUse() - before) / guests
 	}
 	t.Logf("heap and stacks: %d bytes per connection", per)

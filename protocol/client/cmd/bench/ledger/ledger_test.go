@@ -115,7 +115,7 @@ func FuzzMarker(f *testing.F) {
 	f.Add(3, uint32(7), int64(1e9), 128)
 	f.Fuzz(func(t *testing.T, publisher int, n uint32, sent int64, size int) {
 		if publisher < 0 || publisher > 0xffff || sent < 0 || size > 4096 {
-			t.Skip()
+			return // not a marker that a publisher writes
 		}
 		text := AppendMessage(nil, publisher, n, sent, size)
 		if len(text) != max(size, MarkerSize) {

@@ -1,0 +1,26 @@
+//go:build !race
+
+package transport
+
+import (
+	"testing"
+	"time"
+)
+
+// TestAnIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against
+// a limit: about thirty times that of a TCP connection. Operators need to know this number.
+// The race detector needs extra memory, so this test is built without it.
+func TestAnIdleQUICConnectionIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("measures memory, with hundreds of connections")
+	}
+	for name, limit := range idleLimits {
+		t.Run(name, func(t *testing.T) {
+			came := make(guest, guests)
+			r := newRig(t, name, Options{HandshakeTimeout: time.Minute}, func(Conn) Handler { return came })
+			if per := idleUse(t, r.url, came, limit); per > limit || per < 10<<10 {
+				t.Errorf("an idle connection takes %d bytes; want 10,240 to %d", per, limit)
+			}
+		})
+	}
+}

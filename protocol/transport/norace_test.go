@@ -1,6 +1,0 @@
-//go:build !race
-
-package transport
-
-// RaceDetector reports whether the test binary has the race detector.
-const RaceDetector = false
