@@ -275,21 +275,20 @@ func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.Lead, cfg.History = time.Second, time.Second, time.Minute, time.Minute, 12*time.Hour
 	s := serviceOf(t, cfg, &fake{load: daily})
 	now := time.Now().Truncate(cfg.Step)
-	begun := time.Now()
 	s.open(t.Context(), now)
-	took := time.Since(begun) // at least as long as the service has measured
-	pause := time.Duration(learnPause * testutil.ToFloat64(s.m.fitTime) * float64(time.Second))
-	if pause < 3*cfg.Step {
-		t.Skip("learning is too fast here for a sample to be missed within its pause")
+	took := time.Duration(testutil.ToFloat64(s.m.fitTime) * float64(time.Second))
+	if pause := s.refillAt.Sub(now); took <= 0 || pause < learnPause*(took-time.Nanosecond) { // the gauge is rounded
+		t.Fatalf("learning took %v, and the pause after it is %v", took, pause)
 	}
-	for range min(3, pause/(3*cfg.Step)) { // on a very fast machine, the pause ends sooner
+	s.refillAt = now.Add(time.Minute) // the same pause on every machine
+	for range 3 {
 		now = now.Add(3 * cfg.Step) // two samples are missed
 		s.tick(t.Context(), now)
 	}
 	if fits := testutil.ToFloat64(s.m.fits); fits != 1 {
-		t.Errorf("within its pause it learnt %v times, %v each", fits, took)
+		t.Errorf("within its pause it learnt %v times", fits)
 	}
-	s.tick(t.Context(), now.Add(learnPause*took+3*cfg.Step))
+	s.tick(t.Context(), now.Add(time.Minute))
 	if fits := testutil.ToFloat64(s.m.fits); fits != 2 {
 		t.Errorf("later it learnt %v times, want once more", fits)
 	}
