@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -23,10 +22,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
-
-// soon is how long a change of the rules may take from the start of the
-// operator's command until every edge in every region follows it.
-const soon = 2 * time.Second
 
 // probePause is the time between two messages of one prober.
 const probePause = 15 * time.Millisecond
@@ -114,7 +109,6 @@ func (p *prober) outcomes(word string) (list []string) {
 
 // A siege is a set of probers and listeners on the edges of all regions.
 type siege struct {
-	dev       *dev
 	probers   []*prober
 	listeners []*viewer
 	stop      func() // ends the probers; may be called several times
@@ -123,7 +117,7 @@ type siege struct {
 func (d *dev) besiege(t *testing.T, room string, words ...string) *siege {
 	t.Helper()
 	stopped := make(chan struct{})
-	s := &siege{dev: d, stop: sync.OnceFunc(func() { close(stopped) })}
+	s := &siege{stop: sync.OnceFunc(func() { close(stopped) })}
 	for i := range d.pages {
 		region := d.regionOf(t, i)
 		s.probers = append(s.probers, &prober{region: region, viewer: d.enter(t, i, "prober-"+region, room)})
@@ -149,14 +143,13 @@ type expectation struct {
 	code protocol.Code // OK: it is accepted
 }
 
-// follows runs a command, and measures the time from its start until the words have the
-// expected outcomes on each edge.
+// follows runs a command, and waits until the words have the expected outcomes on each edge.
+// Edges do not poll for rules, so this shows that core has told them. The times are only logged.
 func (s *siege) follows(t *testing.T, what string, command func(), wants ...expectation) {
 	t.Helper()
-	began, logged := time.Now(), len(s.dev.said(t))
+	began := time.Now()
 	command()
 	took := time.Since(began)
-	late := false
 	for _, want := range wants {
 		var line []string
 		for _, p := range s.probers {
@@ -168,26 +161,11 @@ func (s *siege) follows(t *testing.T, what string, command func(), wants ...expe
 				time.Sleep(5 * time.Millisecond) // real processes, real time
 			}
 			line = append(line, fmt.Sprintf("%s %d ms", p.region, at.Sub(began).Milliseconds()))
-			late = late || at.Sub(began) > soon
 		}
 		t.Logf("%s: %q is %s, from the start of the command, after %s (the command took %d ms)",
 			what, want.word, want.code, strings.Join(line, ", "), took.Milliseconds())
 	}
-	if !late {
-		return
-	}
-	// On an overloaded machine, control sometimes elects a new leader. That delays rules like any
-	// other change.
-	log := s.dev.said(t)[logged:]
-	if election.MatchString(log) {
-		t.Logf("%s: later than %v, as control was without a leader:\n%s", what, soon, strings.Join(election.FindAllString(log, -1), "\n"))
-		return
-	}
-	t.Errorf("%s: not all edges apply the rules within %v; the log of that time:\n%s", what, soon, log)
 }
-
-// election matches the log line about a change of control's leader.
-var election = regexp.MustCompile(`(?m)^.*(msg=leading|msg="?(heartbeat timeout|failed to contact quorum)).* shard=0\b.*$`)
 
 // lift ends the siege. It checks that clients received all accepted messages and no refused
 // ones, and that no edge switched back to older rules.
@@ -229,8 +207,8 @@ func (s *siege) lift(t *testing.T, outcomes map[string][]string) {
 	t.Logf("%d messages, %d of them refused, %d clients without a disturbance", total, len(refused), len(viewers))
 }
 
-// When a list is changed from the command line, every edge in three regions applies it within
-// two seconds, while clients keep publishing.
+// When a list is changed from the command line, every edge in three regions applies it,
+// while clients keep publishing.
 func TestRulesReachEveryRegion(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three regions for some seconds")

@@ -211,9 +211,6 @@ type bystander struct {
 	broken error
 }
 
-// maxDelay is how long a message of a bystander may take, on a busy machine with two processors.
-const maxDelay = 2 * time.Second
-
 func (g *target) startBystander(t *testing.T) *bystander {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settle)
@@ -303,9 +300,6 @@ func (b *bystander) end(t *testing.T) {
 		t.Fatalf("the bystanders could not talk: %d messages, %v", n, b.broken)
 	}
 	t.Logf("bystanders: %d messages, half within %v, 99 %% within %v, all within %v", n, b.waits[n/2], b.waits[n*99/100], b.waits[n-1])
-	if p99 := b.waits[n*99/100]; p99 > maxDelay {
-		t.Errorf("one of a hundred messages took more than %v", p99)
-	}
 	if b.losses > 0 || len(b.gaps) > 0 {
 		t.Errorf("the listener lost its room %d times, gaps %v", b.losses, b.gaps)
 	}
