@@ -114,9 +114,6 @@ func serve(ctx context.Context, cfg Config, opts Options, status *ops.Ops, reloa
 	}
 	tick := time.NewTicker(readyEvery)
 	defer tick.Stop()
-	var memory trimmer
-	trim := time.NewTicker(trimCheck)
-	defer trim.Stop()
 	for {
 		select {
 		case err := <-edge.listeners.failed:
@@ -125,8 +122,6 @@ func serve(ctx context.Context, cfg Config, opts Options, status *ops.Ops, reloa
 		case <-tick.C:
 			status.SetReady("core", edge.Ready())
 			status.SetElsewhere(edge.RedirectsClients())
-		case now := <-trim.C:
-			memory.check(now, edge.sessions.Count())
 		case <-reload:
 			edge.log.Info("SIGHUP: reloading certificates and keys")
 			edge.Reload()

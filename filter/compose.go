@@ -32,8 +32,7 @@ const (
 const filler = "\u2060"
 
 // kanaWith maps a kana to the one that it becomes with a voicing mark; 0: there is none.
-var kanaWith = sync.OnceValue(func() *[2][lastKana - firstKana + 1]uint16 {
-	with := new([2][lastKana - firstKana + 1]uint16)
+var kanaWith = func() (with [2][lastKana - firstKana + 1]uint16) {
 	for i, mark := range []rune{voiced, semivoiced} {
 		for r := rune(firstKana); r <= lastKana; r++ {
 			if c := []rune(norm.NFC.String(string([]rune{r, mark}))); len(c) == 1 {
@@ -42,7 +41,7 @@ var kanaWith = sync.OnceValue(func() *[2][lastKana - firstKana + 1]uint16 {
 		}
 	}
 	return with
-})
+}()
 
 // fullWidthKana maps half-width kana to full-width ones.
 var fullWidthKana = func() (kana [lastHalf - firstHalf + 1]rune) {
@@ -197,10 +196,10 @@ func composeKana(text []byte, at int, kana rune) int {
 	if kana >= firstHalf {
 		kana = fullWidthKana[kana-firstHalf]
 	}
-	if kana < firstKana || kana > lastKana || kanaWith()[with][kana-firstKana] == 0 {
+	if kana < firstKana || kana > lastKana || kanaWith[with][kana-firstKana] == 0 {
 		return size
 	}
-	putPadded(text[at:at+size+more], rune(kanaWith()[with][kana-firstKana]))
+	putPadded(text[at:at+size+more], rune(kanaWith[with][kana-firstKana]))
 	return size + more
 }
 

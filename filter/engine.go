@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math/bits"
 	"slices"
-	"sync"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter/fold"
@@ -35,8 +34,8 @@ type classes struct {
 	count int
 }
 
-// folds returns the classes of package fold.
-var folds = sync.OnceValue(func() *classes {
+// folds holds the classes of package fold.
+var folds = func() classes {
 	plain := fold.BMP
 	for r := range plain {
 		switch {
@@ -47,11 +46,11 @@ var folds = sync.OnceValue(func() *classes {
 			plain[r] = 0 // full-width symbols are mostly ordinary punctuation
 		}
 	}
-	return &classes{
+	return classes{
 		plain: &plain, leet: &fold.BMP, ascii: asciiOf(&plain), asciiLeet: asciiOf(&fold.BMP),
 		wide: fold.Coarse, count: fold.Classes,
 	}
-})
+}()
 
 func asciiOf(bmp *[1 << 16]uint16) *[utf8.RuneSelf]uint32 {
 	var ascii [utf8.RuneSelf]uint32

@@ -86,10 +86,10 @@ func Compile(entries []Entry, o Options) (*Filter, error) {
 		}
 	}
 	var err error
-	if f.words, err = build[0].build(o.Engine, &f.rules, folds()); err != nil {
+	if f.words, err = build[0].build(o.Engine, &f.rules, &folds); err != nil {
 		return nil, err
 	}
-	if f.allowed, err = build[1].build(folded, &f.rules, folds()); err != nil {
+	if f.allowed, err = build[1].build(folded, &f.rules, &folds); err != nil {
 		return nil, err
 	}
 	f.accents = exceptions.marked

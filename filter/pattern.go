@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter/fold"
@@ -152,7 +151,7 @@ func (p *pattern) add(f rune, held int, symbols string) {
 	default:
 		b.flags |= spacedOut
 	}
-	if !merged()[c] {
+	if !merged[c] {
 		b.flags |= uniqueForm
 	}
 	p.letterRuns = append(p.letterRuns, b)
@@ -182,8 +181,7 @@ func (b *letterRun) allowsCount(count int) bool {
 }
 
 // merged marks the classes that contain several letters.
-var merged = sync.OnceValue(func() *[fold.Classes]bool {
-	m := new([fold.Classes]bool)
+var merged = func() (m [fold.Classes]bool) {
 	var first [fold.Classes]rune
 	for r := rune(0); r < 1<<16; r++ {
 		c := fold.Coarse(r)
@@ -202,4 +200,4 @@ var merged = sync.OnceValue(func() *[fold.Classes]bool {
 		m[c] = m[c] || first[c] == 0 // these classes are for characters beyond the basic plane, and several characters share one
 	}
 	return m
-})
+}()

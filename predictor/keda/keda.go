@@ -12,7 +12,6 @@ import (
 	"net"
 	"regexp"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -219,9 +218,7 @@ type target struct {
 	size size
 }
 
-var nameForm = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_-]{0,99}$`)
-})
+var nameForm = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_-]{0,99}$`)
 
 // target reads a trigger's metadata. It ignores scalerAddress and other keys that are
 // only for KEDA.
@@ -231,7 +228,7 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 		return target{}, status.Errorf(codes.InvalidArgument, "ScaledObject %s/%s: "+format, append([]any{ref.GetNamespace(), ref.GetName()}, args...)...)
 	}
 	t := target{name: cmp.Or(data["metricName"], MetricName)}
-	if !nameForm().MatchString(t.name) {
+	if !nameForm.MatchString(t.name) {
 		return bad("metricName %q: use letters, digits, _ and -, 100 at most", t.name)
 	}
 	if region := data["region"]; region != "" && region != s.region {

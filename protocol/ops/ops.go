@@ -25,9 +25,8 @@ const (
 	headerTimeout = 5 * time.Second // scrapers and probes send their headers immediately
 	headerBytes   = 16 << 10
 	idleTimeout   = 2 * time.Minute
-	closeTimeout  = 2 * time.Second  // time for a running scrape to finish
-	maxScrapes    = 4                // concurrent; further ones are refused with 503
-	startupTime   = 15 * time.Second // how long after it first becomes ready a process has finished starting up
+	closeTimeout  = 2 * time.Second // time for a running scrape to finish
+	maxScrapes    = 4               // concurrent; further ones are refused with 503
 )
 
 // Config of the ops listener.
@@ -62,8 +61,6 @@ type Ops struct {
 	log      *slog.Logger
 
 	mu        sync.Mutex       // guards the fields below
-	started   sync.Once        // the process was ready once
-	release   *time.Timer      // calls releasePages after startupTime; nil until the process was ready
 	reasons   map[string]error // why parts are not ready, by part
 	elsewhere error            // why clients should use other endpoints, although the process is ready
 }
@@ -139,9 +136,6 @@ func (o *Ops) SetReady(part string, reason error) {
 	defer o.mu.Unlock()
 	if reason == nil {
 		delete(o.reasons, part)
-		if len(o.reasons) == 0 {
-			o.started.Do(func() { o.release = time.AfterFunc(startupTime, releasePages) })
-		}
 		return
 	}
 	o.reasons[part] = reason
@@ -159,11 +153,6 @@ func (o *Ops) SetElsewhere(reason error) {
 
 // Close stops the listener and waits for it.
 func (o *Ops) Close() error {
-	o.mu.Lock()
-	if o.release != nil {
-		o.release.Stop()
-	}
-	o.mu.Unlock()
 	if o.server == nil {
 		return nil
 	}
