@@ -50,7 +50,7 @@ type Config struct {
 	Linger         time.Duration `yaml:"linger" help:"how long an empty room keeps its tail"`
 	JoinTimeout    time.Duration `yaml:"join_timeout" help:"how long a join waits for core"`
 	Readers        int           `yaml:"readers" help:"history pages that are read at the same time, for members that are behind"`
-	Workers        int           `yaml:"workers" help:"goroutines that write to connections"`
+	Workers        int           `yaml:"workers" help:"goroutines that write to connections; 0: one for each CPU"`
 }
 
 // minTailBytes is the size that a tail may keep when all tails together exceed
@@ -68,7 +68,6 @@ func (c Config) withDefaults() Config {
 	c.Linger = cmp.Or(c.Linger, 30*time.Second)
 	c.JoinTimeout = cmp.Or(c.JoinTimeout, 5*time.Second)
 	c.Readers = cmp.Or(c.Readers, 16)
-	c.Workers = cmp.Or(c.Workers, runtime.GOMAXPROCS(0))
 	return c
 }
 
@@ -105,6 +104,7 @@ type Hub struct {
 // New starts the hub's workers; Close ends them.
 func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*Hub, error) {
 	cfg = cfg.withDefaults()
+	cfg.Workers = cmp.Or(cfg.Workers, runtime.GOMAXPROCS(0))
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &Hub{
 		cfg: cfg, core: core, log: log, workers: cfg.Workers, cancel: cancel,
