@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"slices"
 	"strconv"
 	"syscall"
+
+	"github.com/barrage-im/barrage/protocol/ops"
 )
 
 // isLoopback reports whether a host, with or without a port, can only be reached from
@@ -57,4 +61,36 @@ func checkFree(ctx context.Context, addr, flag string) error {
 		return err
 	}
 	return listener.Close()
+}
+
+// avoidBusyPorts moves the addresses that the user has not chosen, if other programs use
+// their ports, and says so. An address that was chosen is obeyed or refused.
+func avoidBusyPorts(ctx context.Context, cfg Config, origins ops.Origins, stdout io.Writer) Config {
+	move := func(key string, address *string, offsets ...int) {
+		if origins[key] != "default" {
+			return
+		}
+		for i := range cfg.regions() {
+			offsets = append(offsets, i*portStep)
+		}
+		for shift := 0; shift <= maxShift; shift += shiftStep {
+			if slices.ContainsFunc(offsets, func(offset int) bool { return isBusy(ctx, *address, shift+offset) }) {
+				continue
+			}
+			if moved, err := addToPort(*address, shift); err == nil && shift > 0 {
+				fmt.Fprintf(stdout, "another program uses the default ports of --%s %s; using %s\n", key, *address, moved)
+				*address = moved
+			}
+			return
+		}
+	}
+	move("http", &cfg.HTTP, consoleOffset)
+	move("tcp", &cfg.TCP)
+	return cfg
+}
+
+// isBusy reports whether the port that is n above that of address cannot be listened on.
+func isBusy(ctx context.Context, address string, n int) bool {
+	address, err := addToPort(address, n)
+	return err != nil || checkFree(ctx, address, "") != nil
 }

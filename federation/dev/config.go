@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"regexp"
-	"sync"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -33,6 +32,10 @@ const (
 	// portStep is the distance between the ports of two regions. HTTP and TCP of one
 	// region have adjacent ports, as in the defaults.
 	portStep = 10
+	// A default port that is in use moves up by shiftStep, which is beyond the ports of all
+	// regions, until it has moved by maxShift.
+	shiftStep = 100
+	maxShift  = 2000
 	// maxDelay is the delay of a connection halfway around the world by satellite.
 	maxDelay = 600 * time.Millisecond
 )
@@ -45,9 +48,7 @@ func Default() Config {
 	return Config{HTTP: "127.0.0.1:8080", TCP: "127.0.0.1:8081", Delay: 40 * time.Millisecond, Log: log, Tracing: trace.Default()}
 }
 
-var accessToken = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9._-]{%d,%d}$`, accessLeast, accessLongest))
-})
+var accessToken = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9._-]{%d,%d}$`, accessLeast, accessLongest))
 
 var regionName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,30}$`)
 
@@ -69,7 +70,7 @@ func (c Config) Validate() error {
 		errs = append(errs, errors.New("--regions: several regions only work on this machine, because clients that move get its loopback addresses: "+
 			"use loopback addresses, such as --http 127.0.0.1:8080 (in a container: with docker run --network host)"))
 	}
-	if access := c.Access.Reveal(); access != "" && !accessToken().MatchString(access) {
+	if access := c.Access.Reveal(); access != "" && !accessToken.MatchString(access) {
 		errs = append(errs, fmt.Errorf("--access-token: use %d to %d letters, digits, dots, dashes and underscores: it becomes part of a URL", accessLeast, accessLongest))
 	}
 	if len(c.Regions) > maxRegions {

@@ -39,13 +39,14 @@ func Command(ctx context.Context, args []string, stdout, stderr io.Writer) error
 		}
 	}
 	cfg := Default()
-	_, rest, err := ops.Load("dev", &cfg, args, os.Environ())
+	origins, rest, err := ops.Load("dev", &cfg, args, os.Environ())
 	if err != nil {
 		return err
 	}
 	if len(rest) > 0 {
 		return ops.Usagef("unexpected argument %q; try: barrage dev --help", rest[0])
 	}
+	cfg = avoidBusyPorts(ctx, cfg, origins, stdout)
 	return Run(ctx, cfg, stdout, stderr)
 }
 

@@ -49,6 +49,12 @@ func (r *running) said() string {
 // launch starts it on free ports, and returns after the greeting.
 func launch(t *testing.T, args ...string) *running {
 	t.Helper()
+	return launchWith(t, append([]string{"--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0"}, args...))
+}
+
+// launchWith starts it with these arguments alone.
+func launchWith(t *testing.T, args []string) *running {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
@@ -56,7 +62,7 @@ func launch(t *testing.T, args ...string) *running {
 	r := &running{}
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Command(ctx, append([]string{"--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0"}, args...), r, io.Discard)
+		ended <- Command(ctx, args, r, io.Discard)
 	}()
 	r.stop = sync.OnceFunc(func() {
 		cancel()
@@ -288,6 +294,29 @@ func TestBusyPortNamesItsFlag(t *testing.T) {
 	err = Command(t.Context(), []string{"--http", "127.0.0.1:0", "--tcp", busy.Addr().String()}, io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "--tcp") || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("error %v; want one that says what to do about --tcp", err)
+	}
+}
+
+func TestBusyDefaultPortsAreAvoided(t *testing.T) {
+	for _, address := range []string{Default().HTTP, Default().TCP} {
+		if busy, err := net.Listen("tcp", address); err == nil { // otherwise it is busy already
+			defer busy.Close()
+		}
+	}
+	dev := launchWith(t, nil)
+	host := dev.hosts()[0]
+	if host == Default().HTTP || !strings.Contains(dev.said(), "--http "+Default().HTTP+"; using "+host) {
+		t.Fatalf("it does not say that the page has moved:\n%s", dev.said())
+	}
+	c := dial(t, host, "Ann")
+	defer c.Close()
+	if _, err := c.Join(t.Context(), "lobby", client.JoinOptions{}, client.Events{}); err != nil {
+		t.Error(err)
+	}
+
+	err := Command(t.Context(), []string{"--http", Default().HTTP}, io.Discard, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "in use") {
+		t.Errorf("with the same address given by the user: %v; want a refusal", err)
 	}
 }
 

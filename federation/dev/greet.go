@@ -13,7 +13,7 @@ import (
 
 // greet prints the addresses and commands to try.
 func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
-	first, program := f.sites[0], os.Args[0] // as the user typed it, so that the printed commands can be copied
+	first, program := f.sites[0], ops.ShellWord(os.Args[0]) // as the user typed it, so that the printed commands can be copied
 	line := func(label, format string, args ...any) {
 		fmt.Fprintf(w, "  %-9s "+format+"\n", append([]any{label}, args...)...)
 	}
@@ -38,8 +38,8 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 	}
 	tcp, web := localAddress(first.tcp), localAddress(first.http)
 	if cfg.closed() {
-		line("talk", "%s chat --server tcp://%s --token-file %s lobby", program, tcp, f.gate.ownToken())
-		line("load it", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, filepath.Join(f.gate.dir, fileTokenKey))
+		line("talk", "%s chat --server tcp://%s --token-file %s lobby", program, tcp, ops.ShellWord(f.gate.ownToken()))
+		line("load it", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, ops.ShellWord(filepath.Join(f.gate.dir, fileTokenKey)))
 	} else {
 		line("talk", "%s chat --server tcp://%s lobby", program, tcp)
 		line("by hand", "npx wscat -s barrage.v1.json -c ws://%s/v1/ws", web)
@@ -47,13 +47,13 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 		line("load it", "%s bench fanout --server ws://%s/v1/ws", program, web)
 	}
 	if first.quic != "" {
-		line("by QUIC", "%s chat --ca %s --server quic://%s lobby", program, filepath.Join(f.publicDir(), pki.FileCA), first.quic)
+		line("by QUIC", "%s chat --ca %s --server quic://%s lobby", program, ops.ShellWord(filepath.Join(f.publicDir(), pki.FileCA)), first.quic)
 		line("", "WebTransport https://%s/v1/wt, whose certificate has the SHA-256 %s", first.quic, f.fingerprint)
 	}
 	line("back end", "export TOKEN=%s", f.serverToken)
 	line("", `curl -H "Authorization: Bearer $TOKEN" -d '{"text":"hello"}' http://%s/v1/rooms/lobby/messages`, web)
 	line("regions", "%s", f.console)
-	line("run it", "export BARRAGE_CORE_SERVER=%s BARRAGE_OPERATOR_TLS=%s; %s room list", first.address, f.operatorDir(), program)
+	line("run it", "export BARRAGE_CORE_SERVER=%s BARRAGE_OPERATOR_TLS=%s; %s room list", first.address, ops.ShellWord(f.operatorDir()), program)
 	if temporary {
 		line("messages", "kept until you stop this process; use --data DIR to keep them longer")
 	} else {

@@ -53,6 +53,6 @@ func key(_ context.Context, s streams, args []string) error {
 		return errors.Join(err, os.Remove(keyPath)) // a private key without its public key would block the next attempt
 	}
 	_, err = fmt.Fprintf(s.out, "key id:      %s\nprivate key: %s\npublic key:  %s\nnext: barrage filter compile words.txt --key %s -o rules.bundle\n",
-		bundle.KeyID(public), keyPath, pubPath, keyPath)
+		bundle.KeyID(public), keyPath, pubPath, ops.ShellWord(keyPath))
 	return err
 }

@@ -59,7 +59,7 @@ func initialise(args []string, stdout io.Writer) error {
 		return err
 	}
 	_, err = fmt.Fprintf(stdout, "authority of cluster %s written to %s\nnext: barrage cert issue --dir %s --role core --name c1 --out c1\n",
-		ca.Cluster(), o.Dir, o.Dir)
+		ca.Cluster(), o.Dir, ops.ShellWord(o.Dir))
 	return err
 }
 

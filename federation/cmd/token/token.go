@@ -65,14 +65,14 @@ func newKey(args []string, stdout io.Writer) error {
 		return err
 	}
 	if public == nil {
-		_, err = fmt.Fprintf(stdout, "secret: %s\nnext: barrage edge-node --auth-keys %s:%s …\n", o.Out, o.Alg, o.Out)
+		_, err = fmt.Fprintf(stdout, "secret: %s\nnext: barrage edge-node --auth-keys %s:%s …\n", o.Out, o.Alg, ops.ShellWord(o.Out))
 		return err
 	}
 	pub := publicPath(o.Out)
 	if err := ops.WriteKey(pub, public, 0o644); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "private key: %s\npublic key:  %s\nnext: barrage edge-node --auth-keys %s:%s …\n", o.Out, pub, o.Alg, pub)
+	_, err = fmt.Fprintf(stdout, "private key: %s\npublic key:  %s\nnext: barrage edge-node --auth-keys %s:%s …\n", o.Out, pub, o.Alg, ops.ShellWord(pub))
 	return err
 }
 

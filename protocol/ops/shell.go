@@ -1,0 +1,17 @@
+package ops
+
+import (
+	"regexp"
+	"strings"
+)
+
+var plainWord = regexp.MustCompile(`^[\w./:@%+,-]+$`)
+
+// ShellWord returns text as one word of a POSIX shell, for commands that are printed to be
+// copied. It adds quotes only where they are needed.
+func ShellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
