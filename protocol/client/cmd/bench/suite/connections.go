@@ -25,21 +25,16 @@ func (s *suite) join(ctx context.Context) {
 	}}
 	signed := func(c *cluster) []string { return c.flags(c.ws[:1], slices.Concat(c.edges[:1], c.cores)) }
 	unsigned := func(c *cluster) []string { return append(signed(c), "--token-key", "") }
-	var trials, judged []*trial
+	var trials []*trial
 	for _, size := range []int{10, 1000} {
 		detail, load := ", rooms of "+number(size, 0), s.crowd(size)+" --warmup 300ms --duration 1ms"
 		own := s.own("Barrage"+detail, fresh, "idle --settle 0s "+load, unsigned)
-		judged = append(judged, own)
 		trials = append(trials, own, s.own("Barrage"+detail+", Ed25519 token", fresh, "idle --settle 0s "+load, signed))
 		trials = append(trials, s.webPeers(detail, load+" --rate 0")...)
 	}
 	s.inTurns(ctx, trials...)
-	verdicts := bars{}
-	for _, t := range judged {
-		verdicts[t] = []string{"edge " + atMost(t.median(edge.of), 180, "µs"), "core " + atMost(t.median(cores.of), 100, "µs")}
-	}
 	s.table("Connect and join: "+count(s.idle, "WebSocket client")+", 32 at a time, into new rooms; without a signed token unless the row names one.",
-		trials, verdicts, edge, cores)
+		trials, edge, cores)
 }
 
 func (s *suite) idleMemory(ctx context.Context) {
@@ -58,10 +53,7 @@ func (s *suite) idleMemory(ctx context.Context) {
 			all.Wait()
 		}
 	}
-	s.table(count(s.idle, "idle WebSocket connection")+" in rooms of 1,000, on a new server, 14 s after the last join.", slices.Concat(plain, secure), bars{
-		plain[0]:  {atMost(plain[0].median(resident.of), 4, "KB")},
-		secure[0]: {atMost(secure[0].median(resident.of), 20, "KB")},
-	}, resident)
+	s.table(count(s.idle, "idle WebSocket connection")+" in rooms of 1,000, on a new server, 14 s after the last join.", slices.Concat(plain, secure), resident)
 }
 
 var heapLine = regexp.MustCompile(`heap and stacks: (\d+) bytes`)
@@ -92,8 +84,7 @@ func (s *suite) quic(ctx context.Context) {
 	}
 	s.inTurns(ctx, trials...)
 	s.table("An idle connection over QUIC, in the server's transport. nats-server and centrifuge have no QUIC, so the peers are "+
-		"the libraries that Barrage uses, with the same QUIC settings and one goroutine that reads.", trials,
-		bars{quic: {atMost(quic.median(heap.of), 48, "KB")}, web: {atMost(web.median(heap.of), 80, "KB")}}, heap)
+		"the libraries that Barrage uses, with the same QUIC settings and one goroutine that reads.", trials, heap)
 }
 
 func (s *suite) storm(ctx context.Context) {
@@ -103,5 +94,5 @@ func (s *suite) storm(ctx context.Context) {
 	// With a gap, a loss or a duplicate, the trial has failed and the row says so.
 	s.table("All members are cut off at once while 20 messages/s are sent; each resumes from its position. "+
 		"centrifuge has its history in memory and checks no token.", []*trial{own, peer},
-		bars{own: {"no gap, loss or duplicate: met"}}, column{"all up to date after ms", 0, func(r result) float64 { return r.Storm.LiveMS }})
+		column{"all up to date after ms", 0, func(r result) float64 { return r.Storm.LiveMS }})
 }

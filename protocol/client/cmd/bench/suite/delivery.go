@@ -27,10 +27,8 @@ func (s *suite) quiet(ctx context.Context) {
 	const load = "nats --servers 3 --members 1 --rate 5"
 	trials = append(trials, s.peer("nats-server, member at the publisher's server", 0, load), s.peer("nats-server, member at another server", 0, load, "--remote"))
 	s.inTurns(ctx, trials...)
-	later := trials[1].median(deliveryP50.of) - trials[0].median(deliveryP50.of)
 	s.table("A quiet room (5 messages/s, published at the leader's edge): from publish to delivery. "+
-		"nats-server is a cluster of three that stores nothing.", trials,
-		bars{trials[1]: {"p50 " + atMost(later, 5, "ms later")}}, deliveryP50, deliveryP99)
+		"nats-server is a cluster of three that stores nothing.", trials, deliveryP50, deliveryP99)
 }
 
 func (s *suite) small(ctx context.Context) {
@@ -39,7 +37,7 @@ func (s *suite) small(ctx context.Context) {
 	trials := append([]*trial{own}, s.webPeers("", fmt.Sprintf("%s --json --rate %d", load, s.members))...)
 	s.inTurns(ctx, trials...)
 	s.table(fmt.Sprintf("%s rooms of 10 WebSocket members, %[1]s messages/s of 128 B in all. Members of Barrage and centrifuge receive JSON.", number(s.members, 0)),
-		trials, bars{own: {atMost(own.median(perDelivery.of), 24, "µs")}}, perDelivery, deliveryP50, deliveryP99)
+		trials, perDelivery, deliveryP50, deliveryP99)
 }
 
 func (s *suite) fanout(ctx context.Context) {
@@ -47,13 +45,9 @@ func (s *suite) fanout(ctx context.Context) {
 		detail, load := fmt.Sprintf(", %d messages/s", perSecond), fmt.Sprintf("--members %d --rate %d", s.members, perSecond)
 		return append([]*trial{s.own("Barrage edge"+detail, usual, "fanout "+load, toEdge)}, s.webPeers(detail, load)...)
 	}
-	trials, hot := at(20), at(500)
-	trials = append(trials, hot...)
+	trials := append(at(20), at(500)...)
 	s.inTurns(ctx, trials...)
-	s.table("One room of "+count(s.members, "WebSocket member")+", binary messages of 128 B.", trials, bars{
-		trials[0]: {atMost(trials[0].median(perDelivery.of), 12, "µs")},
-		hot[0]:    {atMost(hot[0].median(perDelivery.of), 0.5, "µs")},
-	}, perDelivery, deliveryP50, deliveryP99)
+	s.table("One room of "+count(s.members, "WebSocket member")+", binary messages of 128 B.", trials, perDelivery, deliveryP50, deliveryP99)
 }
 
 func (s *suite) scale(ctx context.Context) {
@@ -72,11 +66,7 @@ func (s *suite) scale(ctx context.Context) {
 		nats(1, "", ""), nats(10, ", each room on one server", ""), nats(10, ", each room on all servers", "--scatter"),
 	}
 	s.inTurns(ctx, trials...)
-	verdicts := bars{}
-	for _, t := range trials[1:3] {
-		verdicts[t] = []string{atMost(perDelivery.ratio(t, trials[0]), 1.2, "× one edge's cost")}
-	}
 	s.table("Ten times the members and rooms on ten times the edges: rooms of 20 members with 5 messages/s each; processor time of all edges. "+
 		"nats-server stores nothing.",
-		trials, verdicts, perDelivery, deliveryP50, deliveryP99)
+		trials, perDelivery, deliveryP50, deliveryP99)
 }

@@ -36,14 +36,6 @@ func (s *suite) jetStream(processors, streams int) *trial {
 		"jetstream --streams %d --rooms %[1]d --publishers 16 --outstanding 256 --duration %ds", streams, min(s.seconds, saturateSeconds)))
 }
 
-func oneRoomBars(t *trial) []string {
-	return []string{atMost(t.median(perMessage.of), 8, "µs"), atLeast(t.median(rate.of), 80_000, "a second")}
-}
-
-func jetStreamBars(own, peer *trial) []string {
-	return []string{"Barrage " + atLeast(rate.ratio(own, peer), 4, "× this rate"), atMost(perMessage.ratio(own, peer), 0.2, "× this cost")}
-}
-
 func (s *suite) overRooms(on setup) []*trial {
 	var trials []*trial
 	for _, rooms := range []int{1, 16, 200, 5000} {
@@ -52,23 +44,12 @@ func (s *suite) overRooms(on setup) []*trial {
 	return trials
 }
 
-func manyRoomsBars(own []*trial, factor float64) bars {
-	verdicts := bars{}
-	for _, t := range own[1:] {
-		verdicts[t] = []string{atMost(perMessage.ratio(t, own[0]), factor, "× one room's cost")}
-	}
-	return verdicts
-}
-
 func (s *suite) publish(ctx context.Context) {
 	own, peers := s.overRooms(usual), []*trial{s.jetStream(0, 1), s.jetStream(0, 16), s.jetStream(0, 200)}
 	alone := s.saturate(usual, 1, 1)
 	trials := slices.Concat([]*trial{alone}, own, peers)
 	s.inTurnsAlone(ctx, trials...)
-	verdicts := manyRoomsBars(own, 1.5)
-	verdicts[alone], verdicts[own[0]] = oneRoomBars(alone), oneRoomBars(own[0])
-	verdicts[peers[0]], verdicts[peers[1]] = jetStreamBars(own[0], peers[0]), jetStreamBars(own[1], peers[1])
-	s.table("Durable publish with one shard: "+saturated, trials, verdicts, rate, perMessage, ackP50, ackP99)
+	s.table("Durable publish with one shard: "+saturated, trials, rate, perMessage, ackP50, ackP99)
 }
 
 func (s *suite) shards(ctx context.Context) {
@@ -76,14 +57,13 @@ func (s *suite) shards(ctx context.Context) {
 	trials := slices.Concat(own, []*trial{s.jetStream(0, 8)})
 	s.inTurnsAlone(ctx, trials...)
 	s.table("Durable publish with eight shards: "+saturated+" A stream is one Raft group, as a shard is.",
-		trials, manyRoomsBars(own, 3), rate, perMessage, ackP50, ackP99)
+		trials, rate, perMessage, ackP50, ackP99)
 }
 
 func (s *suite) single(ctx context.Context) {
 	own, peer := s.saturate(setup{shards: 1, edges: nodes, processors: 1}, 1, 1), s.jetStream(1, 1)
 	s.inTurns(ctx, own, peer)
-	s.table("Durable publish with `GOMAXPROCS=1` for each process: "+saturated, []*trial{own, peer},
-		bars{own: oneRoomBars(own), peer: jetStreamBars(own, peer)}, rate, perMessage, ackP50, ackP99)
+	s.table("Durable publish with `GOMAXPROCS=1` for each process: "+saturated, []*trial{own, peer}, rate, perMessage, ackP50, ackP99)
 }
 
 func (s *suite) writer(ctx context.Context) {
@@ -91,8 +71,7 @@ func (s *suite) writer(ctx context.Context) {
 	disk := &trial{name: "two syncs of this disk", run: s.twoSyncs}
 	trials := []*trial{own, disk, s.peer("JetStream", 0, "jetstream --outstanding 1 --publishers 1")}
 	s.inTurns(ctx, trials...)
-	s.table("One writer that waits for each acknowledgement.", trials,
-		bars{own: {"p50 " + atMost(own.median(ackP50.of)-disk.median(ackP50.of), 0.8, "ms above two syncs")}}, ackP50, ackP99, perMessage)
+	s.table("One writer that waits for each acknowledgement.", trials, ackP50, ackP99, perMessage)
 }
 
 // twoSyncs times two small appends with a sync after each: the leader's, then a follower's.
@@ -132,10 +111,6 @@ func (s *suite) pace(ctx context.Context) {
 			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)))
 	}
 	s.inTurns(ctx, trials...)
-	verdicts := bars{}
-	for i, bar := range []float64{2, 12, 35} {
-		verdicts[trials[2*i]] = []string{atMost(trials[2*i].median(share.of), bar, "%")}
-	}
 	s.table("An ordinary pace over 1,000 rooms with one member each: the three servers together, and the time until the acknowledgement. "+
-		"JetStream has one stream of 1,000 subjects, and no consumer.", trials, verdicts, share, ackP50, ackP99)
+		"JetStream has one stream of 1,000 subjects, and no consumer.", trials, share, ackP50, ackP99)
 }

@@ -20,9 +20,7 @@ func (s *suite) manyRooms(ctx context.Context) {
 	peer := s.peer("JetStream, one stream of "+count(s.rooms, "subject"), 0, fmt.Sprintf("jetstream --restart --rooms %d --publishers 4 --outstanding 1024", s.rooms))
 	s.inTurnsAlone(ctx, own, peer)
 	s.table("A core node with one message in each room. It is a follower, killed right after the last message and started again. "+
-		"Unlike a room, a subject has no seq, members or message keys of its own.", []*trial{own, peer}, bars{own: {
-		atMost(own.median(before.of), 1.2, "KB"), atMost(own.median(after.of), 1.2, "KB after the restart"), atMost(own.median(ready.of), 4.5, "s"),
-	}}, before, after, ready)
+		"Unlike a room, a subject has no seq, members or message keys of its own.", []*trial{own, peer}, before, after, ready)
 }
 
 func (s *suite) fillAndKill(ctx context.Context) (r result, err error) {

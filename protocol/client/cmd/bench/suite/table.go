@@ -23,19 +23,12 @@ var (
 	deliveryP99 = column{"p99 ms", 1, func(r result) float64 { return r.Delivery.P99 }}
 )
 
-// ratio returns a's figure divided by b's.
-func (c column) ratio(a, b *trial) float64 { return a.median(c.of) / b.median(c.of) }
-
-// bars say for each row that has a target whether it was met.
-type bars map[*trial][]string
-
 // table prints a row for each trial, in Markdown.
-func (s *suite) table(title string, trials []*trial, verdicts bars, columns ...column) {
+func (s *suite) table(title string, trials []*trial, columns ...column) {
 	head := []string{""}
 	for _, c := range columns {
 		head = append(head, c.head)
 	}
-	head = append(head, "bar")
 	fmt.Fprintf(s.stdout, "\n%s\n\n| %s |\n|%s\n", title, strings.Join(head, " | "), strings.Repeat("---|", len(head)))
 	for _, t := range trials {
 		if t.run == nil {
@@ -49,11 +42,10 @@ func (s *suite) table(title string, trials []*trial, verdicts bars, columns ...c
 				cells = append(cells, number(v, c.digits))
 			}
 		}
-		verdict := strings.Join(verdicts[t], "; ")
 		if t.failed {
-			verdict = "**failed**"
+			cells[0] += ": **failed**"
 		}
-		fmt.Fprintf(s.stdout, "| %s | %s |\n", strings.Join(cells, " | "), verdict)
+		fmt.Fprintf(s.stdout, "| %s |\n", strings.Join(cells, " | "))
 	}
 }
 
@@ -87,24 +79,4 @@ func count(n int, noun string) string {
 		noun += "s"
 	}
 	return number(n, 0) + " " + noun
-}
-
-func atMost(v, bar float64, unit string) string { return judge("≤", v, bar, unit, v <= bar) }
-
-func atLeast(v, bar float64, unit string) string { return judge("≥", v, bar, unit, v >= bar) }
-
-func judge(sign string, v, bar float64, unit string, met bool) string {
-	text := fmt.Sprintf("%s %s %s: ", sign, strings.TrimSuffix(number(bar, 1), ".0"), unit)
-	switch {
-	case math.IsNaN(v):
-		return text + "not measured"
-	case met:
-		text += "met"
-	default:
-		text += "missed"
-	}
-	if strings.HasPrefix(unit, "×") { // no column shows a ratio
-		text += fmt.Sprintf(" (%.2f)", v)
-	}
-	return text
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestATableShowsMediansVerdictsAndFailures(t *testing.T) {
+func TestATableShowsMediansAndFailures(t *testing.T) {
 	// A rate of 0 stands for a round with a refused message.
 	rates := func(name string, values ...float64) *trial {
 		return &trial{name: name, run: func(context.Context) (r result, _ error) {
@@ -22,15 +22,14 @@ func TestATableShowsMediansVerdictsAndFailures(t *testing.T) {
 	bad, good := rates("bad", 5, 0, 5), rates("good", 9000, 1000, 2000)
 	trials := []*trial{bad, good, s.jetStream(0, 1)}
 	s.inTurns(t.Context(), trials...)
-	v := good.median(rate.of)
-	s.table("Title.", trials, bars{good: {atLeast(v, 1500, "a"), atMost(v, 1500, "b"), atMost(rate.ratio(good, bad), 1.5, "×")}}, rate)
+	s.table("Title.", trials, rate)
 	want := `
 Title.
 
-|  | messages/s | bar |
-|---|---|---|
-| bad | – | **failed** |
-| good | 2,000 | ≥ 1,500 a: met; ≤ 1,500 b: missed; ≤ 1.5 ×: not measured |
+|  | messages/s |
+|---|---|
+| bad: **failed** | – |
+| good | 2,000 |
 `
 	if out.String() != want || s.failures.Load() != 1 {
 		t.Errorf("%d failures and%s\nwant 1 and%s", s.failures.Load(), &out, want)
