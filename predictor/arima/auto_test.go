@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/arima"
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 )
 
-func TestUnitRootsAgainstR(t *testing.T) {
+func TestUnitRootsAgainstROnPublicSeries(t *testing.T) {
 	var r struct {
 		Meta map[string]struct{ Frequency float64 }
 		Root []struct {
@@ -21,10 +21,10 @@ func TestUnitRootsAgainstR(t *testing.T) {
 			Seasonal *int    `json:"nsdiffs_seas"`
 		} `json:"unit_root"`
 	}
-	shared.ReadJSON(t, shared.Path(t, "reference_R.json"), &r)
+	public.ReadJSON(t, public.Path(t, "reference_R.json"), &r)
 	seen := 0
 	for _, ref := range r.Root {
-		y := shared.Values(t, "classic/"+ref.Series)
+		y := public.Values(t, "classic/"+ref.Series)
 		if ref.Series == "presidents" {
 			continue // R uses only the longest part without a missing sample
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/arima"
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 )
 
 // simulated returns n samples of a series with the order (2,1,2).
@@ -130,7 +130,7 @@ func BenchmarkAutoOnLoad(b *testing.B) {
 		{"taylor_elec_30min", 0, 1008, 48},
 		{"ped_southern_cross_1h", 0, 1008, 24},
 	} {
-		y := shared.Values(b, c.file)[c.from:c.to]
+		y := public.Values(b, c.file)[c.from:c.to]
 		b.Run(c.file, func(b *testing.B) {
 			for b.Loop() {
 				if _, err := arima.Auto(y, arima.Options{Season: c.season}); err != nil {

@@ -10,7 +10,7 @@ import (
 	"gonum.org/v1/gonum/floats"
 
 	"github.com/barrage-im/barrage/predictor/arima"
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 )
 
 var nan = math.NaN()
@@ -76,7 +76,7 @@ func named(m *arima.Model) map[string]float64 {
 }
 
 func classic(t testing.TB, name string, logged bool) []float64 {
-	y := shared.Values(t, "classic/"+name)
+	y := public.Values(t, "classic/"+name)
 	if name == "treering" {
 		y = y[len(y)-4000:]
 	}
@@ -88,11 +88,11 @@ func classic(t testing.TB, name string, logged bool) []float64 {
 	return y
 }
 
-func TestFixedOrdersAgainstRAndStatsmodels(t *testing.T) {
+func TestFixedOrdersAgainstRAndStatsmodelsOnPublicSeries(t *testing.T) {
 	var r struct{ Fixed []json.RawMessage }
-	shared.ReadJSON(t, shared.Path(t, "reference_R.json"), &r)
+	public.ReadJSON(t, public.Path(t, "reference_R.json"), &r)
 	var sm struct{ Fits []modelsRef }
-	shared.ReadJSON(t, shared.Path(t, "reference_statsmodels.json"), &sm)
+	public.ReadJSON(t, public.Path(t, "reference_statsmodels.json"), &sm)
 	other := map[string]modelsRef{}
 	for _, f := range sm.Fits {
 		other[f.key()] = f
@@ -293,12 +293,12 @@ type autoRef struct {
 	LogLik, AICc    float64
 }
 
-func TestAutoAgainstR(t *testing.T) {
+func TestAutoAgainstROnPublicSeries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
 	var r struct{ Auto []autoRef }
-	shared.ReadJSON(t, shared.Path(t, "reference_R.json"), &r)
+	public.ReadJSON(t, public.Path(t, "reference_R.json"), &r)
 	type key struct {
 		series string
 		log    bool
@@ -337,7 +337,7 @@ func TestFixedOrdersAgainstCommittedReference(t *testing.T) {
 			Y                 []*float64
 		}
 	}
-	shared.ReadJSON(t, "testdata/reference.json", &r)
+	public.ReadJSON(t, "testdata/reference.json", &r)
 	if len(r.Fixed) < 8 {
 		t.Fatalf("%d cases", len(r.Fixed))
 	}
@@ -361,8 +361,8 @@ func TestFixedOrdersAgainstCommittedReference(t *testing.T) {
 
 // For a week of minutes, R stops at 16646.28 from its default start, but reaches 16649.66
 // from another one.
-func TestAWeekOfMinutesIsClimbedToTheTop(t *testing.T) {
-	y := shared.Values(t, "wc98_group_1min")[7999:18079]
+func TestAWeekOfMinutesIsClimbedToTheTopOnPublicSeries(t *testing.T) {
+	y := public.Values(t, "wc98_group_1min")[7999:18079]
 	for i, v := range y {
 		y[i] = math.Log(v)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/capacity"
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 	"github.com/barrage-im/barrage/predictor/study/sim"
 )
 
@@ -311,16 +311,16 @@ func TestNeverDearerThanAReactiveAutoscaler(t *testing.T) {
 	}
 }
 
-func TestPublicTraces(t *testing.T) {
+func TestScalingOnPublicSeries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
-	var cfg shared.Config
-	shared.ReadJSON(t, shared.Path(t, "config.json"), &cfg)
+	var cfg public.Config
+	public.ReadJSON(t, public.Path(t, "config.json"), &cfg)
 	for _, startup := range cfg.Settings.Startup {
 		product, n := 1.0, 0
 		for name, c := range cfg.Traces {
-			trace := shared.Trace(t, name, c)
+			trace := public.Trace(t, name, c)
 			s := sim.Settings{StartupSeconds: startup, DrainSeconds: cfg.Settings.Drain, Min: cfg.Settings.Min}
 			hpa, own := frontiers(t, trace, s)
 			level := 0.5

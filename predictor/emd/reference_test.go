@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/emd"
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 )
 
 // peer has PyEMD's errors for one true part.
@@ -45,7 +45,7 @@ func TestAnalyticSignals(t *testing.T) {
 			Components []peer
 		}
 	}
-	shared.ReadJSON(t, "testdata/pyemd.json", &reference)
+	public.ReadJSON(t, "testdata/pyemd.json", &reference)
 	signals := analytic()
 	if len(signals) != len(reference.Signals) {
 		t.Fatalf("%d signals, %d references", len(signals), len(reference.Signals))
@@ -59,11 +59,11 @@ func TestAnalyticSignals(t *testing.T) {
 	}
 }
 
-// TestSharedSignals checks all analytic signals of the shared data for which a
+// TestAgainstPyEMDOnPublicSeries checks all analytic signals of the shared data for which a
 // decomposition without noise can work. Three kinds must only be no worse inside than
 // PyEMD's result: tones with frequencies 1.4 apart are below the resolution, bursts
 // always mix modes, and without knowledge of the load no method can separate its noise.
-func TestSharedSignals(t *testing.T) {
+func TestAgainstPyEMDOnPublicSeries(t *testing.T) {
 	var reference struct {
 		Signals map[string]struct {
 			PyEMD map[string]struct {
@@ -74,13 +74,13 @@ func TestSharedSignals(t *testing.T) {
 			}
 		}
 	}
-	shared.ReadJSON(t, shared.Path(t, "emd/reference_emd.json"), &reference)
+	public.ReadJSON(t, public.Path(t, "emd/reference_emd.json"), &reference)
 	for name, separable := range map[string]bool{
 		"two_tone_trend": true, "am_fm": true, "chirp_tone": true, "ratio_2_5": true,
 		"ratio_1_4": false, "intermittent": false,
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := shared.Columns(t, "emd/"+name)
+			c := public.Columns(t, "emd/"+name)
 			var of []peer
 			for _, m := range reference.Signals[name].PyEMD["cubic"].Match {
 				p := peer{m.Interior, m.End}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/study/backtest"
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 )
 
 // daily returns a load with a daily season of m steps, noise and a random walk.
@@ -146,16 +146,16 @@ func (c constant) Forecast(f *backtest.Forecast) error {
 }
 
 // The simple methods have the same scores as in the reference programs.
-func TestScoresEqualTheReferences(t *testing.T) {
+func TestScoresEqualTheReferencesOnPublicSeries(t *testing.T) {
 	var cfg struct {
 		Series map[string]struct{ M, W, Test, Stride, H int }
 	}
 	var anchors map[string]map[string]struct{ MAE, MASE, RMSSE, SMAPE float64 }
-	shared.ReadJSON(t, shared.Path(t, "config.json"), &cfg)
-	shared.ReadJSON(t, shared.Path(t, "anchor_scores.json"), &anchors)
+	public.ReadJSON(t, public.Path(t, "config.json"), &cfg)
+	public.ReadJSON(t, public.Path(t, "anchor_scores.json"), &anchors)
 	compared := 0
 	for name, c := range cfg.Series {
-		y := shared.Values(t, name)
+		y := public.Values(t, name)
 		o := backtest.Options{Horizon: c.H, Seasons: []int{c.M, c.W}, Test: c.Test, Stride: c.Stride}
 		r, err := backtest.Run(y, o, []backtest.Method{backtest.Naive(), backtest.SeasonalNaive("day", c.M), backtest.SeasonalNaive("week", c.W)})
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	"gonum.org/v1/gonum/stat"
 
 	"github.com/barrage-im/barrage/predictor/study/backtest"
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 )
 
 // The limits: geometric means over the public load traces of the error relative to R's
@@ -78,9 +78,9 @@ func (k kept) Forecast(f *backtest.Forecast) error {
 	return nil
 }
 
-// TestPublicTraces forecasts the public traces from the same origins as the reference
+// TestForecastsOnPublicSeries forecasts the public traces from the same origins as the reference
 // study. For the coverage, it uses all other origins of the test part too.
-func TestPublicTraces(t *testing.T) {
+func TestForecastsOnPublicSeries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
@@ -88,14 +88,14 @@ func TestPublicTraces(t *testing.T) {
 		Series map[string]struct{ M, W, Test, Stride, H int }
 	}
 	var anchors map[string]map[string]struct{ MAE, SPL float64 }
-	shared.ReadJSON(t, shared.Path(t, "config.json"), &cfg)
-	shared.ReadJSON(t, shared.Path(t, "anchor_scores.json"), &anchors)
+	public.ReadJSON(t, public.Path(t, "config.json"), &cfg)
+	public.ReadJSON(t, public.Path(t, "anchor_scores.json"), &anchors)
 	names := slices.Sorted(maps.Keys(cfg.Series))
 	var mae, spl float64
 	t.Log("trace                  MAE    SPL  of auto.arima, MAE   SPL  of the best anchor; inside 80 %, 95 % at the reference study's origins; at all origins")
 	for _, name := range names {
 		c := cfg.Series[name]
-		y := shared.Values(t, name)
+		y := public.Values(t, name)
 		run := func(stride int, m backtest.Method) backtest.Row {
 			o := backtest.Options{Horizon: c.H, Seasons: []int{c.M, c.W}, Test: c.Test, Stride: stride, Keep: c.Test}
 			r, err := backtest.Run(y, o, []backtest.Method{m})

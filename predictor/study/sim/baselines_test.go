@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/barrage-im/barrage/predictor/study/shared"
+	"github.com/barrage-im/barrage/predictor/study/public"
 	"github.com/barrage-im/barrage/predictor/study/sim"
 )
 
@@ -24,18 +24,18 @@ type baseline struct {
 
 // For the public traces, the oracle, the HPA and the frontier are the same as in the
 // reference program.
-func TestBaselines(t *testing.T) {
+func TestBaselinesOnPublicSeries(t *testing.T) {
 	var want struct {
 		Traces map[string]baseline `json:"traces"`
 	}
-	shared.ReadJSON(t, shared.Path(t, "autoscale_baselines.json"), &want)
-	var config shared.Config
-	shared.ReadJSON(t, shared.Path(t, "config.json"), &config)
+	public.ReadJSON(t, public.Path(t, "autoscale_baselines.json"), &want)
+	var config public.Config
+	public.ReadJSON(t, public.Path(t, "config.json"), &config)
 	if len(want.Traces) != len(config.Traces)*len(config.Settings.Startup) {
 		t.Fatalf("%d baselines of %d traces", len(want.Traces), len(config.Traces))
 	}
 	for name, c := range config.Traces {
-		trace := shared.Trace(t, name, c)
+		trace := public.Trace(t, name, c)
 		for _, startup := range config.Settings.Startup {
 			key := fmt.Sprintf("%s@%ds", name, startup)
 			s := sim.Settings{StartupSeconds: startup, DrainSeconds: config.Settings.Drain, Min: config.Settings.Min}

@@ -1,6 +1,6 @@
-// Package shared reads the public forecasting data for tests. The data is too large for
-// the repository; tests that need it are skipped without it. Any other error ends the test.
-package shared
+// Package public reads the public time series for tests whose names end with OnPublicSeries.
+// The data is not in the repository: docs/predictor-results.md says where it comes from.
+package public
 
 import (
 	"encoding/csv"
@@ -14,26 +14,15 @@ import (
 	"github.com/barrage-im/barrage/predictor/study/sim"
 )
 
-// Path returns the path of a file of the data. The data is in data/forecast: below
-// BARRAGE_SHARED, or below a folder "shared" in this folder or one above it.
+// Path returns the path of a file of the data, which is in the folder that BARRAGE_SERIES
+// names. Without that variable it skips the test.
 func Path(t testing.TB, name string) string {
 	t.Helper()
-	const inside = "data/forecast"
-	if root := os.Getenv("BARRAGE_SHARED"); root != "" {
-		return filepath.Join(root, inside, name) // a wrong folder fails the test later
+	dir := os.Getenv("BARRAGE_SERIES")
+	if dir == "" {
+		t.Skip("needs the public series: make test-series SERIES=FOLDER")
 	}
-	at, err := os.Getwd()
-	for ; err == nil; at = filepath.Dir(at) {
-		dir := filepath.Join(at, "shared", inside)
-		if _, err := os.Stat(dir); err == nil {
-			return filepath.Join(dir, name)
-		}
-		if filepath.Dir(at) == at {
-			break
-		}
-	}
-	t.Skip("SKIPPED: there is no shared/data/forecast above this folder, and BARRAGE_SHARED is not set")
-	return ""
+	return filepath.Join(dir, name)
 }
 
 // Config is the part of config.json about autoscaling.
