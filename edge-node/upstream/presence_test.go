@@ -69,7 +69,7 @@ func TestJoinAndLeaveBetweenStatementsCancel(t *testing.T) {
 	}
 }
 
-func TestLongStatementsComeInPieces(t *testing.T) {
+func TestLargeStatementsComeInPieces(t *testing.T) {
 	rr := newRoom()
 	for i := range 5 {
 		rr.enter(fmt.Sprint("user-", i))

@@ -205,7 +205,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func TestLongCountsFit(t *testing.T) {
+func TestLargeCountsFit(t *testing.T) {
 	c := idle.Counts{Epoch: 1<<32 - 1, Hour: 1<<32 - 1}
 	for i := range idle.Bins {
 		c.Bins = append(c.Bins, idle.Bin{At: uint8(i), Alive: 1 << 30, Dead: 1 << 30})
