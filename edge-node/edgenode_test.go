@@ -18,9 +18,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if what := os.Getenv(napEnv); what != "" {
-		os.Exit(takeNaps(what)) //nolint:forbidigo // TestMain ends the process
-	}
 	if what := os.Getenv(audienceEnv); what != "" {
 		if err := beAudience(what); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -40,6 +40,13 @@ type napper struct {
 	Err      string
 }
 
+// With napEnv, the test program is the client process. TestMain is for all systems.
+func init() {
+	if what := os.Getenv(napEnv); what != "" {
+		os.Exit(takeNaps(what)) //nolint:forbidigo // this is the main function of that process
+	}
+}
+
 // takeNaps is the main function of the client process. It prints the clients' states
 // until its input ends.
 func takeNaps(text string) int {

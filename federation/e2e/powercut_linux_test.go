@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 	"unsafe"
@@ -250,4 +251,52 @@ func countAndSync(t *testing.T, name string) {
 		}
 		os.Stdout.WriteString("synced\n")
 	}
+}
+
+// All cores lose power at once, again and again, on file systems that keep
+// only what was synced: every acknowledged message is there afterwards (C4).
+func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
+	t.Parallel()
+	cutPowerUnderLoad(t, 3)
+}
+
+// The same test, with each power cut at a different moment of the load.
+func TestLongPowerCutsLoseNothingAcknowledged(t *testing.T) {
+	t.Parallel()
+	cutPowerUnderLoad(t, 20)
+}
+
+func cutPowerUnderLoad(t *testing.T, cuts int) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("cuts the power, every four seconds")
+	}
+	s := seed(t)
+	source := rand.New(rand.NewPCG(s, 2))
+	var volumes []*volume
+	var dirs []string
+	for i := range coreCount {
+		v := newVolume(t, "c"+strconv.Itoa(i+1), 1500)
+		volumes, dirs = append(volumes, v), append(dirs, v.dir)
+	}
+	c := startCluster(t, clusterOptions{data: dirs, shards: 3})
+	l := startLoad(t, c, loadOptions{rooms: 20, perRoom: 2, pause: 20 * time.Millisecond, seed: s})
+	for cut := range cuts {
+		l.progress(t, 300)
+		time.Sleep(between(source, 0, time.Second)) // when the power is cut
+		if err := cutPower(volumes, c.cores...); err != nil {
+			t.Fatal(err)
+		}
+		for _, v := range volumes {
+			if err := v.unmount(); err != nil {
+				t.Fatal(err)
+			}
+			if err := v.mount(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		launch(t, c.cores...)
+		t.Logf("cut %d of %d: %d acknowledged so far", cut+1, cuts, l.acked.Load())
+	}
+	l.finish(t)
 }
