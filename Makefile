@@ -1,27 +1,33 @@
 # Targets with a "##" comment are the interface; "make help" prints them. The
 # others are files, or steps whose names begin with a dot.
 
-SHELL := /bin/bash -euo pipefail
+SHELL := /usr/bin/env bash -euo pipefail
 .DEFAULT_GOAL := help
 
-TOOLS  := $(CURDIR)/bin/tools
-# Pinned; built here so that its dependencies never enter our go.sum.
-GOLANGCI_VERSION := v2.15.0
-LINT   := $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION)
+# Paths are relative, because make cannot handle a space in the name of a target.
+TOOLS := bin/tools
+# Pinned, and built here so that their dependencies never enter our go.sum.
+LINT       := $(TOOLS)/golangci-lint@v2.15.0
+ACTIONLINT := $(TOOLS)/actionlint@v1.7.12
+GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
+$(LINT):       PACKAGE := github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+$(ACTIONLINT): PACKAGE := github.com/rhysd/actionlint/cmd/actionlint
+$(GOTESTSUM):  PACKAGE := gotest.tools/gotestsum
 # Versions of these come from go.mod.
 GO_TOOLS := $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc
 
 PROTOS := protocol/wire/wire.proto $(wildcard protocol/rpc/*.proto predictor/keda/*.proto)
 WEB    := federation/e2e/web
 SDK    := protocol/js
+PEERS  := protocol/client/cmd/bench/peers
+NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
 BIOME  := $(SDK)/node_modules/.bin/biome
 TIME   ?= 30s
 PKG    ?= ./...
+PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
 
-# Debian packages (comma separated) that bring the commands which tests need beside
-# Go, git and make; the others are for the whole proof.
-TEST_SYSTEM  := node:nodejs npm:npm chromium:chromium prometheus:prometheus docker-registry:docker-registry mkfs.ext4:e2fsprogs nft:nftables ip:iproute2 sysctl:procps php:php-cli haproxy:haproxy
-PROOF_SYSTEM := gcc:gcc,libc6-dev protoc:protobuf-compiler
+# Debian keeps haproxy there, outside the PATH of ordinary users.
+export PATH := $(PATH):/usr/sbin:/sbin
 
 # The race detector runs the tests of packages that start goroutines or have locks. It makes
 # code ten times slower, so it does not watch arithmetic, YAML, or the schemas of others.
@@ -38,79 +44,105 @@ export GOFLAGS := $(strip -tags=grpcnotrace -gcflags=all=-dwarf=false $(GOFLAGS)
 # A compiler that collects its garbage less often needs a tenth less time.
 BUILD := GOGC=400 go build
 
+# TEST is followed by "| $(REPORT)", which lists failed and skipped tests at the end.
+TEST   := GOGC=400 go test -json -vet=off
+REPORT := .ci/report $(GOTESTSUM)
+# Tests that have targets of their own, by name.
+LONG      := ^TestLong
+ON_SERIES := OnPublicSeries$$
+# packages are the folders of all packages but federation/e2e whose Go files match a pattern.
+packages = $$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -v /federation/e2e | \
+	while read -r dir; do ! grep -qE '$(1)' "$$dir"/*.go || echo "$$dir"; done)
+
 .PHONY: run
-run: bin/barrage-trial ## everything in one process, on embedded defaults; the first time it is compiled for about two minutes
+run: bin/barrage-trial ## build and start a dev server: everything in one process
 	bin/barrage-trial dev --data .data/dev
 
+.PHONY: install
+install: bin/barrage ## build barrage and copy it to PREFIX/bin (~/.local, or /usr/local for root)
+	mkdir -p "$(PREFIX)/bin"
+	install -m 755 bin/barrage "$(PREFIX)/bin/barrage"
+	@case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo "add $(PREFIX)/bin to your PATH";; esac
+
 .PHONY: test
-test: .test-system .web .sdk bin/barrage ## tests of all packages, real processes and a browser; installs what it needs
-	npm --prefix $(SDK) test
-	npm --prefix $(SDK) run bundle -- --check
-	federation/dev/web/build.sh --check
-	go test -vet=off -p 4 -parallel 4 -skip '^TestLong' $$(go list ./... | grep -v /federation/e2e)
-	go test -vet=off -skip '^Test(Long|Full|Upgrade)' -count=1 -parallel 3 -timeout 20m ./federation/e2e
+test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real processes and a browser
+	@if command -v npm >/dev/null; then \
+		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && federation/dev/web/build.sh --check; \
+	fi
+	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /federation/e2e) && \
+		$(TEST) -skip '^Test(Long|Full|Upgrade)' -count=1 -parallel 3 -timeout 20m ./federation/e2e; } | $(REPORT)
+	@command -v npm >/dev/null || { echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$${NO_SKIPS:-}" ]; }
 
 .PHONY: test-all
-test-all: test .proof test-upgrade ## the whole proof: also linters with go vet, generated code, races, long runs and upgrades
+test-all: test lint .race .long test-upgrade ## what CI runs: also the linters, the race detector, long runs and the upgrade
 
 .PHONY: test-upgrade
-test-upgrade: bin/barrage ## a cluster of the last release is upgraded under load, taken back half-way, and upgraded again
-	go test -vet=off -run '^TestUpgrade' -count=1 -v -timeout 20m ./federation/e2e # builds the last release from the history
+test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back half-way, and upgraded again
+	$(TEST) -run '^TestUpgrade' -count=1 -timeout 20m ./federation/e2e | $(REPORT)
+
+.PHONY: test-series
+test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/predictor-results.md
+	@[ -f "$(SERIES)/config.json" ] || { echo "SERIES must name the folder of the public series; docs/predictor-results.md says what is in it"; exit 2; }
+	BARRAGE_SERIES="$$(cd "$(SERIES)" && pwd)" $(TEST) -run '$(ON_SERIES)' ./predictor/... | $(REPORT)
 
 .PHONY: test-full
-test-full: .test-system .web .sdk bin/barrage ## proofs too long for every change: all wrong clocks, SDK and back ends under kills, figures of webhooks and samples
+test-full: .test-system .npm bin/barrage ## too long for every change: all wrong clocks, SDK and back ends under kills, figures of webhooks and samples
 	go test -vet=off -run '^TestFull' -count=1 -v -timeout 60m ./federation/e2e
 
-.PHONY: .proof
-.proof: .lint .race .long-filter .long
-
-.PHONY: .lint
-.lint: .proof-system .sdk $(LINT)
+.PHONY: lint
+lint: .lint-system .npm $(LINT) $(ACTIONLINT) ## formatters, linters with go vet, the type checker, and whether generated code is current
 	$(LINT) fmt --diff
-	$(LINT) run ./... # go vet is one of the linters, with all its checks
+	$(LINT) run ./...
+	$(call lint,$(PEERS),./...)
+	$(call lint,fleet/lab,./...)
+	$(call lint,fleet/lab/mesh,./...)
+	$(call lint,fleet/lab/istio,./...)
 	$(BIOME) check
+	npm --prefix $(SDK) run typecheck
+	$(ACTIONLINT) .github/workflows/*.yml
 	$(MAKE) --no-print-directory .fresh
 
-# Tests whose names begin with TestLong are a part of the whole proof alone, and those
-# with TestFull of test-full.
-.PHONY: .long-filter
-.long-filter:
-	go test -vet=off -run '^TestLong' -timeout 45m ./filter
+# lint runs the linters in another module: its folder, its packages.
+lint = top=$$PWD; cd $(1); "$$top/$(LINT)" run $(2)
 
 .PHONY: .race
-.race: .proof-system .sdk
-	CGO_ENABLED=1 go test -vet=off -race $(foreach p,$(UNWATCHED),'-gcflags=$(p)=-race=false -dwarf=false') -shuffle=on -skip '^TestLong' -timeout 20m \
-		$$(go list -f '{{.Dir}}' ./... | grep -v /federation/e2e | while read -r dir; do ! grep -qE '$(CONCURRENT)' "$$dir"/*.go || echo "$$dir"; done)
+.race: .race-system .test-system .npm $(GOTESTSUM)
+	CGO_ENABLED=1 $(TEST) -race $(foreach p,$(UNWATCHED),'-gcflags=$(p)=-race=false -dwarf=false') -shuffle=on -skip '$(LONG)|$(ON_SERIES)' -timeout 20m \
+		$(call packages,$(CONCURRENT)) | $(REPORT)
 
 .PHONY: .long
-.long: .test-system .web .sdk bin/barrage
-	go test -vet=off -run '^TestLong' -timeout 45m ./federation/e2e
+.long: .test-system .npm bin/barrage $(GOTESTSUM)
+	$(TEST) -run '$(LONG)' -count=1 -timeout 45m $(call packages,^func TestLong) ./federation/e2e | $(REPORT)
 
 # The folders of Go files that differ from the upstream branch, or without one from the last commit.
 CHANGED = { git diff --name-only "$$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)" -- '*.go'; \
 	git ls-files --others --exclude-standard '*.go'; } | sed 's|^|./|; s|/[^/]*$$||'
 
 .PHONY: check
-check: .test-system .sdk $(LINT) ## the quick part, for each change: format, linters with go vet on what changed, all short tests
+check: .test-system .npm $(LINT) ## the quick part, for each change: format, linters with go vet on what changed, all short tests
 	$(BIOME) check
 	$(LINT) fmt --diff
 	@changed=$$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -Fx -f <($(CHANGED)) || echo ./...); \
 		echo linting $$changed; GOGC=400 $(LINT) run $$changed
-	GOGC=400 go test -vet=off -short -p 4 -parallel 4 $$(go list ./... | grep -v /federation/e2e)
+	GOGC=400 go test -vet=off -short -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /federation/e2e)
 
 # What an image is called, its version, and where it runs; PUSH=1 pushes it.
 IMAGE     ?= barrage
 TAG       ?=
-PLATFORMS ?= linux/amd64,linux/arm64
+PLATFORMS ?=
 OUT       ?= bin/image
 
 .PHONY: image
 image: ## the container image, into bin/image; PUSH=1 IMAGE=registry/barrage TAG=1.2.3 pushes it; prints its digest
-	@go run ./fleet/image --image "$(IMAGE)" --tag "$(TAG)" --platforms "$(PLATFORMS)" --out "$(OUT)" $(if $(PUSH),--push)
+	@go run ./fleet/image --image "$(IMAGE)" --tag "$(TAG)" $(if $(PLATFORMS),--platforms "$(PLATFORMS)") --out "$(OUT)" $(if $(PUSH),--push)
 
 .PHONY: docker
 docker: ## the same for this machine, loaded into Docker or Podman
 	go run ./fleet/image --image "$(IMAGE)" --tag "$(TAG)" --platforms "linux/$$(go env GOARCH)" --load
+
+.PHONY: release
+release: ## the files of release VERSION, into bin/release: archives, image, npm package, checksums, components, licences
+	@go run ./fleet/release --version "$(VERSION)" --out bin/release --platforms "$(PLATFORMS)"
 
 # The lab is a module of its own and needs root; see fleet/lab/README.md.
 LAB_SYSTEM := containerd runc containernetworking-plugins nftables iptables ipset iproute2 docker-registry git
@@ -175,8 +207,8 @@ bench:
 endif
 
 .PHONY: gen
-gen: .proof-system .sdk $(GO_TOOLS) ## regenerate code from the schemas, and the bundles of the web pages
-	PATH="$(TOOLS):$$PATH" protoc -I . \
+gen: .lint-system .npm $(GO_TOOLS) ## regenerate code from the schemas, and the bundles of the web pages
+	PATH="$$PWD/$(TOOLS):$$PATH" protoc -I . \
 		--go_out=. --go_opt=module=github.com/barrage-im/barrage \
 		--go-grpc_out=. --go-grpc_opt=module=github.com/barrage-im/barrage $(PROTOS)
 	go generate ./...
@@ -192,35 +224,23 @@ help: ## print this table
 .PHONY: .fresh
 .fresh: $(GO_TOOLS)
 	tmp=$$(mktemp -d); trap 'rm -rf "$$tmp"' EXIT; \
-	PATH="$(TOOLS):$$PATH" protoc -I . \
+	PATH="$$PWD/$(TOOLS):$$PATH" protoc -I . \
 		--go_out="$$tmp" --go_opt=module=github.com/barrage-im/barrage \
 		--go-grpc_out="$$tmp" --go-grpc_opt=module=github.com/barrage-im/barrage $(PROTOS); \
 	for f in $$(cd "$$tmp" && find . -name '*.pb.go'); do \
 		diff -I '^// .*protoc  *v[0-9]' "$$tmp/$$f" "$$f" >/dev/null || { echo "$$f is stale; run: make gen"; exit 1; }; \
 	done
 
-.PHONY: .test-system .proof-system
-.test-system: ; @$(call install,$(TEST_SYSTEM))
-.proof-system: ; @$(call install,$(PROOF_SYSTEM))
+.PHONY: .test-system .lint-system .race-system
+.test-system .lint-system .race-system: .%-system:
+	@.ci/programs $*
 
-# install brings commands that are missing.
-define install
-missing=""; \
-for pair in $(1); do \
-	command -v "$${pair%%:*}" >/dev/null || missing="$$missing $${pair##*:}"; \
-done; \
-if [ -n "$$missing" ]; then \
-	echo "installing$$missing (about a minute)"; \
-	apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends $${missing//,/ } >/dev/null; \
-fi
-endef
+.PHONY: .npm
+.npm: | .test-system
+	@! command -v npm >/dev/null || $(MAKE) --no-print-directory --silent $(NODE_MODULES)
 
-.PHONY: .web .sdk
-.web: $(WEB)/node_modules/.package-lock.json
-.sdk: $(SDK)/node_modules/.package-lock.json
-
-$(WEB)/node_modules/.package-lock.json $(SDK)/node_modules/.package-lock.json: %/node_modules/.package-lock.json: %/package-lock.json | .test-system
-	npm --prefix $* ci --no-audit --no-fund --ignore-scripts
+$(NODE_MODULES): %/node_modules/.package-lock.json: %/package-lock.json
+	npm --prefix $* ci --include=dev --no-audit --no-fund --ignore-scripts
 
 # begin downloads the modules of a program, and compiles the beginning of the standard
 # library meanwhile: go build would first wait for the network.
@@ -229,16 +249,16 @@ begin = go list -deps $(1) >/dev/null & GOGC=400 go build crypto/tls encoding/js
 # go build knows best whether a program is up to date.
 .PHONY: bin/barrage bin/barrage-trial
 bin/barrage:
-	@[ -e $@ ] || { echo "compiling barrage; the first time this takes about three minutes on two processors"; $(call begin,.); }
+	@[ -e $@ ] || { echo "compiling barrage; the first build takes a few minutes"; $(call begin,.); }
 	$(BUILD) -ldflags=-w -o $@ .
 
 bin/barrage-trial:
-	@[ -e $@ ] || { echo "downloading and compiling what a trial needs; the first time this takes about two minutes on two processors"; $(call begin,./federation/dev/trial); }
+	@[ -e $@ ] || { echo "downloading and compiling the dev server; the first build takes a minute or two"; $(call begin,./federation/dev/trial); }
 	$(BUILD) -ldflags=-w -o $@ ./federation/dev/trial
 
-$(LINT):
-	GOGC=400 GOBIN="$(TOOLS)" go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
-	mv "$(TOOLS)/golangci-lint" "$@"
+$(LINT) $(ACTIONLINT) $(GOTESTSUM):
+	GOGC=400 GOBIN="$$PWD/$(TOOLS)" go install $(PACKAGE)@$(lastword $(subst @, ,$@))
+	mv $(TOOLS)/$(notdir $(PACKAGE)) $@
 
 $(TOOLS)/protoc-gen-go: go.mod
 	go build -o $@ google.golang.org/protobuf/cmd/protoc-gen-go
