@@ -109,7 +109,7 @@ func orMissing(run ops.Run) ops.Run {
 	}
 	return func(context.Context, []string, io.Writer, io.Writer) error {
 		return ops.Usagef("this program was built for a trial and does not have this command; " +
-			"\"make bin/barrage\" builds the complete program in a few minutes, and so does \"go install github.com/barrage-im/barrage@latest\"")
+			"in the clone, \"make bin/barrage\" builds the complete program in a few minutes, and \"make install\" also installs it")
 	}
 }
 
