@@ -11,22 +11,29 @@ import (
 	"testing"
 )
 
-// A release is a published version. Its data, nodes, edges, clients and commands must keep
-// working with those of the working tree.
+// A release is a published version. The working tree must open its data and serve its clients.
 type release struct {
 	name   string
 	commit string
-	// unused matches those parts of its main.go that no test here needs: without the
-	// libraries of Kubernetes and Flux it is compiled in a third of the time.
-	unused *regexp.Regexp
+	level  uint32 // the highest that it supports
+
+	// No test here needs the libraries of Kubernetes and Flux, which take two thirds of the
+	// build time. main is a package that builds without them, once the matches of unused
+	// are cut from its main.go.
+	main   string
+	unused *regexp.Regexp // nil: nothing is cut
 }
 
 // releases lists all releases, oldest first. The last one runs in one cluster with the working
 // tree.
 var releases = []release{
-	{"first", "6c01972d2a9ade00b62781fd376422923d839fd5", regexp.MustCompile(
-		`(?m)^\t(\w+ )?"github.com/barrage-im/barrage/(fleet|predictor|predictor/cmd|protocol/canary)"\n` +
-			`|^\t\{"(fleet|predictor)", .*\n|^\t"predictor": .*\n|^// canaries are (.*\n)*?}\n`)},
+	{
+		name: "0.1.0", commit: "6c01972d2a9ade00b62781fd376422923d839fd5", level: 1, main: ".",
+		unused: regexp.MustCompile(
+			`(?m)^\t(\w+ )?"github.com/barrage-im/barrage/(fleet|predictor|predictor/cmd|protocol/canary)"\n` +
+				`|^\t\{"(fleet|predictor)", .*\n|^\t"predictor": .*\n|^// canaries are (.*\n)*?}\n`),
+	},
+	{name: "0.2.0", commit: "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6", level: 2, main: "./federation/dev/trial"},
 }
 
 func (r release) String() string { return r.name }
@@ -74,17 +81,19 @@ func (r release) build() (string, error) {
 			return "", fmt.Errorf("git %s: %w\n%s", args[0], err, out)
 		}
 	}
-	main := filepath.Join(source, "main.go")
-	text, err := os.ReadFile(main)
-	if err != nil {
-		return "", err
-	}
-	if err := os.WriteFile(main, r.unused.ReplaceAll(text, nil), 0o600); err != nil {
-		return "", err
+	if r.unused != nil {
+		main := filepath.Join(source, r.main, "main.go")
+		text, err := os.ReadFile(main)
+		if err != nil {
+			return "", err
+		}
+		if err := os.WriteFile(main, r.unused.ReplaceAll(text, nil), 0o600); err != nil {
+			return "", err
+		}
 	}
 	// Build under another name, so that an interrupted build leaves no program behind.
 	built := filepath.Join(source, ".barrage")
-	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", built, ".") //nolint:noctx // shared by all tests
+	cmd := exec.Command("go", "build", "-ldflags=-w", "-tags", "grpcnotrace", "-o", built, r.main) //nolint:noctx // shared by all tests
 	cmd.Dir = source
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build it: %w\n%s", err, out)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,22 +19,41 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A cluster with data from the last release is upgraded to the working tree node by node,
-// partly downgraded, and upgraded again, while clients of both versions publish.
+// A cluster of the last release is upgraded to the working tree process by process, rolled back
+// and upgraded again, while clients of both versions publish.
 func TestUpgradeUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a release, and replaces a cluster's processes for a minute")
-	}
-	newUpgrade(t, releases[len(releases)-1]).run(t, 1)
+	newUpgrade(t, releases[len(releases)-1]).roll(t, 1)
 }
 
-// The same test from every release, with several downgrades.
-func TestLongUpgradesOfAllReleases(t *testing.T) {
-	if testing.Short() {
-		t.Skip("replaces the processes of clusters for minutes")
-	}
-	for _, r := range releases {
-		t.Run(r.name, func(t *testing.T) { newUpgrade(t, r).run(t, 5) })
+// The same test with several rollbacks.
+func TestLongUpgradesAndRollbacks(t *testing.T) {
+	newUpgrade(t, releases[len(releases)-1]).roll(t, 3)
+}
+
+// The working tree opens the data of earlier releases, and serves their clients. All nodes are
+// stopped first, so that none can get from another one what it could not read itself.
+func TestUpgradeOfOlderData(t *testing.T) {
+	for _, r := range releases[:len(releases)-1] {
+		t.Run(r.name, func(t *testing.T) {
+			u := newUpgrade(t, r)
+			l := u.load(t)
+			l.quiesce(t)
+			for _, p := range slices.Backward(u.all()) {
+				p.stop(settle)
+				p.bin = u.new
+				p.env = append(p.env, "BARRAGE_LEVEL_AFTER=1h") // leaves time for the hold
+			}
+			launch(t, u.cores...)
+			launch(t, u.edges...)
+			talk := u.talk(t)
+			l.resume()
+			u.hold(t)
+			u.check(t, "after the upgrade")
+			u.release(t, l)
+			u.check(t, "at the new level")
+			endTalk(t, talk)
+			l.finish(t)
+		})
 	}
 }
 
@@ -48,6 +68,7 @@ func TestUpgradeWithoutHistory(t *testing.T) {
 // An upgrade is a cluster that is being upgraded from a release to the working tree.
 type upgrade struct {
 	*cluster
+	from     release
 	old, new string // the programs
 	archive  archive
 	checks   int
@@ -56,6 +77,7 @@ type upgrade struct {
 // archive is a room that does not change while the processes are replaced. It holds the
 // contents that every node must report.
 type archive struct {
+	size  int               // messages, with those that retract others
 	told  map[string]string // by command
 	audit []view.Audit
 }
@@ -64,12 +86,13 @@ const (
 	archived    = "archive"
 	archiveSize = 20 // messages
 	mutedUser   = "loud"
+	purgedUser  = "spammer"
 	blockedWord = "forbiddenword"
 )
 
 func newUpgrade(t *testing.T, from release) *upgrade {
 	t.Helper()
-	u := &upgrade{old: from.program(t), new: barrage(t, "")}
+	u := &upgrade{from: from, old: from.program(t), new: barrage(t, "")}
 	keys := t.TempDir()
 	owner := operator{bin: u.old}
 	owner.tool(t, "filter", "key", "--out", keys)
@@ -81,15 +104,30 @@ func newUpgrade(t *testing.T, from release) *upgrade {
 	owner.run(t, "filter", "push", wordList(t, "block", blockedWord), "--set", "rules", "--key", filepath.Join(keys, "filter.key"))
 
 	v := u.enter(t, 0, "writer")
+	u.archive.size = archiveSize + 1
 	for i := range archiveSize {
 		v.say(t, fmt.Sprintf("message %d", i+1))
 	}
 	owner.run(t, "room", "mute", archived, mutedUser, "--reason", "too loud")
 	owner.run(t, "room", "retract", archived, "3", "--reason", "off topic")
 	v.hears(t, archiveSize+1)
+	if from.level >= 2 {
+		u.awaitLevel(t, from.level)
+		u.enter(t, 0, purgedUser).say(t, "spam")
+		owner.run(t, "room", "purge", archived, purgedUser, "--reason", "spam")
+		owner.run(t, "room", "ban", "closed:*", mutedUser, "--reason", "everywhere")
+		u.askUntil(t, "add a webhook", func(ctx context.Context, op rpc.OperatorClient) error {
+			// No federation process runs, so nothing is sent, and the shards keep the events.
+			hook := &rpc.Webhook{Name: "archive", Url: "http://127.0.0.1/", Rooms: []string{archived}}
+			res, err := op.SetWebhook(ctx, &rpc.PutWebhook{Webhook: hook})
+			return cmp.Or(err, res.Err())
+		})
+		u.archive.size += 2
+		v.hears(t, uint64(u.archive.size))
+	}
 	u.archive.told = u.tell(t, owner)
 	u.archive.audit = audit(t, owner)
-	if n := strings.Count(u.archive.told["room history"], `"seq"`); n != archiveSize+1 || len(u.archive.audit) < 5 {
+	if n := strings.Count(u.archive.told["room history"], `"seq"`); n != u.archive.size || len(u.archive.audit) < 5 {
 		t.Fatalf("the archive has %d messages and %d audit records", n, len(u.archive.audit))
 	}
 	return u
@@ -114,9 +152,20 @@ func (u *upgrade) enter(t *testing.T, edge int, name string) *viewer {
 func (u *upgrade) tell(t *testing.T, o operator) map[string]string {
 	t.Helper()
 	told := map[string]string{
-		"room history":   o.run(t, "room", "history", archived, "--limit", fmt.Sprint(archiveSize+1), "--from", "1", "-o", "json"),
+		"room history":   o.run(t, "room", "history", archived, "--limit", fmt.Sprint(u.archive.size), "--from", "1", "-o", "json"),
 		"room sanctions": o.run(t, "room", "sanctions", archived, "-o", "json"),
 		"room policy":    o.run(t, "room", "policy", "show", "-o", "json"),
+	}
+	if u.from.level >= 2 {
+		told["room sanctions *"] = o.run(t, "room", "sanctions", "*", "-o", "json")
+		u.askUntil(t, "read the webhooks", func(ctx context.Context, op rpc.OperatorClient) error {
+			st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+			if err == nil && len(st.GetState().GetWebhooks().GetWebhooks()) != 1 {
+				err = errors.New("the webhook is missing")
+			}
+			told["webhooks"] = st.GetState().GetWebhooks().String()
+			return err
+		})
 	}
 	var rules struct {
 		Sets json.RawMessage `json:"sets"`
@@ -195,30 +244,22 @@ func (u *upgrade) sameAudit(t *testing.T, o operator, what string) {
 	})
 }
 
-// hold holds the level while the last node still runs the release, so that a downgrade remains possible.
+// hold keeps the level of the release, so that a rollback remains possible.
 func (u *upgrade) hold(t *testing.T) {
 	t.Helper()
-	u.as(u.new, 2).fail(t, []string{"a version without levels"}, "core", "level", "hold")
-	says(t, u.as(u.new, 1).run(t, "core", "level", "hold", "we", "try", "it"), "level 1, held by", "we try it")
-	u.archive.audit = audit(t, u.as(u.old, 2))
+	says(t, u.as(u.new, 1).run(t, "core", "level", "hold", "we", "try", "it"), fmt.Sprintf("level %d, held by", u.from.level), "we try it")
 }
 
-// release lets the level rise, and then attempts a downgrade.
+// release lets the level rise. If the working tree has a higher level than the release, the
+// release must then refuse to start.
 func (u *upgrade) release(t *testing.T, l *load) {
 	t.Helper()
-	says(t, u.as(u.new, 2).run(t, "core", "level"), "level 1, held by", "we try it")
+	says(t, u.as(u.new, 2).run(t, "core", "level"), fmt.Sprintf("level %d, held by", u.from.level), "we try it")
 	u.as(u.new, 2).run(t, "core", "level", "release")
-	u.askUntil(t, "all shards are at the new level", func(ctx context.Context, op rpc.OperatorClient) error {
-		st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
-		for _, n := range st.GetNodes() {
-			for _, s := range n.GetShards() {
-				if s.GetLevel() != rpc.Level {
-					return fmt.Errorf("shard %d of %s is at level %d", s.GetShard(), n.GetNode().GetId(), s.GetLevel())
-				}
-			}
-		}
-		return err
-	})
+	u.awaitLevel(t, rpc.Level)
+	if u.from.level == rpc.Level {
+		return
+	}
 	p := u.cores[2]
 	p.stop(settle)
 	p.bin = u.old
@@ -232,13 +273,34 @@ func (u *upgrade) release(t *testing.T, l *load) {
 	l.progress(t, 100)
 }
 
-// run upgrades to the working tree, with the given number of partial downgrades.
-func (u *upgrade) run(t *testing.T, returns int) {
+func (u *upgrade) awaitLevel(t *testing.T, level uint32) {
 	t.Helper()
-	began := time.Now()
-	talk := u.talk(t)
+	u.askUntil(t, fmt.Sprintf("all shards are at level %d", level), func(ctx context.Context, op rpc.OperatorClient) error {
+		st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+		for _, n := range st.GetNodes() {
+			for _, s := range n.GetShards() {
+				if s.GetLevel() != level {
+					return fmt.Errorf("shard %d of %s is at level %d", s.GetShard(), n.GetNode().GetId(), s.GetLevel())
+				}
+			}
+		}
+		return err
+	})
+}
+
+// load starts clients of the working tree, and returns when they have published some messages.
+func (u *upgrade) load(t *testing.T) *load {
+	t.Helper()
 	l := startLoad(t, u.cluster, loadOptions{rooms: 20, perRoom: 3, pause: 200 * time.Millisecond, seed: seed(t)})
 	l.progress(t, 300)
+	return l
+}
+
+// roll upgrades to the working tree under load, with the given number of complete rollbacks.
+func (u *upgrade) roll(t *testing.T, rollbacks int) {
+	t.Helper()
+	began := time.Now()
+	talk, l := u.talk(t), u.load(t)
 	replace := func(program string, parts ...*process) {
 		t.Helper()
 		for _, p := range parts {
@@ -250,30 +312,21 @@ func (u *upgrade) run(t *testing.T, returns int) {
 	}
 	replace(u.new, u.edges[0])
 	u.check(t, "with one new edge")
-	for range returns {
-		replace(u.new, u.cores[:2]...)
-		u.hold(t)
-		u.check(t, "with two new nodes")
-		replace(u.old, u.cores[1], u.cores[0], u.edges[0])
-		u.check(t, "after the way back")
-		replace(u.new, u.edges[0])
-	}
 	replace(u.new, u.cores[:2]...)
 	u.hold(t)
+	u.archive.audit = audit(t, u.as(u.old, 2))
+	u.check(t, "with two new nodes")
 	replace(u.new, u.cores[2])
 	u.check(t, "with an old edge")
-	replace(u.old, u.cores[0]) // from here on, a downgrade requires a hold
-	replace(u.new, u.cores[0], u.edges[1])
-	u.check(t, "at the end")
+	replace(u.new, u.edges[1])
+	for range rollbacks {
+		replace(u.old, u.all()...)
+		u.check(t, "after the rollback")
+		replace(u.new, u.all()...)
+	}
 	u.release(t, l)
-
-	talk.signal(syscall.SIGINT)
-	if !talk.wait(2 * settle) {
-		t.Fatal("the release's clients do not end")
-	}
-	if err := talk.failure(); err != nil {
-		t.Errorf("the release's clients: %v\n%s", err, talk.tail(40))
-	}
+	u.check(t, "at the end")
+	endTalk(t, talk)
 	l.finish(t)
 }
 
@@ -285,6 +338,18 @@ func (u *upgrade) talk(t *testing.T) *process {
 		"--token-key", u.keyFile, "--clients", "8", "--rooms", "2", "--duration", "1h")
 	p.start(t)
 	return p
+}
+
+// endTalk interrupts the release's clients, which must have found no fault.
+func endTalk(t *testing.T, talk *process) {
+	t.Helper()
+	talk.signal(syscall.SIGINT)
+	if !talk.wait(2 * settle) {
+		t.Fatal("the release's clients do not end")
+	}
+	if err := talk.failure(); err != nil {
+		t.Errorf("the release's clients: %v\n%s", err, talk.tail(40))
+	}
 }
 
 // failure returns the outcome of a process that has exited.
