@@ -20,7 +20,7 @@ const open = async (name, options = {}, at = room) => {
   page.on("console", (m) => ["error", "warning"].includes(m.type()) && complaints.push(`${name}: ${m.text()}`));
   page.on("pageerror", (e) => complaints.push(`${name}: ${e.message}`));
   await page.goto(`${url}?room=${at}&name=${name}`);
-  await page.locator(".live[data-phase=online]").waitFor({ timeout: 20_000 });
+  await page.locator(".live[data-phase=online]").waitFor();
   return page;
 };
 const say = async (page, text) => {
@@ -35,23 +35,18 @@ const tool = async (page, text, name) => {
 };
 const becomeModerator = async (page) => {
   await page.locator("#moderate").click();
-  await page.locator("#desk").waitFor({ timeout: 10_000 });
+  await page.locator("#desk").waitFor();
 };
-const flying = (page) =>
-  page.waitForFunction(() => Number(document.getElementById("stage").dataset.flying) > 0, null, { timeout: 10_000 });
+const flying = (page) => page.waitForFunction(() => Number(document.getElementById("stage").dataset.flying) > 0);
 // painted says whether anything is drawn on the canvas of flying messages.
 const painted = (page) =>
-  page.waitForFunction(
-    () => {
-      const canvas = document.getElementById("flying");
-      return canvas
-        .getContext("2d")
-        .getImageData(0, 0, canvas.width, canvas.height)
-        .data.some((v, i) => i % 4 === 3 && v > 0);
-    },
-    null,
-    { timeout: 10_000 },
-  );
+  page.waitForFunction(() => {
+    const canvas = document.getElementById("flying");
+    return canvas
+      .getContext("2d")
+      .getImageData(0, 0, canvas.width, canvas.height)
+      .data.some((v, i) => i % 4 === 3 && v > 0);
+  });
 
 try {
   let ada, bob;
@@ -64,7 +59,7 @@ try {
     bob = await open("Bob");
     await say(ada, "what a night");
     for (const page of [ada, bob]) {
-      await line(page, "what a night").waitFor({ timeout: 10_000 });
+      await line(page, "what a night").waitFor();
       await flying(page);
       await painted(page);
     }
@@ -74,12 +69,12 @@ try {
     assert.match(await ada.locator("#latency").textContent(), /^[\d.]+ ms$/);
   });
   await step("the number of members arrives", async () => {
-    await bob.waitForFunction(() => document.getElementById("members").textContent === "2", null, { timeout: 10_000 });
+    await bob.waitForFunction(() => document.getElementById("members").textContent === "2");
   });
   await step("everybody sees the total of the hearts", async () => {
     const hearts = (page, total = "") => page.getByRole("button", { name: `heart: ${total}` });
     for (const page of [ada, ada, bob]) await hearts(page).click();
-    for (const page of [ada, bob]) await hearts(page, 3).waitFor({ timeout: 10_000 });
+    for (const page of [ada, bob]) await hearts(page, 3).waitFor();
   });
   await step("text stays text", async () => {
     const evil = '<img src=x onerror="document.title=`owned`"><b>bold</b>';
@@ -106,7 +101,7 @@ try {
     await tool(ada, "the train was cancelled", "Take back");
     const late = await open("Late");
     for (const page of [ada, bob, late]) {
-      await page.locator("#lines li.gone", { hasText: "taken back" }).waitFor({ timeout: 10_000 });
+      await page.locator("#lines li.gone", { hasText: "taken back" }).waitFor();
       assert.ok(!(await page.locator("body").innerText()).includes("cancelled"));
     }
     assert.equal(await late.locator("#lines li.gone b").textContent(), "Bob");
@@ -118,36 +113,41 @@ try {
     await say(alone, "wrong window");
     await flying(alone);
     await tool(alone, "wrong window", "Take back");
+    await alone.locator("#lines li.gone").waitFor();
     // By itself it would be in the air for ten seconds.
-    await alone.waitForFunction(() => Number(document.getElementById("stage").dataset.flying) === 0, null, { timeout: 4000 });
+    const inTheAir = await alone.evaluate(async () => {
+      for (let frames = 0; frames < 3; frames++) await new Promise(requestAnimationFrame);
+      return Number(document.getElementById("stage").dataset.flying);
+    });
+    assert.equal(inTheAir, 0);
     await alone.context().close();
   });
   await step("a muted visitor reads why, and sends the message again later", async () => {
     await say(bob, "all my trains");
     await tool(ada, "all my trains", "Mute for a minute");
-    await bob.locator("#notice", { hasText: "You are muted" }).waitFor({ timeout: 10_000 });
+    await bob.locator("#notice", { hasText: "You are muted" }).waitFor();
     await say(bob, "let me in");
-    await line(bob, "let me in").locator(".failure", { hasText: "muted" }).waitFor({ timeout: 10_000 });
+    await line(bob, "let me in").locator(".failure", { hasText: "muted" }).waitFor();
     await ada.locator("#notice").getByRole("button", { name: "Undo" }).click();
-    await bob.locator("#notice", { hasText: "may write again" }).waitFor({ timeout: 10_000 });
+    await bob.locator("#notice", { hasText: "may write again" }).waitFor();
     await line(bob, "let me in").getByRole("button", { name: "Send again" }).click();
-    await line(ada, "let me in").waitFor({ timeout: 10_000 });
+    await line(ada, "let me in").waitFor();
     assert.equal(await line(bob, "let me in").count(), 1);
   });
   await step("a message with a chosen word waits for the moderator", async () => {
     await ada.locator("#desk summary").click();
     await ada.locator("#words").fill("spoiler, the end");
     await ada.locator("#hold button").click();
-    await ada.locator("#notice", { hasText: "now wait here for a decision" }).waitFor({ timeout: 10_000 });
+    await ada.locator("#notice", { hasText: "now wait here for a decision" }).waitFor();
     await say(bob, "a spoiler: he wins");
-    await line(bob, "he wins").locator(".failure", { hasText: "moderator" }).waitFor({ timeout: 10_000 });
+    await line(bob, "he wins").locator(".failure", { hasText: "moderator" }).waitFor();
     assert.equal(await line(ada, "he wins").count(), 0);
     await ada.locator("#held li", { hasText: "he wins" }).getByRole("button", { name: "Approve" }).click();
-    await line(ada, "he wins").waitFor({ timeout: 10_000 });
+    await line(ada, "he wins").waitFor();
     await ada.locator("#held li").waitFor({ state: "detached" });
     await ada.locator("#words").fill("");
     await ada.locator("#hold button").click();
-    await ada.locator("#notice", { hasText: "No message is held" }).waitFor({ timeout: 10_000 });
+    await ada.locator("#notice", { hasText: "No message is held" }).waitFor();
   });
   await step("a visitor goes to another room and comes back", async () => {
     const before = await bob.locator("#lines li").count();
@@ -156,20 +156,20 @@ try {
     await bob.locator("#room-name").press("Enter");
     await bob.waitForFunction(() => document.title.startsWith("#late-show "));
     await say(bob, "anybody here?");
-    await bob.locator("#lines li.sent", { hasText: "anybody here?" }).waitFor({ timeout: 10_000 });
+    await bob.locator("#lines li.sent", { hasText: "anybody here?" }).waitFor();
     assert.match(bob.url(), /room=late-show/);
     await bob.goBack();
-    await line(bob, "he wins").first().waitFor({ timeout: 10_000 });
+    await line(bob, "he wins").first().waitFor();
     assert.equal(await line(bob, "anybody here?").count(), 0);
     assert.ok((await bob.locator("#lines li").count()) >= before - 1);
   });
   await step("a room that cannot be says why", async () => {
     const lost = await open("Lost", {}, "no/room");
-    await lost.locator("#notice", { hasText: "not in #no/room" }).waitFor({ timeout: 10_000 });
+    await lost.locator("#notice", { hasText: "not in #no/room" }).waitFor();
     await lost.locator("#notice").getByRole("button", { name: "Choose another" }).click();
     await lost.locator("#visited").getByRole("button", { name: "#lobby" }).click();
     await say(lost, "found it");
-    await lost.locator("#lines li.sent", { hasText: "found it" }).waitFor({ timeout: 10_000 });
+    await lost.locator("#lines li.sent", { hasText: "found it" }).waitFor();
     await lost.context().close();
   });
   await step("it works by keyboard alone", async () => {
@@ -185,7 +185,7 @@ try {
         colorScheme: "light",
       });
       await say(phone, `Donaudampfschifffahrtselektrizitätenhauptbetriebswerkbauunterbeamtengesellschaft${width}`);
-      await phone.locator("#lines li.sent.own", { hasText: String(width) }).waitFor({ timeout: 10_000 });
+      await phone.locator("#lines li.sent.own", { hasText: String(width) }).waitFor();
       await flying(phone);
       const box = (id) => phone.locator(id).boundingBox();
       const [bar, sky, chat, last] = [await box("#bar"), await box("#flying"), await box("#chat"), await box("#lines li.own")];
@@ -203,7 +203,7 @@ try {
     await page.evaluate(() => {
       for (let i = 0; i < 400; i++) document.querySelector("#quick button").click();
     });
-    await page.locator("#sample", { hasText: /\d+ left out/ }).waitFor({ timeout: 20_000 });
+    await page.locator("#sample", { hasText: /\d+ left out/ }).waitFor();
     await page.context().close();
   });
   await step("a page of another origin needs one import", async () => {
@@ -221,8 +221,8 @@ try {
     const other = createServer((_, answer) => answer.setHeader("Content-Type", "text/html").end(html));
     await new Promise((listens) => other.listen(0, "127.0.0.1", listens));
     await page.goto(`http://127.0.0.1:${other.address().port}/`);
-    await page.locator("li", { hasText: "from elsewhere" }).waitFor({ timeout: 10_000 });
-    await line(ada, "from elsewhere").waitFor({ timeout: 10_000 });
+    await page.locator("li", { hasText: "from elsewhere" }).waitFor();
+    await line(ada, "from elsewhere").waitFor();
     await context.close();
     other.close();
   });

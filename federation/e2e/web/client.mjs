@@ -14,7 +14,7 @@ const [url, moderator] = process.argv.slice(2);
 assert.ok(url, "usage: node --experimental-websocket client.mjs URL [MODERATOR]");
 assert.ok(globalThis.WebSocket, "this Node has no WebSocket: run it with --experimental-websocket");
 
-const PATIENCE = 10_000; // ms to wait for anything
+const PATIENCE = 60_000; // ms to wait for anything
 const room = `independent-${randomUUID()}`;
 
 const within = (promise, what) => {

@@ -1,19 +1,20 @@
 // What the browser tests share: how Chromium is started, and how steps are reported.
 import { chromium } from "playwright-core";
 
+export const chromiumPath = process.env.CHROMIUM ?? "/usr/bin/chromium";
+
+export const chromiumFlags = [
+  ...(process.getuid?.() === 0 ? ["--no-sandbox"] : []), // Chromium's sandbox does not run as root
+  "--disable-gpu",
+  "--no-first-run",
+  "--disable-background-networking",
+  "--disable-component-update",
+  "--disable-sync",
+];
+
+// Without chromiumSandbox, Playwright would add --no-sandbox for everybody.
 export const launch = (...flags) =>
-  chromium.launch({
-    executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-    args: [
-      "--no-sandbox",
-      "--disable-gpu",
-      "--no-first-run",
-      "--disable-background-networking",
-      "--disable-component-update",
-      "--disable-sync",
-      ...flags,
-    ],
-  });
+  chromium.launch({ executablePath: chromiumPath, chromiumSandbox: true, args: [...chromiumFlags, ...flags] });
 
 // confine aborts requests to any host but that of url, and adds them to complaints.
 export const confine = (context, url, complaints) =>

@@ -77,7 +77,7 @@ try {
       const talk = async (from, to, text) => {
         await from.locator("#line").fill(text);
         await from.locator("#line").press("Enter");
-        for (const page of [from, to]) await page.locator("#chat", { hasText: `: ${text}` }).waitFor({ timeout: 60_000 });
+        for (const page of [from, to]) await page.locator("#chat", { hasText: `: ${text}` }).waitFor();
       };
       await talk(ada, bob, `hello from ${path || "npm"}`);
       await talk(bob, ada, `hello back to ${path || "npm"}`);

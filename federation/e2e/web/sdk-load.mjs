@@ -9,8 +9,8 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { createInterface } from "node:readline";
-import { chromium } from "playwright-core";
 import { createClient } from "../../../protocol/js/barrage.js";
+import { launch } from "./harness.mjs";
 import { crowd } from "./sdk-crowd.mjs";
 
 const answer = (line) => console.log(JSON.stringify(line));
@@ -33,10 +33,7 @@ const server = createServer(({ url }, response) => {
   response.setHeader("Content-Type", script ? "text/javascript" : "text/html").end(script ? source : "<!doctype html>");
 });
 await new Promise((ready) => server.listen(0, "127.0.0.1", ready));
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: ["--no-sandbox"],
-});
+const browser = await launch();
 input.on("close", async () => {
   await browser.close();
   process.exit(); // sockets and timers of the clients are of no use any more

@@ -38,7 +38,8 @@ const unfold = (lines) =>
 for (const file of readdirSync(folder).filter((name) => name.endsWith(".jsonl") && name !== "parts.jsonl")) {
   describe(file, () => {
     for (const [head, ...lines] of split(read(file), "test")) {
-      test(head.test, { skip: !!head.needs }, async () => {
+      if (head.needs === "trials") continue; // the protocol leaves it to a client whether it opens a second connection
+      test(head.test, async () => {
         const player = new Player(head);
         try {
           for (const line of unfold(lines)) await player.play(line);

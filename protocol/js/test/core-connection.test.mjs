@@ -230,6 +230,9 @@ test("without a token for the user the client ends, until it is told to connect 
 
 test("what is wrong for good ends the client with advice", async (t) => {
   const { server, client, pass } = setup(t);
+  const builtIn = Object.getOwnPropertyDescriptor(globalThis, "WebSocket"); // from Node 22 on
+  delete globalThis.WebSocket;
+  t.after(() => builtIn && Object.defineProperty(globalThis, "WebSocket", builtIn));
   const cases = [
     [client("ada", { endpoints: [] }), "bad_endpoint"],
     [client("ada", { endpoints: undefined }), "bad_endpoint"],

@@ -4,6 +4,9 @@ import { test } from "node:test";
 import { createClient } from "@barrage-im/client";
 import { createServer } from "@barrage-im/client/testing";
 import { until } from "./share-browser.mjs";
+import { timeInSteps } from "./steps.mjs";
+
+timeInSteps();
 
 test("what both tabs send again is one message", async (t) => {
   const server = createServer();

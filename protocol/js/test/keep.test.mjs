@@ -4,6 +4,9 @@ import { afterEach, test } from "node:test";
 import { createClient } from "@barrage-im/client";
 import { createServer } from "@barrage-im/client/testing";
 import { until } from "./share-browser.mjs";
+import { timeInSteps } from "./steps.mjs";
+
+timeInSteps();
 
 const clients = [];
 afterEach(() => {

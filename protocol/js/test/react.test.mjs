@@ -6,6 +6,9 @@ import { follow } from "@barrage-im/client/follow";
 import { createServer } from "@barrage-im/client/testing";
 import { Window } from "happy-dom";
 import { source, tool } from "./source.mjs";
+import { timeInSteps } from "./steps.mjs";
+
+timeInSteps();
 
 const { useConnection, useRoom } = await source("react");
 const { act, createElement: h, StrictMode, useEffect, useState } = tool("react");

@@ -1,9 +1,12 @@
 // Tabs that share a connection, each with a bare client: what the server would have said to it, and what the server gets.
 import assert from "node:assert/strict";
-import { afterEach, test } from "node:test";
+import { afterEach, mock, test } from "node:test";
 import { createServer } from "@barrage-im/client/testing";
 import { browser, until } from "./share-browser.mjs";
 import { connect, settle } from "./testing-help.mjs";
+import { timeInSteps } from "./steps.mjs";
+
+timeInSteps();
 
 const opened = [];
 afterEach(() => {
@@ -224,17 +227,16 @@ test("the same when it crashes", async () => {
   assert.equal(server.connections.length, 1);
 });
 
-test("when it hangs, a tab that has something to say makes a connection of its own", async (t) => {
+test("when it hangs, a tab that has something to say makes a connection of its own", async () => {
   const { server, list } = await tabs(2);
   const [a, b] = list;
   a.tab.hangs = true;
-  t.mock.timers.enable({ apis: ["setTimeout"] });
   b.socket.send('{"id":1,"ping":{}}');
-  t.mock.timers.tick(3000);
+  mock.timers.tick(3000);
   await until(() => b.closed?.code === 4000);
   const opening = open(b.tab);
   await settle();
-  t.mock.timers.tick(3000);
+  mock.timers.tick(3000);
   const again = await opening;
   assert.ok(again.frames[0].connected);
   assert.equal(server.connections.length, 2);
@@ -293,13 +295,12 @@ test("a token that is refused is the matter of its tab", async () => {
   assert.ok(b.frames[0].connected, "its own attempt, with its own token");
 });
 
-test("a connection that does not answer a ping is given up for all", async (t) => {
+test("a connection that does not answer a ping is given up for all", async () => {
   const { server, list } = await tabs(2);
-  t.mock.timers.enable({ apis: ["setTimeout"] });
   server.freeze();
   list[1].socket.send('{"id":1,"ping":{}}');
   await settle();
-  t.mock.timers.tick(3000);
+  mock.timers.tick(3000);
   await until(() => list.every((client) => client.closed?.code === 1006));
 });
 

@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createServer } from "@barrage-im/client/testing";
 import { connect, settle, url } from "./testing-help.mjs";
+import { timeInSteps } from "./steps.mjs";
+
+timeInSteps();
 
 const say = (text, order, more) => ({ room: "lobby", key: `k-${text}`, text, order, ...more });
 

@@ -2,20 +2,19 @@
 //
 //   node busy.mjs [--timed] [seconds]
 //
-// It fails if the page falls behind, draws too often, or draws lines twice. Processor time depends on the machine and on what else
-// runs there, so only --timed holds it to its bar.
+// It fails if the page draws too often, or draws lines twice. CPU time and the lag depend on the machine and on what else
+// runs there, so only --timed checks them.
 //
 // The server is the fake one, in this process: the page has nothing but the client and what draws the list. CHROMIUM names the
 // browser. Prints TaskDuration of Performance.getMetrics, in milliseconds for each second; the last line is "N passed, N failed".
 import { once } from "node:events";
 import { createServer as createPages } from "node:http";
-import { createRequire } from "node:module";
 import { parseArgs } from "node:util";
 import { createServer } from "@barrage-im/client/testing";
 import { WebSocketServer } from "ws";
+import { launch } from "../../../../federation/e2e/web/harness.mjs";
 import { bundle } from "../../scripts/bundle.mjs";
 
-const { chromium } = createRequire(new URL("../../../../federation/e2e/web/browser.mjs", import.meta.url))("playwright-core");
 const { values, positionals } = parseArgs({ options: { timed: { type: "boolean" } }, allowPositionals: true });
 const seconds = Number(positionals[0] ?? 10);
 const rate = 500;
@@ -94,17 +93,14 @@ const talk = setInterval(() => {
   }
 }, 25);
 
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: ["--no-sandbox", "--disable-gpu", "--no-first-run", "--disable-background-networking", "--disable-component-update"],
-});
+const browser = await launch();
 let failed = 0;
 try {
   for (const name of Object.keys(pages)) {
     const page = await browser.newPage();
     page.on("pageerror", (error) => console.error(error));
     await page.goto(`http://127.0.0.1:${http.address().port}/${name}`);
-    await page.waitForFunction(() => document.querySelectorAll("li").length === 200, undefined, { timeout: 20_000 });
+    await page.waitForFunction(() => document.querySelectorAll("li").length === 200);
     const devtools = await page.context().newCDPSession(page);
     await devtools.send("Performance.enable", { timeDomain: "threadTicks" }); // not the time that others had the processor
     const read = async () => {
@@ -121,7 +117,8 @@ try {
     const a = (key) => Math.round(((last[key] - first[key]) * 1000) / (last.at - first.at));
     const newest = await page.evaluate(() => document.querySelector("li:last-child").textContent);
     const behind = said - Number(/message (\d+)/.exec(newest)[1]);
-    const ok = behind < rate && draws > 0 && drawRate <= mostDraws && twice === 0 && (!values.timed || a("tasks") <= most);
+    const fast = behind < rate && a("tasks") <= most;
+    const ok = draws > 0 && drawRate <= mostDraws && twice === 0 && (fast || !values.timed);
     if (!ok) failed++;
     console.log(
       `${ok ? "ok" : "not ok"} - ${name}: ${a("tasks")} ms a second, of it script ${a("script")}, layout ${a("layout")}; ${behind} messages behind;`,

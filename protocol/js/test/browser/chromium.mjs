@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { chromiumFlags, chromiumPath } from "../../../../federation/e2e/web/harness.mjs";
 
 const e2e = new URL("../../../../federation/e2e/web/package.json", import.meta.url);
 const { chromium } = createRequire(e2e)("playwright-core");
@@ -12,21 +13,15 @@ const { chromium } = createRequire(e2e)("playwright-core");
 export async function launch() {
   const profile = await mkdtemp(join(tmpdir(), "barrage-life-"));
   const child = spawn(
-    process.env.CHROMIUM ?? "/usr/bin/chromium",
+    chromiumPath,
     [
+      ...chromiumFlags,
       "--headless=new",
-      "--no-sandbox",
-      "--disable-gpu",
       "--disable-quic",
-      "--no-first-run",
-      "--disable-background-networking",
-    ].concat([
-      "--disable-component-update",
-      "--disable-sync",
       "--remote-debugging-port=0",
       `--user-data-dir=${profile}`,
       "about:blank",
-    ]),
+    ],
     { stdio: ["ignore", "ignore", "pipe"] },
   );
   const ended = new Promise((done) => child.on("exit", done));

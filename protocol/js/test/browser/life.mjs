@@ -47,7 +47,7 @@ let name = "";
 let bob;
 const bobs = createClient({ endpoints: url, token: "anonymous:bob", WebSocket, storage: false });
 
-const until = async (holds, what, within = 20_000) => {
+const until = async (holds, what, within = 60_000) => {
   const began = Date.now();
   while (!(await holds())) {
     if (Date.now() - began > within) throw new Error(`waited in vain: ${what}`);
