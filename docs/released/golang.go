@@ -1,123 +1,148 @@
 package released
 
 import (
+	"cmp"
 	"fmt"
-	"go/constant"
+	"go/token"
 	"go/types"
+	"regexp"
 	"slices"
 	"strings"
+	"testing"
 )
 
-// goNames lists the exported names of the public packages with their types. known are
-// the types that a release had, by folder and name: one that has moved since, and has
-// an alias where it was, is still called by the old name.
-func (t *Tree) goNames(known map[string]bool) []string {
-	w := &goWriter{names: map[string]string{}}
-	for _, s := range t.packages {
-		if slices.Contains(public, s.folder) {
-			w.aliases(s, known)
+// frozen is a package that only keeps the names of the first release. It is not meant for
+// other programs, so its new names are not promised.
+const frozen = "protocol/rpc"
+
+// goAPI lists the exported names of the packages in go.txt, from the compiler's export data.
+func goAPI(t *testing.T) (lines []string) {
+	var public, args []string
+	for _, line := range read(t, "go") {
+		if f := strings.Fields(line); f[1] == "package" {
+			public, args = append(public, f[0]), append(args, "./"+f[0])
 		}
 	}
-	for _, s := range t.packages {
-		if slices.Contains(public, s.folder) {
-			w.list(t, s)
+	for dir, page := range imported(pages(t)) {
+		if isPackage(dir) && !slices.Contains(public, dir) {
+			t.Errorf("%s tells users to import %s, so it is API. Add the line \"%[2]s package NAME\" to %s/go.txt.", page, dir, folder)
 		}
 	}
-	return w.lines
+
+	c := compile(t, args...)
+	w := goWriter{public: public, positions: c.positions, aliases: map[string]string{}}
+	var objects []types.Object
+	for _, dir := range public {
+		p, err := c.Import(module + "/" + dir)
+		check(t, err)
+		lines = append(lines, dir+" package "+p.Name())
+		for _, name := range p.Scope().Names() {
+			if token.IsExported(name) {
+				objects = append(objects, p.Scope().Lookup(name))
+				w.noteAlias(p.Scope().Lookup(name))
+			}
+		}
+	}
+	for _, o := range objects {
+		for _, line := range w.describe(o) {
+			lines = append(lines, w.qualifier(o.Pkg())+" "+line)
+		}
+	}
+	return lines
 }
 
+// A goWriter writes declarations without what callers do not depend on: names of parameters,
+// and the places of our packages that are not public.
 type goWriter struct {
-	names map[string]string // type by its place → what a release called it
-	lines []string
+	public    []string
+	positions *token.FileSet
+	aliases   map[string]string // a type's name → the one name under which it is listed
 }
 
-func (w *goWriter) aliases(s *source, known map[string]bool) {
-	for _, name := range s.types.Scope().Names() {
-		o, ok := s.types.Scope().Lookup(name).(*types.TypeName)
-		if !ok || !o.Exported() || !o.IsAlias() {
-			continue
-		}
-		n, ok := types.Unalias(o.Type()).(*types.Named)
-		if !ok || n.Obj().Pkg() == nil {
-			continue
-		}
-		path, old := n.Obj().Pkg().Path()+"."+n.Obj().Name(), s.folder+"."+name
-		if at, ours := strings.CutPrefix(path, module+"/"); ours && known[old] && !known[at] {
-			w.names[path] = old
-		}
-	}
-}
-
-func (w *goWriter) add(format string, args ...any) {
-	w.lines = append(w.lines, fmt.Sprintf(format, args...))
-}
-
-func (w *goWriter) list(t *Tree, s *source) {
-	w.add("%s package %s", s.folder, s.types.Name())
-	for _, name := range s.types.Scope().Names() {
-		o := s.types.Scope().Lookup(name)
-		if !o.Exported() {
-			continue
-		}
-		switch o := o.(type) {
-		case *types.Const:
-			value := o.Val().ExactString()
-			if o.Val().Kind() == constant.String {
-				value = fmt.Sprintf("%q", constant.StringVal(o.Val()))
-			}
-			w.add("%s const %s %s = %s", s.folder, name, w.text(o.Type()), value)
-		case *types.Var:
-			w.add("%s var %s %s", s.folder, name, w.text(o.Type()))
-		case *types.Func:
-			w.add("%s func %s%s", s.folder, name, w.signature(o.Signature()))
-		case *types.TypeName:
-			w.typeName(s.folder, o, strings.HasSuffix(t.set.Position(o.Pos()).Filename, ".pb.go"))
-		}
-	}
-}
-
-func (w *goWriter) typeName(folder string, o *types.TypeName, generated bool) {
-	switch u := o.Type().Underlying().(type) {
-	case *types.Struct:
-		w.add("%s type %s struct", folder, o.Name())
-		for f := range u.Fields() {
-			if f.Exported() {
-				w.add("%s field %s.%s %s", folder, o.Name(), f.Name(), w.text(f.Type()))
-			}
-		}
-	case *types.Interface:
-		w.add("%s type %s interface", folder, o.Name())
-		var all []string
-		for m := range u.Methods() {
-			all = append(all, m.Name())
-			generated = generated || !m.Exported()
-		}
-		if !generated { // a new method would break implementations in other programs
-			w.add("%s type %s interface with nothing but %s", folder, o.Name(), strings.Join(all, ", "))
-		}
-	default:
-		w.add("%s type %s %s", folder, o.Name(), w.text(u))
-	}
-	if types.IsInterface(o.Type()) {
-		w.methods(folder, o.Name(), types.NewMethodSet(o.Type()), nil)
+// noteAlias lets a type keep its public name when it moves and an alias stays behind.
+func (w goWriter) noteAlias(o types.Object) {
+	alias, isAlias := o.Type().(*types.Alias)
+	target, named := types.Unalias(o.Type()).(*types.Named)
+	if !isAlias || alias.Obj() != o || !named {
 		return
 	}
-	w.methods(folder, o.Name(), types.NewMethodSet(types.NewPointer(o.Type())), types.NewMethodSet(o.Type()))
+	from, to := types.TypeString(target, w.qualifier), types.TypeString(alias, w.qualifier)
+	if p := target.Obj().Pkg(); p == nil || !strings.HasPrefix(p.Path(), module) || slices.Contains(w.public, w.qualifier(p)) {
+		from, to = to, from
+	}
+	w.aliases[from] = to
 }
 
-// methods lists the exported methods in all. One that is not in ofValue needs a pointer,
-// and is marked with a star.
-func (w *goWriter) methods(folder, name string, all, ofValue *types.MethodSet) {
-	for m := range all.Methods() {
-		f, ok := m.Obj().(*types.Func)
-		if !ok || !f.Exported() {
-			continue
-		}
-		star := ""
-		if ofValue != nil && ofValue.Lookup(f.Pkg(), f.Name()) == nil {
-			star = "*"
-		}
-		signature, _ := m.Type().(*types.Signature)
-		w.add("%s method %s%s.%s%s", folder, star, name, f.Name(), w.signature(signature))
+func (w goWriter) qualifier(p *types.Package) string {
+	dir, ours := strings.CutPrefix(p.Path(), module+"/")
+	if ours && !slices.Contains(w.public, dir) {
+		return p.Name()
 	}
+	return dir
+}
+
+var (
+	parameterName = regexp.MustCompile(`(\(|, )(?:(chan )|[\w#~]+ )`)
+	singleResult  = regexp.MustCompile(`\) \(([^(),]*)\)`)
+	typeName      = regexp.MustCompile(`\w[\w/.-]*`)
+	basicAliases  = map[string]string{"byte": "uint8", "rune": "int32"}
+)
+
+func (w goWriter) text(t types.Type) string {
+	text := types.TypeString(t, w.qualifier)
+	if strings.HasPrefix(text, "untyped ") {
+		return text
+	}
+	text = singleResult.ReplaceAllString(parameterName.ReplaceAllString(text, "$1$2"), ") $1")
+	return typeName.ReplaceAllStringFunc(text, func(name string) string { return cmp.Or(basicAliases[name], w.aliases[name], name) })
+}
+
+func (w goWriter) describe(o types.Object) []string {
+	switch o := o.(type) {
+	case *types.Const:
+		return []string{fmt.Sprintf("const %s %s = %s", o.Name(), w.text(o.Type()), o.Val().ExactString())}
+	case *types.Func:
+		return []string{"func " + o.Name() + strings.TrimPrefix(w.text(o.Type()), "func")}
+	case *types.TypeName:
+		return append(w.structure(o), w.methods(o)...)
+	}
+	return []string{"var " + o.Name() + " " + w.text(o.Type())}
+}
+
+func (w goWriter) structure(o *types.TypeName) []string {
+	head := "type " + o.Name() + " "
+	switch u := o.Type().Underlying().(type) {
+	case *types.Struct:
+		lines := []string{head + "struct"}
+		for f := range u.Fields() {
+			if f.Exported() {
+				lines = append(lines, fmt.Sprintf("field %s.%s %s", o.Name(), f.Name(), w.text(f.Type())))
+			}
+		}
+		return lines
+	case *types.Interface:
+		var names []string
+		for m := range u.Methods() {
+			if !m.Exported() || strings.HasSuffix(w.positions.Position(o.Pos()).Filename, ".pb.go") {
+				return []string{head + "interface"}
+			}
+			names = append(names, m.Name())
+		}
+		// Other programs can implement it, and a new method would break them.
+		return []string{head + "interface", head + "interface with nothing but " + strings.Join(names, ", ")}
+	}
+	return []string{head + w.text(o.Type().Underlying())}
+}
+
+// methods lists the exported methods of a type. Those that need a pointer get a star.
+func (w goWriter) methods(o *types.TypeName) (lines []string) {
+	ofValue := types.NewMethodSet(o.Type())
+	for star, set := range map[string]*types.MethodSet{"": ofValue, "*": types.NewMethodSet(types.NewPointer(o.Type()))} {
+		for m := range set.Methods() {
+			if f := m.Obj(); f.Exported() && (star == "" || ofValue.Lookup(f.Pkg(), f.Name()) == nil) {
+				lines = append(lines, "method "+star+o.Name()+"."+f.Name()+strings.TrimPrefix(w.text(m.Type()), "func"))
+			}
+		}
+	}
+	return lines
 }

@@ -1,65 +1,120 @@
 package released
 
 import (
-	"go/ast"
-	"go/types"
-	"reflect"
-	"regexp"
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
 	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-// operation is the pattern of a route that says its method.
-var operation = regexp.MustCompile(`^(GET|HEAD|POST|PUT|PATCH|DELETE) /`)
+// routes lists what the HTTP listeners serve. The two APIs describe themselves. Other routes
+// cannot be enumerated, so it sends a request for each one that is promised.
+func (p Program) routes(t *testing.T) []string {
+	data := t.TempDir()
+	page := localURL.FindString(p.dev(t, data))
+	console, err := os.ReadFile(filepath.Join(data, "operator", "console.url"))
+	check(t, err)
+	admin := localURL.FindString(string(console))
+	listeners := map[string]string{"console": admin, "dev": page, "edge": page, "ops": "http://" + startOps(t).Addr().String()}
 
-// routes lists what HTTP listeners serve. Where a route is declared with the types of
-// its request and its answer, their members are there too.
-func (t *Tree) routes() []string {
-	var lines []string
-	t.calls(func(s *source, _ *ast.FuncDecl, call *ast.CallExpr, callee *types.Func) {
-		if callee == nil {
-			return
-		}
-		r := reader{s: s}
-		for _, arg := range call.Args {
-			pattern, ok := r.text(arg)
-			handles := callee.Name() == "Handle" || callee.Name() == "HandleFunc"
-			if !ok || !operation.MatchString(pattern) && !(handles && strings.HasPrefix(pattern, "/")) {
-				continue
-			}
-			lines = append(lines, pattern)
-			if generic := s.info.Instances[calledName(call)].TypeArgs; generic.Len() == 2 {
-				lines = append(lines, requestMembers(pattern, generic.At(0))...)
-				var answer []string
-				inJSON.add(&answer, "", generic.At(1), nil)
-				for _, m := range answer {
-					lines = append(lines, pattern+" answers "+m)
-				}
+	lines := append(described(t, "admin-api", admin), described(t, "server-api", page)...)
+	for _, line := range read(t, "http") {
+		if f := strings.Fields(line); listeners[f[0]] != "" {
+			// A profile would take 30 s without the parameter.
+			status := request(t, f[1], listeners[f[0]]+strings.ReplaceAll(f[2], "{room}", "lobby")+"?seconds=1", nil)
+			if status != http.StatusNotFound && status != http.StatusMethodNotAllowed {
+				lines = append(lines, line)
 			}
 		}
-	})
+	}
 	return lines
 }
 
-func requestMembers(pattern string, in types.Type) (lines []string) {
-	s, ok := in.Underlying().(*types.Struct)
-	if !ok {
-		return nil
+// startOps opens the ops listener that every process has.
+func startOps(t *testing.T) *ops.Ops {
+	t.Helper()
+	status, err := ops.Start(ops.Config{Listen: anyPort}, slog.New(slog.DiscardHandler))
+	check(t, err)
+	t.Cleanup(func() { check(t, status.Close()) })
+	return status
+}
+
+// A document is the part of an OpenAPI document that callers depend on.
+type document struct {
+	Paths map[string]map[string]struct {
+		Parameters  []struct{ Name, In string }
+		RequestBody body
+		Responses   map[string]body
 	}
-	for i := range s.NumFields() {
-		f, tag := s.Field(i), reflect.StructTag(s.Tag(i))
-		switch query := tag.Get("query"); {
-		case query != "":
-			lines = append(lines, pattern+" takes ?"+query)
-		case tag.Get("path") != "": // the pattern has it
-		case f.Embedded():
-			lines = append(lines, requestMembers(pattern, f.Type())...)
-		default:
-			var body []string
-			inJSON.add(&body, strings.Split(tag.Get("json"), ",")[0], f.Type(), nil)
-			for _, m := range body {
-				lines = append(lines, pattern+" takes "+m)
-			}
+	Components struct{ Schemas map[string]*schema }
+}
+
+type body struct {
+	Content map[string]struct{ Schema *schema }
+}
+
+type schema struct {
+	Ref        string `json:"$ref"`
+	Type       string
+	Items      *schema
+	Properties map[string]*schema
+}
+
+// described lists the operations of an API, with their parameters and members.
+func described(t *testing.T, api, url string) []string {
+	var text bytes.Buffer
+	request(t, http.MethodGet, url+"/v1/openapi.json", &text)
+	var d document
+	check(t, json.Unmarshal(text.Bytes(), &d))
+	lines := []string{api + " GET /v1/openapi.json"}
+	add := func(prefix string, b body) {
+		for _, m := range d.members("", b.Content["application/json"].Schema) {
+			lines = append(lines, prefix+m)
 		}
+	}
+	for route, operations := range d.Paths {
+		for method, o := range operations {
+			name := api + " " + strings.ToUpper(method) + " " + route
+			lines = append(lines, name)
+			for _, p := range o.Parameters {
+				switch p.In {
+				case "query":
+					lines = append(lines, name+" takes ?"+p.Name)
+				case "header":
+					lines = append(lines, name+" takes header "+p.Name)
+				}
+			}
+			add(name+" takes ", o.RequestBody)
+			add(name+" answers ", o.Responses["200"])
+			add(api+" fails with ", o.Responses["default"])
+		}
+	}
+	return lines
+}
+
+var schemaKinds = map[string]string{"string": "text", "integer": "number", "number": "number", "boolean": "yes or no"}
+
+// members lists the members of a schema in the form of json.txt. at is the schema's own path.
+func (d *document) members(at string, s *schema) (lines []string) {
+	switch {
+	case s == nil:
+		return nil
+	case s.Ref != "":
+		return d.members(at, d.Components.Schemas[path.Base(s.Ref)])
+	case s.Items != nil:
+		return d.members(at+"[]", s.Items)
+	case s.Type != "object":
+		return []string{at + " " + schemaKinds[s.Type]}
+	}
+	for name, member := range s.Properties {
+		lines = append(lines, d.members(join(at, name), member)...)
 	}
 	return lines
 }

@@ -7,96 +7,81 @@ import (
 	"strings"
 )
 
-// A format is JSON or YAML, by the struct tags that name its members.
-type format struct {
-	tag      string
-	asText   string // the method of types that are written as a text
-	itself   string // the method of types that have their own encoding; "" if there is none
-	untagged bool   // fields without a tag are members too
-}
+// A format is JSON or YAML, by the struct tag that names its members.
+type format string
 
-var (
-	inJSON = format{"json", "MarshalText", "MarshalJSON", true}
-	inYAML = format{"yaml", "UnmarshalText", "", false}
+const (
+	inJSON format = "json"
+	inYAML format = "yaml"
 )
 
-// add appends a line for each member of type t, with its path and kind, such as
-// "policy.verbs[] text". at is the path of t itself. within are the types that enclose t.
-func (f format) add(lines *[]string, at string, t types.Type, within []types.Type) {
-	t = types.Unalias(t)
-	if p, ok := t.Underlying().(*types.Pointer); ok {
-		f.add(lines, at, p.Elem(), within)
-		return
+// shapes lists, for each title of a list, the members of the type that fits it best.
+func (f format) shapes(promised []string, candidates []types.Type) []string {
+	var all [][]string
+	for _, t := range candidates {
+		all = append(all, f.members("", t, nil))
 	}
-	leaf := func(kind string) { *lines = append(*lines, strings.TrimSpace(at+" "+kind)) }
-	if named, ok := t.(*types.Named); ok {
-		switch name := named.Obj().Name(); {
-		case method(t, f.asText):
-			leaf("text")
-			return
-		case f.itself != "" && method(t, f.itself):
-			leaf("anything")
-			return
-		case name == "Duration" && f.tag == "yaml", name == "Bytes" && f.tag == "yaml":
-			leaf(strings.ToLower(name)) // written with a unit
-			return
-		case slices.Contains(within, t):
-			return // what refers to itself is listed once
-		}
-		within = append(slices.Clip(within), t)
+	return bestFit(promised, func([]string) [][]string { return all })
+}
+
+// members returns a line for each member of t, with its path and kind, such as
+// "policy.verbs[] text". at is the path of t itself, and within are the types that enclose it.
+func (f format) members(at string, t types.Type, within []types.Type) (lines []string) {
+	if pointer, ok := t.(*types.Pointer); ok {
+		return f.members(at, pointer.Elem(), within)
+	}
+	if slices.Contains(within, t) {
+		return nil // a type that refers to itself is listed once
+	}
+	within = append(slices.Clip(within), t)
+	switch {
+	case f == inJSON && t.String() != "time.Time" && hasMethod(t, "MarshalJSON"):
+		return []string{at + " anything"}
+	case f == inJSON && hasMethod(t, "MarshalText"), f == inYAML && hasMethod(t, "UnmarshalText"), t.String() == "[]byte":
+		return []string{at + " text"}
+	case f == inYAML && t.String() == "time.Duration":
+		return []string{at + " duration"}
 	}
 	switch u := t.Underlying().(type) {
 	case *types.Struct:
-		f.fields(lines, at, u, within)
-	case *types.Slice:
-		if b, ok := u.Elem().Underlying().(*types.Basic); ok && b.Kind() == types.Byte {
-			leaf("text")
-			return
-		}
-		f.add(lines, at+"[]", u.Elem(), within)
-	case *types.Array:
-		f.add(lines, at+"[]", u.Elem(), within)
+		return f.fields(at, u, within)
 	case *types.Map:
-		f.add(lines, join(at, "*"), u.Elem(), within)
+		return f.members(join(at, "*"), u.Elem(), within)
+	case *types.Slice:
+		return f.members(at+"[]", u.Elem(), within)
+	case *types.Array:
+		return f.members(at+"[]", u.Elem(), within)
 	case *types.Basic:
-		switch {
-		case u.Info()&types.IsNumeric != 0:
-			leaf("number")
-		case u.Info()&types.IsBoolean != 0:
-			leaf("yes or no")
-		default:
-			leaf("text")
+		if u.Info()&types.IsNumeric != 0 {
+			return []string{at + " number"}
 		}
-	default:
-		leaf("anything")
+		if u.Info()&types.IsBoolean != 0 {
+			return []string{at + " yes or no"}
+		}
+		return []string{at + " text"}
 	}
+	return []string{at + " anything"}
 }
 
-func (f format) fields(lines *[]string, at string, s *types.Struct, within []types.Type) {
+func (f format) fields(at string, s *types.Struct, within []types.Type) (lines []string) {
 	for i := range s.NumFields() {
 		field, tag := s.Field(i), reflect.StructTag(s.Tag(i))
-		name, options, _ := strings.Cut(tag.Get(f.tag), ",")
+		name, options, _ := strings.Cut(tag.Get(string(f)), ",")
 		switch {
 		case name == "-", !field.Exported() && !field.Embedded():
-		case options == "inline", field.Embedded() && name == "" && f.untagged:
-			f.add(lines, at, field.Type(), within)
+		case options == "inline", field.Embedded() && name == "" && f == inJSON:
+			lines = append(lines, f.members(at, field.Type(), within)...)
 		case name != "":
-			f.add(lines, join(at, name), field.Type(), within)
-		case f.untagged && tag.Get("yaml") == "": // a field with only a yaml tag is not public in JSON
-			f.add(lines, join(at, field.Name()), field.Type(), within)
+			lines = append(lines, f.members(join(at, name), field.Type(), within)...)
 		}
 	}
+	return lines
 }
 
-func method(t types.Type, name string) bool {
+func hasMethod(t types.Type, name string) bool {
 	o, _, _ := types.LookupFieldOrMethod(t, true, nil, name)
 	_, ok := o.(*types.Func)
 	return ok
 }
 
-func join(at, name string) string {
-	if at == "" {
-		return name
-	}
-	return at + "." + name
-}
+func join(at, name string) string { return strings.TrimPrefix(at+"."+name, ".") }

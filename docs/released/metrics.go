@@ -1,147 +1,142 @@
 package released
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
-	"go/ast"
-	"go/types"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"github.com/barrage-im/barrage/core"
+	edgenode "github.com/barrage-im/barrage/edge-node"
+	"github.com/barrage-im/barrage/federation"
+	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-const prometheus = "github.com/prometheus/client_golang/prometheus"
-
-// metrics lists the metrics that the program makes: one line for each, and one for each
-// of its labels.
-func (t *Tree) metrics() ([]string, error) {
-	var lines []string
-	var problem error
-	t.calls(func(s *source, _ *ast.FuncDecl, call *ast.CallExpr, callee *types.Func) {
-		if callee == nil || callee.Pkg() == nil || callee.Pkg().Path() != prometheus || callee.Signature().Recv() != nil {
-			return
-		}
-		kind, vector := strings.CutSuffix(strings.TrimSuffix(strings.TrimPrefix(callee.Name(), "New"), "Func"), "Vec")
-		switch kind {
-		case "Counter", "Gauge", "Histogram", "Summary", "Desc":
-		default:
-			return
-		}
-		read := func(r *reader) bool {
-			var name string
-			var labels []string
-			var ok bool
-			if kind == "Desc" {
-				var constant []string
-				name, ok = r.text(call.Args[0])
-				labels, ok = also(ok, r.labels, call.Args[2])
-				constant, ok = also(ok, r.labels, call.Args[3])
-				labels = append(labels, constant...)
-			} else {
-				name, labels, ok = r.options(call.Args[0])
-				if vector {
-					var more []string
-					more, ok = also(ok, r.labels, call.Args[1])
-					labels = append(labels, more...)
-				}
-			}
-			if !ok {
-				return false
-			}
-			line := strings.ToLower(strings.Replace(kind, "Desc", "Gauge", 1)) + " " + name
-			lines = append(lines, line)
-			for _, l := range labels {
-				lines = append(lines, line+" label "+l)
-			}
-			return true
-		}
-		if !s.everyWay(nil, read) {
-			problem = fmt.Errorf("%s: the source does not say the name or the labels of this metric in a way that docs/released/constant.go can follow", t.set.Position(call.Pos()))
-		}
-	})
-	return lines, problem
-}
-
-func also(ok bool, read func(ast.Expr) ([]string, bool), e ast.Expr) ([]string, bool) {
-	if !ok {
-		return nil, false
+// metrics starts each process with its optional parts, and lists its metrics and their labels.
+// A page of metrics omits vectors without samples, so it reads the registry where it can.
+func (p Program) metrics(t *testing.T) []string {
+	dir := t.TempDir()
+	p.certificates(t, dir, "core", "edge", "federation")
+	secret := filepath.Join(dir, "secret")
+	check(t, os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 11)), 0o600))
+	load := func(process string, cfg any, flags ...string) {
+		_, _, err := ops.Load(process, cfg, flags, nil)
+		check(t, err)
 	}
-	return read(e)
+	ofCore, ofEdge, ofFederation := prometheus.NewRegistry(), prometheus.NewRegistry(), startOps(t)
+	peer := "http://" + ofFederation.Addr().String() // stands in for the hooks and for the edges of the predictor
+
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", anyPort)
+	check(t, err)
+	address := listener.Addr().String()
+	c := core.Default()
+	load("core", &c, "--node=core", "--bootstrap", "--shards=1", "--storage-ballast=0", "--listen", address,
+		"--tls", filepath.Join(dir, "core"), "--data", filepath.Join(dir, "data"))
+	node, err := core.Start(t.Context(), c, core.Options{Listener: listener, Registry: ofCore})
+	check(t, err)
+	defer func() { check(t, node.Close()) }()
+	check(t, node.WaitReady(t.Context()))
+
+	e := edgenode.Default()
+	load("edge-node", &e, "--name=edge", "--anonymous", "--core", address, "--tls", filepath.Join(dir, "edge"),
+		"--listen-http", anyPort, "--listen-tcp", anyPort, "--listen-api", anyPort, "--tracing-share=1",
+		"--filter-hook-address", peer, "--filter-hook-secret", secret, "--admission-address", peer, "--admission-secret", secret)
+	edge, err := edgenode.Start(t.Context(), e, edgenode.Options{Registry: ofEdge})
+	check(t, err)
+	defer edge.Close()
+
+	f := federation.Default()
+	load("federation", &f, "--core", address, "--tls", filepath.Join(dir, "federation"), "--listen", anyPort, "--webhooks-secret", secret)
+	service, err := federation.Open(t.Context(), f, ofFederation, slog.New(slog.DiscardHandler))
+	check(t, err)
+	ended := make(chan error)
+	go func() { ended <- service.Run(t.Context()) }()
+	t.Cleanup(func() { check(t, <-ended) })
+
+	log := p.start(t, regexp.MustCompile("KEDA listener"), "predictor", "--region=eu", "--demand-edges", peer+"/metrics", "--ops-listen", anyPort, "--keda-listen", anyPort)
+	_, log, _ = strings.Cut(log, "ops listener")
+	var page bytes.Buffer
+	request(t, http.MethodGet, "http://"+localAddress.FindString(log)+"/metrics", &page)
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	ofPredictor, err := parser.TextToMetricFamilies(&page)
+	check(t, err)
+
+	return slices.Concat(registered(t, ofCore), registered(t, ofEdge), registered(t, ofFederation.Registry()), sampled(slices.Collect(maps.Values(ofPredictor))))
 }
 
-// options reads name and constant labels from a prometheus.Opts, or from the call of a
-// helper that makes one.
-func (r *reader) options(e ast.Expr) (name string, labels []string, ok bool) {
-	switch e := ast.Unparen(e).(type) {
-	case *ast.CompositeLit:
-		var parts []string
-		fields := map[string]ast.Expr{}
-		for _, element := range e.Elts {
-			if kv, ok := element.(*ast.KeyValueExpr); ok {
-				if key, ok := kv.Key.(*ast.Ident); ok {
-					fields[key.Name] = kv.Value
-				}
-			}
-		}
-		for _, key := range []string{"Namespace", "Subsystem", "Name"} {
-			if fields[key] == nil {
-				continue
-			}
-			part, ok := r.text(fields[key])
-			if !ok {
-				return "", nil, false
-			}
-			parts = append(parts, part)
-		}
-		if constant := fields["ConstLabels"]; constant != nil {
-			if labels, ok = r.labels(constant); !ok {
-				return "", nil, false
-			}
-		}
-		return strings.Join(parts, "_"), labels, len(parts) > 0
-	case *ast.CallExpr:
-		if r.s.info.Types[e.Fun].IsType() { // a conversion
-			return r.options(e.Args[0])
-		}
-		if inner, result := r.enter(e); result != nil {
-			name, labels, ok = inner.options(result)
-			r.unknown = inner.unknown
-			return name, labels, ok
-		}
+// metric returns a line for a metric of ours, and one for each of its labels.
+func metric(kind, name string, labels []string) []string {
+	if !strings.HasPrefix(name, "barrage_") {
+		return nil
 	}
-	return "", nil, false
+	lines := []string{strings.ToLower(kind) + " " + name}
+	for _, label := range labels {
+		lines = append(lines, lines[0]+" label "+label)
+	}
+	return lines
 }
 
-// labels reads a list of names, or the names in a prometheus.Labels.
-func (r *reader) labels(e ast.Expr) (names []string, ok bool) {
-	switch e := ast.Unparen(e).(type) {
-	case *ast.CompositeLit:
-		for _, element := range e.Elts {
-			if kv, ok := element.(*ast.KeyValueExpr); ok {
-				element = kv.Key
-			}
-			name, ok := r.text(element)
-			if !ok {
-				return nil, false
-			}
-			names = append(names, name)
+func sampled(families []*dto.MetricFamily) (lines []string) {
+	for _, f := range families {
+		var labels []string
+		for _, l := range f.GetMetric()[0].GetLabel() {
+			labels = append(labels, l.GetName())
 		}
-		return names, true
-	case *ast.Ident:
-		o := r.s.info.Uses[e]
-		if o == types.Universe.Lookup("nil") {
-			return nil, true
-		}
-		values, known := r.bound[o]
-		if !known {
-			r.unknown = o
-			return nil, false
-		}
-		for _, v := range values { // each a name, or all of them as one list
-			if name, ok := r.text(v); ok {
-				names = append(names, name)
-			} else if names, ok = r.labels(v); !ok {
-				return nil, false
-			}
-		}
-		return names, true
+		lines = append(lines, metric(f.GetType().String(), f.GetName(), labels)...)
 	}
-	return nil, false
+	return lines
 }
+
+var (
+	description = regexp.MustCompile(`fqName: "(\w+)".*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}`)
+	labelName   = regexp.MustCompile(`(\w+)(?:="[^"]*")?`)
+	vectorType  = regexp.MustCompile(`^\*prometheus\.(\w+)Vec$`)
+)
+
+// registered lists the metrics of a registry, including vectors without samples.
+func registered(t *testing.T, registry *prometheus.Registry) []string {
+	families, err := registry.Gather()
+	check(t, err)
+	lines := sampled(families)
+
+	descriptions := make(chan *prometheus.Desc)
+	go func() { registry.Describe(descriptions); close(descriptions) }()
+	var all []*prometheus.Desc
+	for d := range descriptions {
+		all = append(all, d)
+	}
+	for _, d := range all {
+		// A description does not have the metric's type. Registering it again reveals its collector.
+		taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](registry.Register(twin{d}))
+		kind, parts := vectorType.FindStringSubmatch(fmt.Sprintf("%T", taken.ExistingCollector)), description.FindStringSubmatch(d.String())
+		if kind == nil || parts == nil {
+			continue
+		}
+		var labels []string
+		for _, l := range labelName.FindAllStringSubmatch(parts[2]+","+parts[3], -1) {
+			labels = append(labels, l[1])
+		}
+		lines = append(lines, metric(kind[1], parts[1], labels)...)
+	}
+	return lines
+}
+
+// A twin is a collector with the description of another one.
+type twin struct{ desc *prometheus.Desc }
+
+func (c twin) Describe(to chan<- *prometheus.Desc) { to <- c.desc }
+func (twin) Collect(chan<- prometheus.Metric)      {}

@@ -1,63 +1,59 @@
-package released_test
+package released
 
 import (
+	"maps"
 	"slices"
+	"strings"
 	"testing"
-
-	"github.com/barrage-im/barrage/docs/released"
 )
 
-// Whatever a release offered is there still. The list of commands is compared by a test
-// of the program, which has all of them.
-func TestReleasedNamesAreKept(t *testing.T) {
-	tree, err := released.Read(t.Context(), "../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	lists, err := tree.Lists()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, present := range lists {
-		t.Run(name, func(t *testing.T) {
-			if len(released.Last(name)) == 0 {
-				t.Fatalf("docs/released/%s.txt is missing; write it with: go run ./docs/released/write", name)
-			}
-			if problem := released.Compare(name, present); problem != "" {
-				t.Error(problem)
-			}
-		})
+func TestLostLinesAreSeen(t *testing.T) {
+	for _, c := range []struct {
+		name                         string
+		promised, present, corrected []string
+		want                         string // part of the problem; empty: there is none
+	}{
+		{"an addition", []string{"LOCK"}, []string{"CLOCK", "LOCK"}, nil, ""},
+		{"a name that is gone", []string{"LOCK", "NODE"}, []string{"LOCK"}, nil, "no longer true:\n\tNODE\n"},
+		{"a correction", []string{"NODE"}, nil, []string{"# why", "disk | NODE"}, ""},
+		{"a correction of another list", []string{"NODE"}, nil, []string{"go | NODE"}, "no longer true"},
+		{"a correction of a true line", []string{"NODE"}, []string{"NODE"}, []string{"disk | NODE"}, "corrects nothing"},
+		{"a correction of no line", nil, nil, []string{"disk | NODE"}, "corrects nothing"},
+		{"a method that values have too", []string{"p method *T.M()"}, []string{"p method T.M()"}, nil, ""},
+		{"a method that only pointers have", []string{"p method T.M()"}, []string{"p method *T.M()"}, nil, "no longer true"},
+	} {
+		got := strings.Join(compare("disk", c.promised, c.present, c.corrected), "\n")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
 	}
 }
 
-func TestMissingLinesAreSeen(t *testing.T) {
+func TestMembersOfATitleMustBeInOnePlace(t *testing.T) {
+	promised := []string{"room: head", "room: name"}
 	for _, c := range []struct {
-		name          string
-		last, present []string
-		want          []string
+		name   string
+		places [][]string
+		want   []string
 	}{
-		{"nothing changed", []string{"file LOCK"}, []string{"file LOCK"}, nil},
-		{"an addition", []string{"file LOCK"}, []string{"file CLOCK", "file LOCK"}, nil},
-		{"a name that is gone", []string{"file LOCK", "file NODE"}, []string{"file LOCK"}, []string{"file NODE"}},
-		{"a method of a pointer that values have, too", []string{"p method *T.M()"}, []string{"p method T.M()"}, nil},
-		{"a method of a value that only pointers have", []string{"p method T.M()"}, []string{"p method *T.M()"}, []string{"p method T.M()"}},
-		{"a type with another name", []string{"view.Room: head number", "view.Room: room text"}, []string{"rooms.View: head number", "rooms.View: room text"}, nil},
-		{
-			"a type that lost a member, which others have",
-			[]string{"view.Room: head number", "view.Room: room text"},
-			[]string{"view.Room: room text", "view.Shard: head number"},
-			[]string{"view.Room: head number"},
-		},
-		{
-			"another name, and a member less",
-			[]string{"view.Room: head number", "view.Room: room text"},
-			[]string{"rooms.View: room text", "view.Shard: head number", "view.Shard: id number"},
-			[]string{"view.Room: head number"},
-		},
-		{"a constant with a colon", []string{`p const C untyped string = "a: b"`}, []string{`p const C untyped string = "a: c"`}, []string{`p const C untyped string = "a: b"`}},
+		{"a new member", [][]string{{"head"}, {"head", "name", "size"}}, []string{"room: head", "room: name", "room: size"}},
+		{"the smaller of two", [][]string{{"head", "name", "size"}, {"head", "name"}}, promised},
+		{"members in two places", [][]string{{"name"}, {"head", "id"}}, []string{"room: name"}},
+		{"no member anywhere", [][]string{{"id"}}, nil},
 	} {
-		if got := released.Missing(c.last, c.present); !slices.Equal(got, c.want) {
+		if got := bestFit(promised, func([]string) [][]string { return c.places }); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+func TestImportsOfPagesAreFound(t *testing.T) {
+	got := imported(map[string]string{
+		"README.md":            "The Go SDK is `a/sdk`. The model is in `a/model`.\n\n    go install " + module + "/a/tool@latest",
+		"docs/guide.md":        "import \"" + module + "/a/quoted\"\n\ngo get " + module + "/a/fetched\n\nImport\n`a/short` in Go.",
+		"docs/architecture.md": "Go code may import `a/own`.",
+	})
+	if want := []string{"a/fetched", "a/quoted", "a/sdk", "a/short"}; !slices.Equal(slices.Sorted(maps.Keys(got)), want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -2,121 +2,78 @@ package released
 
 import (
 	"fmt"
-	"go/ast"
-	"go/constant"
-	"go/types"
-	"regexp"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/barrage-im/barrage/protocol"
 )
 
-// wire lists what processes and clients of different versions say to each other:
-// protobuf messages, services, and codes.
-func (t *Tree) wire() ([]string, error) {
-	var lines []string
-	for _, s := range t.packages {
-		scope := s.types.Scope()
-		for _, name := range scope.Names() {
-			c, ok := scope.Lookup(name).(*types.Const)
-			if !ok || !strings.HasSuffix(name, "_rawDesc") { // as protoc-gen-go calls it
-				continue
-			}
-			var file descriptorpb.FileDescriptorProto
-			if err := proto.Unmarshal([]byte(constant.StringVal(c.Val())), &file); err != nil {
-				return nil, fmt.Errorf("%s of %s: %w", name, s.folder, err)
-			}
-			lines = append(lines, describe(&file)...)
+// highestCode is the highest close code of WebSocket. Codes of errors are lower.
+const highestCode = 4999
+
+// wire lists what processes and clients of different versions say to each other: codes,
+// protobuf messages and services.
+func wire() (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for code := range protocol.Code(highestCode + 1) {
+		if !strings.HasPrefix(code.Name(), "code_") {
+			add("code %d %s", code, code.Name())
 		}
-		lines = append(lines, s.codes()...)
 	}
-	return lines, nil
+	for file := range protoregistry.GlobalFiles.RangeFiles {
+		if name := string(file.Package()); !strings.HasPrefix(name, "barrage.") && name != "externalscaler" {
+			continue
+		}
+		lines = append(lines, declared(file.Messages(), file.Enums())...)
+		for _, s := range elements(file.Services()) {
+			for _, m := range elements(s.Methods()) {
+				stream := map[bool]string{true: "stream "}
+				add("service %s %s(%s%s) %s%s", s.FullName(), m.Name(),
+					stream[m.IsStreamingClient()], m.Input().FullName(), stream[m.IsStreamingServer()], m.Output().FullName())
+			}
+		}
+	}
+	return lines
 }
 
-func describe(file *descriptorpb.FileDescriptorProto) (lines []string) {
-	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	enum := func(within string, e *descriptorpb.EnumDescriptorProto) {
-		for _, v := range e.GetValue() {
-			add("enum %s.%s %d %s", within, e.GetName(), v.GetNumber(), v.GetName())
+func declared(messages protoreflect.MessageDescriptors, enums protoreflect.EnumDescriptors) (lines []string) {
+	for _, e := range elements(enums) {
+		for _, v := range elements(e.Values()) {
+			lines = append(lines, fmt.Sprintf("enum %s %d %s", e.FullName(), v.Number(), v.Name()))
 		}
 	}
-	var message func(within string, m *descriptorpb.DescriptorProto)
-	message = func(within string, m *descriptorpb.DescriptorProto) {
-		name := within + "." + m.GetName()
-		add("message %s", name)
-		for _, f := range m.GetField() {
-			kind := strings.ToLower(strings.TrimPrefix(f.GetType().String(), "TYPE_"))
-			if f.GetTypeName() != "" {
-				kind = strings.TrimPrefix(f.GetTypeName(), ".")
+	for _, m := range elements(messages) {
+		lines = append(lines, "message "+string(m.FullName()))
+		for _, f := range elements(m.Fields()) {
+			kind := f.Kind().String()
+			if f.Message() != nil {
+				kind = string(f.Message().FullName())
+			} else if f.Enum() != nil {
+				kind = string(f.Enum().FullName())
 			}
-			if f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED {
+			if f.Cardinality() == protoreflect.Repeated {
 				kind = "repeated " + kind
 			}
-			choice := ""
-			if f.OneofIndex != nil && !f.GetProto3Optional() {
-				choice = " of " + m.GetOneofDecl()[f.GetOneofIndex()].GetName()
+			if choice := f.ContainingOneof(); choice != nil && !choice.IsSynthetic() {
+				kind += " of " + string(choice.Name())
 			}
-			add("message %s %d %s %s%s", name, f.GetNumber(), f.GetName(), kind, choice)
+			lines = append(lines, fmt.Sprintf("message %s %d %s %s", m.FullName(), f.Number(), f.Name(), kind))
 		}
-		for _, n := range m.GetNestedType() {
-			message(name, n)
-		}
-		for _, e := range m.GetEnumType() {
-			enum(name, e)
-		}
-	}
-	for _, m := range file.GetMessageType() {
-		message(file.GetPackage(), m)
-	}
-	for _, e := range file.GetEnumType() {
-		enum(file.GetPackage(), e)
-	}
-	for _, s := range file.GetService() {
-		for _, m := range s.GetMethod() {
-			add("service %s.%s %s(%s) %s", file.GetPackage(), s.GetName(), m.GetName(),
-				streamed(m.GetClientStreaming(), m.GetInputType()), streamed(m.GetServerStreaming(), m.GetOutputType()))
-		}
+		lines = append(lines, declared(m.Messages(), m.Enums())...)
 	}
 	return lines
 }
 
-func streamed(is bool, name string) string {
-	if is {
-		return "stream " + strings.TrimPrefix(name, ".")
-	}
-	return strings.TrimPrefix(name, ".")
+type descriptors[T any] interface {
+	Len() int
+	Get(int) T
 }
 
-// codeName matches the name of a code. It leaves out other texts in tables of codes, such
-// as descriptions.
-var codeName = regexp.MustCompile(`^[a-z_]+$`)
-
-// codes lists the numbers of protocol.Code with their names, from the table that gives
-// a code its name.
-func (s *source) codes() (lines []string) {
-	for _, f := range s.files {
-		ast.Inspect(f, func(n ast.Node) bool {
-			table, ok := n.(*ast.CompositeLit)
-			if !ok {
-				return true
-			}
-			m, ok := s.info.TypeOf(table).Underlying().(*types.Map)
-			if !ok || types.TypeString(m.Key(), nil) != module+"/protocol.Code" || m.Elem().String() != "string" {
-				return true
-			}
-			for _, e := range table.Elts {
-				kv, ok := e.(*ast.KeyValueExpr)
-				if !ok {
-					continue
-				}
-				name, _ := (&reader{s: s}).text(kv.Value)
-				if number := s.info.Types[kv.Key].Value; number != nil && codeName.MatchString(name) {
-					lines = append(lines, fmt.Sprintf("code %s %s", number, name))
-				}
-			}
-			return true
-		})
+func elements[T any](list descriptors[T]) (all []T) {
+	for i := range list.Len() {
+		all = append(all, list.Get(i))
 	}
-	return lines
+	return all
 }

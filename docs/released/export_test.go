@@ -1,4 +1,0 @@
-package released
-
-// Missing is for tests.
-var Missing = missing

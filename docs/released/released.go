@@ -1,0 +1,144 @@
+// Package released checks that the program still offers what its releases offered. The text
+// files beside it list those promises. It asks the program for the same lists, and compares.
+// README.md is the manual.
+package released
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	module = "github.com/barrage-im/barrage"
+	// folder holds the lists. Paths are relative to the repository's root, where the test runs.
+	folder = "docs/released"
+	// corrections is the list of what was changed on purpose since the last release.
+	corrections = "corrections"
+)
+
+// A Program runs a command of barrage in this process, and returns its exit code.
+type Program func(ctx context.Context, args []string, stdout, stderr io.Writer) int
+
+// Check fails for every line of a list that is no longer true. With write, it then replaces
+// the lists by what the program offers now, unless a check has failed.
+func Check(t *testing.T, p Program, write bool) {
+	candidates := structs(t)
+	written := map[string][]string{}
+	for name, ask := range map[string]func(*testing.T) []string{
+		"commands":      p.commands,
+		"configuration": func(t *testing.T) []string { return inYAML.shapes(read(t, "configuration"), candidates) },
+		"disk":          p.disk,
+		"go":            goAPI,
+		"http":          p.routes,
+		"json":          func(t *testing.T) []string { return inJSON.shapes(read(t, "json"), candidates) },
+		"metrics":       p.metrics,
+		"output":        p.outputs,
+		"source":        inSource,
+		"wire":          func(*testing.T) []string { return wire() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			promised, present := read(t, name), ask(t)
+			if len(promised) == 0 {
+				t.Fatalf("%s/%s.txt is empty", folder, name)
+			}
+			for _, problem := range compare(name, promised, present, read(t, corrections)) {
+				t.Error(problem)
+			}
+			written[name] = slices.DeleteFunc(present, func(line string) bool {
+				return strings.HasPrefix(line, frozen+" ") && !slices.Contains(promised, line)
+			})
+		})
+	}
+	t.Run("word lists", func(t *testing.T) { p.must(t, "filter", "check", filepath.Join(folder, "words.list")) })
+	if !write || t.Failed() {
+		return
+	}
+	for name, lines := range written {
+		slices.Sort(lines)
+		save(t, name, slices.Compact(lines))
+	}
+	save(t, corrections, []string{"# What was changed on purpose since the last release: the reason, then its lines as LIST | LINE."})
+}
+
+func read(t *testing.T, list string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(folder, list+".txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' || r == '\r' })
+}
+
+func save(t *testing.T, list string, lines []string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(folder, list+".txt"), []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// compare describes the promised lines that are neither present nor corrected, and the
+// corrections that correct nothing.
+func compare(list string, promised, present, corrected []string) (problems []string) {
+	has := map[string]bool{}
+	for _, line := range present {
+		has[line] = true
+		has[strings.Replace(line, " method ", " method *", 1)] = true // a pointer has the methods of its value
+	}
+	var lost []string
+	for _, line := range promised {
+		if !has[line] && !slices.Contains(corrected, list+" | "+line) {
+			lost = append(lost, line)
+		}
+	}
+	if len(lost) > 0 {
+		problems = append(problems, fmt.Sprintf("%s/%s.txt has lines that are no longer true:\n\t%s\n"+
+			"Somebody may use this: bring it back, beside the new names if there are any. See %[1]s/README.md.", folder, list, strings.Join(lost, "\n\t")))
+	}
+	for _, correction := range corrected {
+		if line, ok := strings.CutPrefix(correction, list+" | "); ok && (has[line] || !slices.Contains(promised, line)) {
+			problems = append(problems, fmt.Sprintf("%s/%s.txt has a line that corrects nothing; remove it:\n\t%s", folder, corrections, correction))
+		}
+	}
+	return problems
+}
+
+// bestFit serves lists whose lines are "title: member". All members of a title must be found in
+// one place, such as a type or a file, whose name does not matter. places returns the members
+// that each place has. For each title, bestFit returns the lines of the smallest place among
+// those that lack the fewest promised members.
+func bestFit(promised []string, places func(wanted []string) [][]string) (lines []string) {
+	for title, wanted := range byTitle(promised) {
+		var best []string
+		most := 0
+		for _, members := range places(wanted) {
+			found := 0
+			for _, m := range wanted {
+				if slices.Contains(members, m) {
+					found++
+				}
+			}
+			if found > most || found == most && len(members) < len(best) {
+				best, most = members, found
+			}
+		}
+		for _, m := range best {
+			lines = append(lines, title+": "+m)
+		}
+	}
+	return lines
+}
+
+func byTitle(lines []string) map[string][]string {
+	members := map[string][]string{}
+	for _, line := range lines {
+		title, member, _ := strings.Cut(line, ": ")
+		members[title] = append(members[title], member)
+	}
+	return members
+}
