@@ -8,6 +8,9 @@ package rpc
 // levels describes each level. Add a line in every release that writes anything into
 // logs, stored state or snapshots that the previous release cannot read, and check
 // replica.Shard.Allows before writing it.
+//
+// Levels 1 and 2 are released, in 0.1.0 and 0.2.0, and nothing may be added to them. The
+// next change to stored data is level 3: add its line together with that change.
 var levels = [...]string{
 	1: "everything that the first release reads",
 	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; marks on moderators' messages, for samples; the time of the newest message that a room has trimmed; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
