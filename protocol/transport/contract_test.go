@@ -103,13 +103,14 @@ func TestASlowReaderGetsEverythingInOrder(t *testing.T) {
 		}()
 		wait(t, "the first refusal", busy)
 		for i := 1; i <= n; i++ {
+			_ = c.SetReadDeadline(time.Now().Add(patience)) // for each frame, however slow the machine is
 			b, err := c.ReadFrame()
 			if err != nil {
 				t.Fatalf("frame %d: %v", i, err)
 			}
 			// Decoding 24 MB of JSON would take longer than sending it.
 			if len(b) < 400_000 || len(b) > 400_100 || bytes.Count(b, []byte{'a' + byte(i%26)}) < 400_000 {
-				t.Fatalf("frame %d arrived truncated, damaged or out of order", i)
+				t.Fatalf("frame %d arrived truncated, damaged or out of order: %d bytes, %.80q", i, len(b), b)
 			}
 		}
 		if err := wait(t, "the sender", sent); err != nil {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -109,6 +110,8 @@ func everyTransport(t *testing.T, o Options, body func(t *testing.T, r *rig)) {
 
 func newRig(t *testing.T, name string, o Options, accept Accept) *rig {
 	t.Helper()
+	// Many clients here never send a frame. On a slow machine, the default would close them.
+	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, time.Hour)
 	name, unparked := strings.CutSuffix(name, portable)
 	r := &rig{sessions: make(chan *recorder, 16)}
 	if accept == nil {
