@@ -77,7 +77,7 @@ test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real 
 test-all: test lint .race .long test-upgrade ## what CI runs: also the linters, the race detector, long runs and the upgrade
 
 .PHONY: test-upgrade
-test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back half-way, and upgraded again
+test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back, and upgraded again
 	$(TEST) -run '^TestUpgrade' -count=1 -timeout 20m ./federation/e2e | $(REPORT)
 
 .PHONY: test-series
@@ -94,13 +94,21 @@ lint: .lint-system .npm $(LINT) $(ACTIONLINT) ## formatters, linters with go vet
 	$(LINT) fmt --diff
 	$(LINT) run ./...
 	$(call lint,$(PEERS),./...)
-	$(call lint,fleet/lab,./...)
+	$(call lint,fleet/lab,$$(go list -find ./... | sed "s|^$$(go list -m)|.|" | grep -Fvx $(addprefix -e ,$(LAB_WRAPPERS))))
 	$(call lint,fleet/lab/mesh,./...)
-	$(call lint,fleet/lab/istio,./...)
 	$(BIOME) check
 	npm --prefix $(SDK) run typecheck
 	$(ACTIONLINT) .github/workflows/*.yml
 	$(MAKE) --no-print-directory .fresh
+
+# These main packages of the lab link all of Kubernetes and CoreDNS, and fleet/lab/istio links
+# Istio. Linting them takes as long as compiling those, so test-lab does it.
+LAB_WRAPPERS := ./kube ./coredns
+
+.PHONY: .lint-wrappers
+.lint-wrappers: $(LINT)
+	$(call lint,fleet/lab,$(LAB_WRAPPERS))
+	$(call lint,fleet/lab/istio,./...)
 
 # lint runs the linters in another module: its folder, its packages.
 lint = top=$$PWD; cd $(1); "$$top/$(LINT)" run $(2)
@@ -156,7 +164,7 @@ lab-down: bin/barrage-lab ## stop them, leave nothing behind
 	bin/barrage-lab down
 
 .PHONY: test-lab
-test-lab: .lab-system bin/barrage .lab-programs ## docs/fleet.md on three real clusters, then faults under load (root)
+test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## docs/fleet.md on three real clusters, then faults under load (root)
 	$(MAKE) --no-print-directory test-mesh
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
 	cd fleet/lab && go test -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image
@@ -234,6 +242,9 @@ help: ## print this table
 .PHONY: .test-system .lint-system .race-system
 .test-system .lint-system .race-system: .%-system:
 	@.ci/programs $*
+
+.PHONY: .gotestsum
+.gotestsum: $(GOTESTSUM)
 
 .PHONY: .npm
 .npm: | .test-system
