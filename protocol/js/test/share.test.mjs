@@ -352,10 +352,11 @@ test("closed sockets leave no lock and no channel behind", async () => {
   await until(() => !one.channels.size && !one.locks() && !server.connections.length);
 });
 
-test("where a browser has no locks, each tab has a connection of its own", async () => {
+test("where a browser has no locks, each tab has a connection of its own", async (t) => {
   const { share } = await import("@barrage-im/client/share");
   class WebSocket {}
   assert.equal(share("", { WebSocket, navigator: {} }), WebSocket);
   assert.equal(share("", { WebSocket, BroadcastChannel: class {}, navigator: {} }), WebSocket);
+  if (globalThis.navigator) t.mock.getter(globalThis, "navigator", () => ({})); // newer versions of Node have locks
   assert.equal(share(), globalThis.WebSocket);
 });
