@@ -81,17 +81,17 @@ func (l *Lab) own() (release func(), err error) {
 		return nil, err
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close() //nolint:errcheck // nothing was written
+		f.Close()
 		return nil, errors.New("another lab command is under way")
 	}
-	release = func() { f.Close() } //nolint:errcheck // nothing was written
+	release = func() { f.Close() }
 	b, err := os.ReadFile(ownerFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		release()
 		return nil, err
 	}
 	owner := strings.TrimSpace(string(b))
-	if left, _ := network.Left(); owner != "" && owner != l.state && len(left) > 0 { //nolint:errcheck // an error counts as no namespaces
+	if left, _ := network.Left(); owner != "" && owner != l.state && len(left) > 0 {
 		release()
 		return nil, fmt.Errorf("another lab is up on this machine: take it down with: lab --state %s down", owner)
 	}
@@ -180,7 +180,7 @@ func restoreHost(file string) error {
 		}
 	}
 	for _, d := range before.Absent {
-		os.Remove(d) //nolint:errcheck // if it is not empty, another program uses it now
+		os.Remove(d)
 	}
 	return err
 }

@@ -34,11 +34,11 @@ func TestMain(m *testing.M) {
 	if handled, err := internal(context.Background(), os.Args[1:], os.Stderr); handled {
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
+			os.Exit(1) //nolint:forbidigo // TestMain ends the process
 		}
-		os.Exit(0)
+		return
 	}
-	os.Exit(m.Run())
+	m.Run()
 }
 
 func TestLinkRulesAreReadAsPeopleWriteThem(t *testing.T) {

@@ -105,7 +105,7 @@ func internal(ctx context.Context, args []string, log io.Writer) (bool, error) {
 	}
 	switch args[0] {
 	case node.InitCommand:
-		return true, node.Init(args[1], log)
+		return true, node.Init(args[1], log) //nolint:contextcheck // the init process of a node ends only by a signal
 	case gitserver.Command:
 		return true, gitserver.Serve(ctx, args[1])
 	case balancer.Command:
@@ -145,7 +145,7 @@ var commands = []command{
 	{"kubeconfig", 0, "[REGION]", func(_ context.Context, lab *Lab, args []string, s streams) error {
 		path, err := lab.Kubeconfig(strings.Join(args, " "))
 		if err == nil {
-			fmt.Fprintln(s.out, path) //nolint:errcheck // standard output
+			fmt.Fprintln(s.out, path)
 		}
 		return err
 	}},
@@ -169,14 +169,14 @@ var commands = []command{
 	{"push", 2, "LAYOUT NAME:TAG", func(ctx context.Context, lab *Lab, args []string, s streams) error {
 		digest, err := lab.Push(ctx, args[0], args[1])
 		if err == nil {
-			fmt.Fprintln(s.out, digest) //nolint:errcheck // standard output
+			fmt.Fprintln(s.out, digest)
 		}
 		return err
 	}},
 	{"repository", 1, "NAME", func(ctx context.Context, lab *Lab, args []string, s streams) error {
 		url, err := gitserver.Create(ctx, lab.git(), args[0])
 		if err == nil {
-			fmt.Fprintln(s.out, url) //nolint:errcheck // standard output
+			fmt.Fprintln(s.out, url)
 		}
 		return err
 	}},

@@ -32,7 +32,7 @@ const linux = "linux/" + runtime.GOARCH
 
 // tinyRepository creates a repository with the layout of Barrage and a program that
 // compiles quickly, and makes it the current folder.
-func tinyRepository(t *testing.T) string {
+func tinyRepository(t *testing.T) {
 	t.Helper()
 	need.Program(t, "git")
 	need.Program(t, "npm")
@@ -61,7 +61,6 @@ func tinyRepository(t *testing.T) string {
 	}
 	git(t, "init")
 	commit(t)
-	return dir
 }
 
 func writeFile(t *testing.T, path, text string) {

@@ -201,7 +201,7 @@ func healthy(ctx context.Context, ip string, at int32) bool {
 	if err != nil {
 		return false
 	}
-	resp.Body.Close() //nolint:errcheck // its status was read
+	resp.Body.Close()
 	return resp.StatusCode == http.StatusOK
 }
 

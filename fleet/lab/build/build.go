@@ -188,7 +188,7 @@ func pack(cache string, binaries map[string]string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(part) //nolint:errcheck // gone if all went well
+	defer os.RemoveAll(part)
 	for _, t := range targets {
 		if t.image == "" {
 			continue
@@ -228,7 +228,7 @@ func compile(ctx context.Context, dir, cache string, log io.Writer, wanted ...ta
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(part) //nolint:errcheck // the finished binaries have been moved
+	defer os.RemoveAll(part)
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", flags(), "-o", part + "/"}
 	for _, prefix := range unused {
 		args = append(args, "-gcflags="+prefix+"...=-l -dwarf=false")

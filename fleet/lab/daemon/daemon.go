@@ -42,7 +42,7 @@ func Ensure(spec Spec) (started bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer log.Close()                                   //nolint:errcheck // the child has its own descriptor
+	defer log.Close()
 	cmd := exec.Command(spec.Args[0], spec.Args[1:]...) //nolint:noctx // it must outlive this process
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Dir = spec.Dir
@@ -61,7 +61,7 @@ func Ensure(spec Spec) (started bool, err error) {
 		return false, fmt.Errorf("start %s: %w", spec.Name, err)
 	}
 	pid := cmd.Process.Pid
-	go cmd.Wait() //nolint:errcheck // only so that it does not become a zombie
+	go cmd.Wait()
 	_, _, start := stat(pid)
 	return true, os.WriteFile(pidFile(spec.Dir, spec.Name), fmt.Appendf(nil, "%d %s\n", pid, start), 0o644)
 }

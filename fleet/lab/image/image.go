@@ -46,7 +46,7 @@ func Pack(path, ref, binary string) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close() //nolint:errcheck // closed below
+	defer f.Close()
 	out := archive{tar.NewWriter(f), nil}
 	for _, file := range files {
 		out.file(file.name, 0o644, file.content)
@@ -68,7 +68,7 @@ func Layout(dir, binary string, env ...string) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(part) //nolint:errcheck // gone if all went well
+	defer os.RemoveAll(part)
 	for _, file := range files {
 		at := filepath.Join(part, filepath.FromSlash(file.name))
 		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
@@ -206,11 +206,7 @@ func (p pusher) upload(ctx context.Context, d Descriptor) error {
 	if err != nil {
 		return err
 	}
-	resp, err := p.do(ctx, http.MethodPost, p.base+"/blobs/uploads/", "", nil)
-	if err != nil {
-		return err
-	}
-	location, err := resp.Request.URL.Parse(resp.Header.Get("Location"))
+	location, err := p.do(ctx, http.MethodPost, p.base+"/blobs/uploads/", "", nil)
 	if err != nil {
 		return err
 	}
@@ -225,7 +221,8 @@ func (p pusher) blob(d Descriptor) string {
 	return filepath.Join(p.layout, "blobs", "sha256", filepath.Base(strings.TrimPrefix(d.Digest, "sha256:")))
 }
 
-func (p pusher) do(ctx context.Context, method, target, kind string, body []byte) (*http.Response, error) {
+// do sends a request. It returns the answer's Location, or without one the address that answered.
+func (p pusher) do(ctx context.Context, method, target, kind string, body []byte) (location *url.URL, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -237,13 +234,13 @@ func (p pusher) do(ctx context.Context, method, target, kind string, body []byte
 	if err != nil {
 		return nil, err
 	}
-	defer resp.Body.Close() //nolint:errcheck // read only
+	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096)) //nolint:errcheck // a partial text is good enough
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
 		u := url.URL{Scheme: req.URL.Scheme, Host: req.URL.Host, Path: req.URL.Path}
 		return nil, fmt.Errorf("%s %s: %s %s", method, &u, resp.Status, bytes.TrimSpace(reason))
 	}
-	return resp, nil
+	return resp.Request.URL.Parse(resp.Header.Get("Location"))
 }
 
 // An archive is a tar writer that keeps its first error.

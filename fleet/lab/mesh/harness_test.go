@@ -222,8 +222,8 @@ func (p *process) start(dir string) error {
 	if err != nil {
 		return err
 	}
-	defer out.Close() //nolint:errcheck // the process has its own
-	p.cmd = exec.Command(cmp.Or(p.program, binary), p.args...)
+	defer out.Close()
+	p.cmd = exec.Command(cmp.Or(p.program, binary), p.args...) //nolint:noctx // the test ends it with a signal
 	p.cmd.Stdout, p.cmd.Stderr = out, out
 	p.cmd.Env = append(os.Environ(), p.env...)
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -278,7 +278,7 @@ func freeAddresses(t *testing.T, n int) (list []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer ln.Close() //nolint:errcheck // keep all ports open until all are chosen
+		defer ln.Close()
 		list = append(list, ln.Addr().String())
 	}
 	return list

@@ -75,7 +75,7 @@ func startPlane(ctx context.Context) (*plane, error) {
 	}
 	p := &plane{address: ln.Addr().String(), cache: cache.NewSnapshotCache(true, cache.IDHash{}, nil), server: grpc.NewServer()}
 	discovery.RegisterAggregatedDiscoveryServiceServer(p.server, server.NewServer(ctx, p.cache, nil))
-	go p.server.Serve(ln) //nolint:errcheck // ends with stop
+	go p.server.Serve(ln)
 	return p, nil
 }
 
@@ -132,7 +132,7 @@ func (p pool) cluster() *cluster.Cluster {
 				ValidationContextType: &tls.CommonTlsContext_CombinedValidationContext{CombinedValidationContext: &tls.CommonTlsContext_CombinedCertificateValidationContext{
 					DefaultValidationContext: &tls.CertificateValidationContext{
 						CaCertificateProviderInstance: files,
-						MatchSubjectAltNames:          []*matcher.StringMatcher{{MatchPattern: &matcher.StringMatcher_Prefix{Prefix: p.peer}}},
+						MatchSubjectAltNames:          []*matcher.StringMatcher{{MatchPattern: &matcher.StringMatcher_Prefix{Prefix: p.peer}}}, //nolint:staticcheck // gRPC reads this field
 					},
 				}},
 			}}),

@@ -124,7 +124,7 @@ func startSick(t *testing.T, w *world) *sick {
 		s.calls.Add(1)
 		return status.Error(codes.Unavailable, "sick")
 	}))
-	go server.Serve(ln) //nolint:errcheck // ends with Stop
+	go server.Serve(ln)
 	t.Cleanup(server.Stop)
 	return s
 }

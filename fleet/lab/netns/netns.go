@@ -76,12 +76,12 @@ func do(name string, f func() error) error {
 	if err != nil {
 		return fmt.Errorf("open own network namespace: %w", err)
 	}
-	defer unix.Close(home) //nolint:errcheck // read only
+	defer unix.Close(home)
 	there, err := unix.Open(filepath.Join(dir, name), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("open network namespace %s: %w", name, err)
 	}
-	defer unix.Close(there) //nolint:errcheck // read only
+	defer unix.Close(there)
 	if err := unix.Setns(there, unix.CLONE_NEWNET); err != nil {
 		return fmt.Errorf("enter network namespace %s: %w", name, err)
 	}

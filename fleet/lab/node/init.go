@@ -109,7 +109,7 @@ func (s *supervisor) start(svc service) {
 		fmt.Fprintln(s.log, svc.name, err)
 		return
 	}
-	defer log.Close() //nolint:errcheck // the child has its own descriptor
+	defer log.Close()
 	p, err := os.StartProcess(svc.args[0], svc.args, &os.ProcAttr{Env: os.Environ(), Files: []*os.File{nil, log, log}})
 	if err != nil {
 		fmt.Fprintln(s.log, svc.name, err)

@@ -43,7 +43,7 @@ func main() {
 			answer(w, "", err)
 			return
 		}
-		defer resp.Body.Close() //nolint:errcheck // read only
+		defer resp.Body.Close()
 		body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 		answer(w, strings.TrimSpace(string(body)), err)
 	})
@@ -56,5 +56,5 @@ func answer(w http.ResponseWriter, text string, err error) {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
 	}
-	fmt.Fprintln(w, text) //nolint:errcheck // the client is gone
+	fmt.Fprintln(w, text)
 }

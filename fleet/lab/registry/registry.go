@@ -58,7 +58,7 @@ func Wait(ctx context.Context, dir string) error {
 		}
 		resp, err := client.Do(req)
 		if err == nil {
-			resp.Body.Close() //nolint:errcheck // nothing was read
+			resp.Body.Close()
 			return nil
 		}
 		if ctx.Err() != nil || !Running(dir) {

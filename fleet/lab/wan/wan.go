@@ -106,7 +106,7 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 		if err != nil {
 			return fmt.Errorf("device of region %s: %w", region.Name, err)
 		}
-		defer f.Close() //nolint:errcheck // this also removes the device
+		defer f.Close()
 		r.devices = append(r.devices, f)
 	}
 	for i, from := range lab.Regions {
@@ -142,9 +142,9 @@ func Run(ctx context.Context, dir string, lab plan.Lab) error {
 	}
 	workers.Go(func() {
 		<-ctx.Done()
-		server.Close() //nolint:errcheck // there is nothing to do about it
+		server.Close()
 		for _, f := range r.devices {
-			f.Close() //nolint:errcheck // ends its reader
+			f.Close()
 		}
 	})
 	err = server.Serve(listener)
@@ -324,7 +324,7 @@ func open(region plan.Region) (f *os.File, err error) {
 		}
 		req.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
 		if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, req); err != nil {
-			unix.Close(fd) //nolint:errcheck // the first error counts
+			unix.Close(fd)
 			return fmt.Errorf("make %s: %w", device, err)
 		}
 		f = os.NewFile(uintptr(fd), device)
@@ -373,9 +373,9 @@ func call(ctx context.Context, dir, method string, body any) (Status, error) {
 	if err != nil {
 		return Status{}, fmt.Errorf("router between regions: %w", err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // read only
+	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096)) //nolint:errcheck // a partial text is good enough
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
 		return Status{}, fmt.Errorf("router between regions: %s", reason)
 	}
 	var s Status

@@ -45,7 +45,7 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	mux.Handle(centrifugePath, centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{
 		CheckOrigin: func(*http.Request) bool { return true },
 	}))
-	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", c.Port))
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", c.Port))
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 // measureCentrifuge measures fan-out over WebSocket.
 func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "centrifuge protobuf WebSocket", Version: moduleVersion("github.com/centrifugal/centrifuge"), Note: "memory broker, no history"}
-	ports, err := freePorts(1)
+	ports, err := freePorts(ctx, 1)
 	if err != nil {
 		return result, err
 	}

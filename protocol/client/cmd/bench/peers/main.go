@@ -82,8 +82,8 @@ type Result struct {
 }
 
 func main() {
-	if role, config, ok := serverRole(); ok {
-		if err := serve(role, config); err != nil {
+	if role := os.Getenv(roleVariable); role != "" {
+		if err := serve(role, os.Stdout); err != nil {
 			fmt.Fprintf(os.Stderr, "%s server: %v\n", role, err)
 			os.Exit(1)
 		}

@@ -74,7 +74,7 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 // measureNATS measures fan-out over WebSocket.
 func measureNATS(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "nats-server WebSocket", Version: server.VERSION, Note: "core NATS: no order across publishers, no history, no acknowledgement"}
-	ports, err := freePorts(2 * o.servers)
+	ports, err := freePorts(ctx, 2*o.servers)
 	if err != nil {
 		return result, err
 	}
@@ -118,7 +118,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 		return result, err
 	}
 	defer os.RemoveAll(dir)
-	ports, err := freePorts(9)
+	ports, err := freePorts(ctx, 9)
 	if err != nil {
 		return result, err
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -48,28 +49,20 @@ var roles = map[string]func(ctx context.Context, c serverConfig, ready func()) e
 	"centrifuge": serveCentrifuge,
 }
 
-func serverRole() (role string, config serverConfig, ok bool) {
-	role = os.Getenv(roleVariable)
-	if role == "" {
-		return "", config, false
-	}
-	if err := json.Unmarshal([]byte(os.Getenv(configVariable)), &config); err != nil {
-		fmt.Fprintln(os.Stderr, "peers:", configVariable, err)
-		os.Exit(2)
-	}
-	return role, config, true
-}
-
 // serve runs a server until SIGTERM, or until its standard input ends because the process
 // that started it has ended.
-func serve(role string, config serverConfig) error {
+func serve(role string, stdout io.Writer) error {
+	var config serverConfig
+	if err := json.Unmarshal([]byte(os.Getenv(configVariable)), &config); err != nil {
+		return fmt.Errorf("%s: %w", configVariable, err)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	go func() {
 		bufio.NewReader(os.Stdin).ReadByte() //nolint:errcheck // only the end of the input matters
 		stop()
 	}()
-	return roles[role](ctx, config, func() { fmt.Println("ready") })
+	return roles[role](ctx, config, func() { fmt.Fprintln(stdout, "ready") })
 }
 
 // A process is a server that runs as a child process.
@@ -135,7 +128,7 @@ func (s *process) stop() {
 }
 
 // freePorts returns n unused ports.
-func freePorts(n int) ([]int, error) {
+func freePorts(ctx context.Context, n int) ([]int, error) {
 	var ports []int
 	var held []net.Listener
 	defer func() {
@@ -144,7 +137,7 @@ func freePorts(n int) ([]int, error) {
 		}
 	}()
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
 		}
