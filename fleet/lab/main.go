@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command lab runs several real Kubernetes clusters, one per region, on one
 // Linux machine: real API servers, kubelets, containers, DNS, a registry, a
 // Git server, and a network between the regions that can be slow, lossy or

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package addons renders the objects that the lab adds to every region's cluster: a DNS
 // server and volumes. It is pure.
 package addons

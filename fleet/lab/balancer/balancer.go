@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package balancer takes the place of a cloud's load balancer. It gives Services of type
 // LoadBalancer the address of their region's router, and sends each new connection to a
 // healthy node. It uses the kernel's address translation, so pods see the real addresses

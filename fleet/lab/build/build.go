@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package build builds the lab's binaries and images, and caches them under a hash of
 // their inputs, so that a second build costs nothing. The first build takes about ten
 // minutes on two cores. Kubernetes, Flux and the lab are in one module, so the libraries

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package control runs a region's control plane: etcd, API server, controller
 // manager and scheduler, as processes in the namespace of the region's router.
 package control

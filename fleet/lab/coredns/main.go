@@ -1,3 +1,5 @@
+//go:build linux
+
 // Coredns is the lab's DNS server: CoreDNS with the plugins the lab's
 // configuration names, and no others, as a static binary.
 package main

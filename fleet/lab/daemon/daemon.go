@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package daemon runs processes that outlive the command that started them, and finds
 // them again: each has NAME.pid and NAME.log in a folder. The pid file holds the
 // process's start time too, so that another process with the same id is never mistaken

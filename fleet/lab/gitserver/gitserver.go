@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package gitserver serves Git repositories over smart HTTP through git's own
 // http-backend, at plan.Git. Anyone in the lab may read and push.
 package gitserver

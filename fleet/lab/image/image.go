@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package image packs static binaries into OCI images, as archives that
 // containerd imports, and pushes OCI layouts to a registry over plain HTTP.
 package image

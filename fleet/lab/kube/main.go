@@ -1,3 +1,5 @@
+//go:build linux
+
 // Kube is every Kubernetes component the lab runs, and etcd, in one static binary: the
 // first argument (or the name it is called by) picks one. One binary needs a tenth of the
 // disk space and build time of seven, and its code is in memory only once.

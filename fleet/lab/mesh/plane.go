@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package mesh shows that real control planes steer real edges: an xDS server made with
 // go-control-plane, and Istio's own. The package exists only for its tests; this file is
 // their xDS server.

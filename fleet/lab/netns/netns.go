@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package netns creates network namespaces, and runs code and commands inside them.
 package netns
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package network builds the lab's network out of namespaces, one router per
 // region and one machine per node, and takes parts of it away again. The
 // machine's own network is not touched.

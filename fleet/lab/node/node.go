@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package node runs machines of a cluster: containerd, kubelet and kube-proxy in network,
 // mount, process, host name and IPC namespaces of their own. All processes of a node
 // descend from its process 1, so killing that one simulates a power cut. Every process of

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Pause keeps a pod's namespaces alive. It reaps the orphans of the pod's containers
 // until it gets a signal to end.
 package main

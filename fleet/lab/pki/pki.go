@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package pki creates the credentials of a cluster's processes: its two authorities,
 // serving and client certificates, the key that signs service account tokens, and a
 // kubeconfig for each user.

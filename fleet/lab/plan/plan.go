@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package plan says which regions and nodes a lab has and where each of them is: names,
 // addresses, namespaces. It is pure.
 //

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Probe runs in the pods of the lab's own tests, because the images have no shell. On
 // request, it reports its name, resolves names and fetches URLs.
 //

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package registry runs Debian's docker-registry for the lab's images, over plain HTTP at
 // plan.Registry, which every node is configured to trust.
 package registry

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package wan carries packets between regions, with a configurable delay, jitter, loss
 // and bandwidth for each direction. It is a router in user space, because many kernels
 // lack the netem queueing discipline. It reads and writes whole IP packets through a TUN
