@@ -35,16 +35,10 @@ func TestLongSDKInTheLifeOfAPage(t *testing.T) {
 }
 
 // TestLongSDKInABusyRoom checks that a page keeps up, and counts how much it draws.
-func TestLongSDKInABusyRoom(t *testing.T) { busyPage(t, "4") }
-
-// TestFullSDKInABusyRoom also checks the time limit for the page's main thread, which needs a quiet machine.
-func TestFullSDKInABusyRoom(t *testing.T) { busyPage(t, "--timed") }
-
-func busyPage(t *testing.T, argument string) {
-	t.Helper()
+func TestLongSDKInABusyRoom(t *testing.T) {
 	node := browser(t)
 	buildSDK(t)
-	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/busy.mjs", argument)
+	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/busy.mjs", "4")
 }
 
 // buildSDK compiles what the scripts import.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Makes the scripts of the trial's page and of the console, with what protocol/js has
 # installed. With --check it changes nothing, and fails where a script is not what the
-# sources give: it is committed, since "go install" has no Node.
+# sources give: it is committed, so that "go build" needs no Node.
 set -eu
 cd "$(dirname "$0")"
 tools=../../../protocol/js/node_modules/.bin

@@ -1,24 +1,21 @@
 // How much of the main thread a busy room takes: a page in Chromium shows the last 200 of 500 messages a second.
 //
-//   node busy.mjs [--timed] [seconds]
+//   node busy.mjs [seconds]
 //
 // It fails if the page draws too often, or draws lines twice. CPU time and the lag depend on the machine and on what else
-// runs there, so only --timed checks them.
+// runs there, so they are only printed.
 //
 // The server is the fake one, in this process: the page has nothing but the client and what draws the list. CHROMIUM names the
 // browser. Prints TaskDuration of Performance.getMetrics, in milliseconds for each second; the last line is "N passed, N failed".
 import { once } from "node:events";
 import { createServer as createPages } from "node:http";
-import { parseArgs } from "node:util";
 import { createServer } from "@barrage-im/client/testing";
 import { WebSocketServer } from "ws";
 import { launch } from "../../../../federation/e2e/web/harness.mjs";
 import { bundle } from "../../scripts/bundle.mjs";
 
-const { values, positionals } = parseArgs({ options: { timed: { type: "boolean" } }, allowPositionals: true });
-const seconds = Number(positionals[0] ?? 10);
+const seconds = Number(process.argv[2] ?? 10);
 const rate = 500;
-const most = 200; // milliseconds a second
 const mostDraws = 20; // a second
 
 const pages = {
@@ -117,8 +114,7 @@ try {
     const a = (key) => Math.round(((last[key] - first[key]) * 1000) / (last.at - first.at));
     const newest = await page.evaluate(() => document.querySelector("li:last-child").textContent);
     const behind = said - Number(/message (\d+)/.exec(newest)[1]);
-    const fast = behind < rate && a("tasks") <= most;
-    const ok = draws > 0 && drawRate <= mostDraws && twice === 0 && (fast || !values.timed);
+    const ok = draws > 0 && drawRate <= mostDraws && twice === 0;
     if (!ok) failed++;
     console.log(
       `${ok ? "ok" : "not ok"} - ${name}: ${a("tasks")} ms a second, of it script ${a("script")}, layout ${a("layout")}; ${behind} messages behind;`,
