@@ -79,6 +79,6 @@ func serve(t *testing.T, p Plane) {
 		t.Fatal(err)
 	}
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Second, TLSConfig: &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAnyClientCert}}
-	go server.ServeTLS(listener, "", "")
+	go server.ServeTLS(listener, "", "") //nolint:errcheck // it ends with the test
 	t.Cleanup(func() { server.Close() })
 }

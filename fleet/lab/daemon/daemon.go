@@ -63,7 +63,7 @@ func Ensure(spec Spec) (started bool, err error) {
 		return false, fmt.Errorf("start %s: %w", spec.Name, err)
 	}
 	pid := cmd.Process.Pid
-	go cmd.Wait()
+	go cmd.Wait() //nolint:errcheck // only so that it does not become a zombie
 	_, _, start := stat(pid)
 	return true, os.WriteFile(pidFile(spec.Dir, spec.Name), fmt.Appendf(nil, "%d %s\n", pid, start), 0o644)
 }

@@ -77,7 +77,7 @@ func startPlane(ctx context.Context) (*plane, error) {
 	}
 	p := &plane{address: ln.Addr().String(), cache: cache.NewSnapshotCache(true, cache.IDHash{}, nil), server: grpc.NewServer()}
 	discovery.RegisterAggregatedDiscoveryServiceServer(p.server, server.NewServer(ctx, p.cache, nil))
-	go p.server.Serve(ln)
+	go p.server.Serve(ln) //nolint:errcheck // ends with stop
 	return p, nil
 }
 

@@ -126,7 +126,7 @@ func startSick(t *testing.T, w *world) *sick {
 		s.calls.Add(1)
 		return status.Error(codes.Unavailable, "sick")
 	}))
-	go server.Serve(ln)
+	go server.Serve(ln) //nolint:errcheck // ends with Stop
 	t.Cleanup(server.Stop)
 	return s
 }
