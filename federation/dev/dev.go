@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"golang.org/x/term"
@@ -65,6 +66,14 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(cfg.Data)) }()
 	}
+	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // the greeting's commands work in any folder
+		return fmt.Errorf("--data: %w", err)
+	}
+	lock, err := lockData(cfg.Data)
+	if err != nil {
+		return fmt.Errorf("--data: %w", err)
+	}
+	defer lock.Close()
 	ca, err := authority(filepath.Join(cfg.Data, folderAuthority))
 	if err != nil {
 		return fmt.Errorf("--data: %w", err)
@@ -91,6 +100,24 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 			return nil
 		}
 	}
+}
+
+// lockData creates the data directory, and keeps other dev servers out of it until the
+// result is closed.
+func lockData(dir string) (io.Closer, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	// Another error means that the file system cannot lock directories. Core has a lock of its own.
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		f.Close()
+		return nil, fmt.Errorf("another dev server uses %s; stop it, or name another directory", dir)
+	}
+	return f, nil
 }
 
 // authority loads the certificate authority from a data directory, or creates it.

@@ -320,6 +320,40 @@ func TestBusyDefaultPortsAreAvoided(t *testing.T) {
 	}
 }
 
+func TestDataIsForOneServerAndOutlivesItsPort(t *testing.T) {
+	t.Chdir(t.TempDir())
+	first := launch(t, "--data", "my data")
+	if _, err := os.Stat(filepath.Join(strings.Trim(first.printed(t, printedServer)[1], "'"), "tls.crt")); err != nil || !strings.Contains(first.said(), "TLS='/") {
+		t.Errorf("the greeting has no quoted, absolute path of the operator's directory: %v\n%s", err, first.said())
+	}
+	err := Command(t.Context(), []string{"--data", "my data", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0"}, io.Discard, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "another dev server uses") {
+		t.Errorf("a second server with the same data: %v", err)
+	}
+	publish := func(dev *running) uint64 {
+		c := dial(t, dev.hosts()[0], "Ann")
+		defer c.Close()
+		room, err := c.Join(t.Context(), "lobby", client.JoinOptions{}, client.Events{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ack, err := room.Publish(t.Context(), client.Message{Text: "hello"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ack.Seq
+	}
+	publish(first)
+	first.stop()
+
+	if busy, err := net.Listen("tcp", first.printed(t, printedServer)[0]); err == nil { // otherwise it is busy already
+		defer busy.Close()
+	}
+	if seq := publish(launch(t, "--data", "my data")); seq != 2 {
+		t.Errorf("seq %d after a restart on another port; want 2", seq)
+	}
+}
+
 func TestTemporaryDataIsRemoved(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	launch(t).stop()

@@ -147,8 +147,12 @@ func (f *federation) place(ctx context.Context, i int, region string) error {
 	if text, err := os.ReadFile(known); err == nil {
 		address = strings.TrimSpace(string(text))
 	}
-	if s.listener, err = listen(ctx, address, "--data"); err != nil {
-		return fmt.Errorf("core node of %s: %w", region, err)
+	s.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil && len(f.cfg.regions()) == 1 { // no other node looks for it at the old address
+		s.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		return fmt.Errorf("the core node of %s needs the address that it had before; stop the program that uses it, or start anew with another --data: %w", region, err)
 	}
 	s.address = s.listener.Addr().String()
 	f.sites = append(f.sites, s)

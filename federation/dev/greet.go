@@ -43,7 +43,8 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 	} else {
 		line("talk", "%s chat --server tcp://%s lobby", program, tcp)
 		line("by hand", "npx wscat -s barrage.v1.json -c ws://%s/v1/ws", web)
-		line("", `{"id":1,"connect":{}}  {"id":2,"join":{"room":"lobby"}}`)
+		line("", `{"id":1,"connect":{}}`)
+		line("", `{"id":2,"join":{"room":"lobby"}}`)
 		line("load it", "%s bench fanout --server ws://%s/v1/ws", program, web)
 	}
 	if first.quic != "" {
