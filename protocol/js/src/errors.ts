@@ -3,15 +3,16 @@ import { type Code, codes } from "./codes.js";
 import type { LocalCode } from "./types.js";
 
 const hints: { [code in Code | LocalCode]?: string } = {
-  no_websocket: "Before Node 22, install the package ws and pass its WebSocket class as the option WebSocket.",
+  no_websocket: "Before Node 22, run node --experimental-websocket, or pass the class of the package ws as the option WebSocket.",
   bad_endpoint: "Set the option endpoints to the address of an edge, such as wss://chat.example.com. An HTTPS page needs wss.",
-  unreachable: "Check the address, the proxies on the way, and whether the edge's listen.origins allows this page.",
+  unreachable:
+    "Check that the server runs at this address, the proxies on the way, and whether the edge's listen.origins allows this page.",
   not_barrage: "Check the host, the port and the path, which is usually /v1/ws.",
   token_failed: "The token function must return a string within 15 seconds. It will be called again.",
   token_refused: "Sign the user in, then call reconnect().",
   token_expired: "Pass a function as the option token, so that the client can get a new one.",
   token_invalid: "Compare the new token's key, user and claims with those of the old one.",
-  unauthenticated: "Compare the token's key, issuer, audience and claims with what the edge accepts, then call reconnect().",
+  unauthenticated: "Pass a token whose key, issuer, audience and claims the edge accepts, then call reconnect().",
   unsupported_version: "Update @barrage-im/client.",
   publish_timeout: "Publish again with the same key. The message will not be stored twice.",
   user_changed: "The previous user wrote this message. Publish it again if the new user should send it.",
@@ -57,7 +58,8 @@ export class TokenRefused extends Error {
 }
 
 /** Tells developers, who may look at nothing else. */
-export const warn = (error: BarrageError) => globalThis.console?.warn("Barrage:", error.message, error.hint);
+export const warn = (error: BarrageError) =>
+  globalThis.console?.warn("Barrage:", `${error.message.replace(/\.$/, "")}.`, error.hint);
 
 /** What may be tried again. */
 export const temporary = (code: Code | LocalCode, message: string, more?: Partial<BarrageError>) =>

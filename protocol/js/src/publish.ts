@@ -100,7 +100,9 @@ export const outbox = (core: Core): Outbox => {
 
   const expire = (p: Pending) => {
     const last = p.lastWord ? `. The last answer was: ${p.lastWord}` : "";
-    p.end(temporary("publish_timeout", `The publish got no final answer in time${last}`));
+    const offline = core.currentSession ? "" : ". There is no connection";
+    const cause = core.state.error ? `: ${core.state.error.message}` : "";
+    p.end(temporary("publish_timeout", `The publish got no final answer in time${last}${offline && offline + cause}`));
   };
 
   return {

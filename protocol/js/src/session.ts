@@ -59,6 +59,7 @@ export const newSession = (
   let socket: SocketLike | undefined;
   let id = 0;
   let reason = "";
+  let opened = false;
   let over = false;
 
   const session: Session = {
@@ -76,7 +77,12 @@ export const newSession = (
       session.endpoint = endpoint;
       session.startedAt = now();
       socket = new Socket(endpoint, "barrage.v1.json");
+      const lost = () => {
+        const what = session.hello ? `The connection to ${endpoint} was lost` : `Cannot connect to ${endpoint}`;
+        session.end(temporary("unreachable", reason ? `${what}: ${reason}` : what));
+      };
       socket.onopen = () => {
+        opened = true;
         // React Native opens sockets that were closed while they connected.
         if (!over) session.send({ connect }, (refused) => refused && session.end(refused));
       };
@@ -101,11 +107,11 @@ export const newSession = (
       };
       socket.onerror = (event) => {
         reason = event.message ?? "";
+        if (!opened) lost(); // Node's own WebSocket sends no close event after a failed attempt
       };
       socket.onclose = ({ code, reason: message }) => {
-        if (code >= firstCloseCode) return session.end(refusal({ code, message }));
-        const what = session.hello ? `The connection to ${endpoint} was lost` : `Cannot connect to ${endpoint}`;
-        session.end(temporary("unreachable", reason ? `${what}: ${reason}` : what));
+        if (code >= firstCloseCode) session.end(refusal({ code, message }));
+        else lost();
       };
     },
     ask() {

@@ -371,3 +371,22 @@ test("discovery names the endpoints, and may fail", async (t) => {
   await pass(10_000, 100);
   assert.equal(ada.state.endpoint, eu);
 });
+
+test("a failed attempt without a close event is reported at once, and a publish names it", async (t) => {
+  const { client, pass } = setup(t);
+  class Refused {
+    constructor() {
+      queueMicrotask(() => this.onerror({ message: "refused" }));
+    }
+    close() {}
+  }
+  const c = client("ada", { WebSocket: Refused });
+  const outcome = c
+    .room("lobby")
+    .publish("hello", { timeout: 2000 })
+    .catch((error) => error);
+  await pass(20);
+  assert.equal(c.states.find((state) => state.error)?.error.message, "Cannot connect to ws://test/v1/ws: refused");
+  await pass(2000);
+  assert.match((await outcome).message, /There is no connection/);
+});
