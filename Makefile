@@ -60,9 +60,12 @@ run: bin/barrage-trial ## build and start a dev server: everything in one proces
 
 .PHONY: install
 install: bin/barrage ## build barrage and copy it to PREFIX/bin (~/.local, or /usr/local for root)
-	mkdir -p "$(PREFIX)/bin"
-	install -m 755 bin/barrage "$(PREFIX)/bin/barrage"
-	@case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo "add $(PREFIX)/bin to your PATH";; esac
+	@prefix="$(PREFIX)"; prefix=$${prefix/#\~/$$HOME}; \
+	[[ $$prefix = /* ]] || { echo "PREFIX is \"$$prefix\"; want an absolute path, such as /opt/barrage"; exit 2; }; \
+	mkdir -p "$(DESTDIR)$$prefix/bin"; \
+	install -m 755 bin/barrage "$(DESTDIR)$$prefix/bin/barrage"; \
+	echo "installed $(DESTDIR)$$prefix/bin/barrage"; \
+	[[ -n "$(DESTDIR)" || :$$PATH: = *:$$prefix/bin:* ]] || echo "add $$prefix/bin to your PATH"
 
 .PHONY: test
 test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real processes and a browser

@@ -19,7 +19,12 @@ import (
 // packSDK returns the npm package in dir with the given version. npm chooses its files.
 // They are packed again, because npm's own bytes depend on the umask and on Node's zlib.
 func packSDK(ctx context.Context, dir, version string, modified time.Time) ([]byte, error) {
-	for _, args := range [][]string{{"pkg", "set", "version=" + version}, {"pack", "--ignore-scripts=false", "--pack-destination=."}} {
+	for _, args := range [][]string{
+		{"pkg", "set", "version=" + version},
+		{"run", "prepare", "--if-present"},
+		{"pkg", "delete", "scripts"}, // they need the clone, and npm warns about them at every installation
+		{"pack", "--pack-destination=."},
+	} {
 		if _, err := command(ctx, dir, "npm", args...); err != nil {
 			return nil, err
 		}
