@@ -123,9 +123,8 @@ func TestNoTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 func noTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 	const (
 		most = 3.0
-		// mostOfHits is the limit for texts that consist only of listed words. They miss
-		// the goal of 3: every word is verified and reported, and a text with leetspeak
-		// symbols is scanned twice.
+		// mostOfHits is the limit for texts that consist only of listed words. Every word
+		// is verified and reported, and a text with leetspeak symbols is scanned twice.
 		mostOfHits = 6.0
 	)
 	for _, n := range []int{1000, 10_000, 100_000} {
@@ -151,7 +150,7 @@ func noTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 }
 
 // BenchmarkSlowestTexts reports the CPU time per byte of each family, and how many times
-// that of ordinary chat it is. The goal is 3. Both times are the minimum of all passes.
+// that of ordinary chat it is. Both times are the minimum of all passes.
 func BenchmarkSlowestTexts(b *testing.B) {
 	ordinary := corpus.Clean(4000, 5)
 	for _, n := range []int{1000, 10_000, 100_000} {
