@@ -121,6 +121,7 @@ func (d *dev) enter(t *testing.T, region int, name, room string, o ...client.Joi
 	if err := v.join(t.Context(), room, append(o, client.JoinOptions{})[0]); err != nil {
 		t.Fatal(err)
 	}
+	v.until(t, "the state of the room", func() bool { return v.joins > 0 }) // callbacks may run after Join has returned
 	return v
 }
 
