@@ -32,6 +32,9 @@ var allowed = map[string][]pki.Role{
 	rpc.Peer_ShareHeartbeats_FullMethodName: {pki.Core},
 	rpc.Peer_FindSpans_FullMethodName:       {pki.Core},
 
+	rpc.Peer_BeginChecksum_FullMethodName:       {pki.Core},
+	rpc.Operator_CompareReplicas_FullMethodName: {pki.Operator},
+
 	rpc.Core_FindKeys_FullMethodName:    {pki.Edge},
 	rpc.Peer_FindKeys_FullMethodName:    {pki.Core},
 	rpc.Core_LookAtRooms_FullMethodName: {pki.Edge},

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -47,31 +46,13 @@ func (s *Server) status() *rpc.NodeStatus {
 	if err := s.Ready(); err != nil {
 		out.Problem = err.Error()
 	}
+	out.Warnings = s.warnings.current(time.Now())
+	for _, n := range s.state.now().GetNodes() {
+		if n.GetRemoved() {
+			out.Removed = append(out.Removed, n.GetId())
+		}
+	}
 	return out
-}
-
-// Ready returns the reason why this node cannot serve edges, or nil if it can.
-func (s *Server) Ready() error {
-	if s.state.now().GetCluster() == "" {
-		return errors.New("this node is not a member of a cluster yet")
-	}
-	for _, shard := range s.node.Shards() {
-		if _, _, ok := shard.Leader(); !ok {
-			return leaderless(shard.Status().State)
-		}
-		if !shard.CaughtUp() {
-			return errors.New("a shard is still applying the log that it had at the start")
-		}
-	}
-	return nil
-}
-
-// leaderless returns the reason why this node knows no leader of a shard, from its own state in that shard.
-func leaderless(state string) error {
-	if state == "stopped" {
-		return errors.New("this node has stopped voting because its disk was full: free some space, then restart it")
-	}
-	return errors.New("a shard has no leader: too few core nodes reach each other")
 }
 
 // Status describes this node to another one.

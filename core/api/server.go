@@ -78,6 +78,8 @@ type Server struct {
 	frontiers    frontiers
 	networks     *networks
 	tracing      tracing
+	health       health
+	warnings     warnings
 
 	clockAhead atomic.Pointer[time.Duration] // see followClocks; nil: unknown
 

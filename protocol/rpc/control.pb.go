@@ -419,7 +419,8 @@ type Init struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"` // random id; a data directory of another cluster is refused
 	Placements    []*Placement           `protobuf:"bytes,2,rep,name=placements,proto3" json:"placements,omitempty"`
-	Level         uint32                 `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"` // that the first node understood: nobody goes back below it; 0: 1
+	Level         uint32                 `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"`                               // that the first node understood: nobody goes back below it; 0: 1
+	RenewedFrom   []string               `protobuf:"bytes,4,rep,name=renewed_from,json=renewedFrom,proto3" json:"renewed_from,omitempty"` // the clusters whose data this one was made from, oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -473,6 +474,13 @@ func (x *Init) GetLevel() uint32 {
 		return x.Level
 	}
 	return 0
+}
+
+func (x *Init) GetRenewedFrom() []string {
+	if x != nil {
+		return x.RenewedFrom
+	}
+	return nil
 }
 
 // Placement: rooms hash onto shards[fnv1a64(room) mod len]. The number of
@@ -877,6 +885,7 @@ type Edge struct {
 	Draining      bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
 	Sessions      uint32                 `protobuf:"varint,7,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	Filters       []*FilterReport        `protobuf:"bytes,8,rep,name=filters,proto3" json:"filters,omitempty"`
+	Level         uint32                 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"` // the highest that the edge's version understands; 0: at most 2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -965,6 +974,13 @@ func (x *Edge) GetFilters() []*FilterReport {
 		return x.Filters
 	}
 	return nil
+}
+
+func (x *Edge) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
 }
 
 type PutEdge struct {
@@ -2145,11 +2161,12 @@ type ControlState struct {
 	Nodes         []*Node                `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Policies      *Policies              `protobuf:"bytes,5,opt,name=policies,proto3" json:"policies,omitempty"`
 	Edges         []*Edge                `protobuf:"bytes,6,rep,name=edges,proto3" json:"edges,omitempty"`
-	Filters       []*FilterSet           `protobuf:"bytes,7,rep,name=filters,proto3" json:"filters,omitempty"`    // by name
-	Regions       []*Region              `protobuf:"bytes,8,rep,name=regions,proto3" json:"regions,omitempty"`    // by name; only those that somebody spoke of
-	Drill         *Drill                 `protobuf:"bytes,9,opt,name=drill,proto3" json:"drill,omitempty"`        // the newest, also when it is over
-	Level         uint32                 `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`      // that is used; edges are told it once every shard is there; 0: 1
-	Webhooks      *Webhooks              `protobuf:"bytes,11,opt,name=webhooks,proto3" json:"webhooks,omitempty"` // not sent to edges
+	Filters       []*FilterSet           `protobuf:"bytes,7,rep,name=filters,proto3" json:"filters,omitempty"`                             // by name
+	Regions       []*Region              `protobuf:"bytes,8,rep,name=regions,proto3" json:"regions,omitempty"`                             // by name; only those that somebody spoke of
+	Drill         *Drill                 `protobuf:"bytes,9,opt,name=drill,proto3" json:"drill,omitempty"`                                 // the newest, also when it is over
+	Level         uint32                 `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                               // that is used; edges are told it once every shard is there; 0: 1
+	Webhooks      *Webhooks              `protobuf:"bytes,11,opt,name=webhooks,proto3" json:"webhooks,omitempty"`                          // not sent to edges
+	RenewedFrom   []string               `protobuf:"bytes,12,rep,name=renewed_from,json=renewedFrom,proto3" json:"renewed_from,omitempty"` // as in Init
 	Sanctions     *PatternSanctions      `protobuf:"bytes,20,opt,name=sanctions,proto3" json:"sanctions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2258,6 +2275,13 @@ func (x *ControlState) GetLevel() uint32 {
 func (x *ControlState) GetWebhooks() *Webhooks {
 	if x != nil {
 		return x.Webhooks
+	}
+	return nil
+}
+
+func (x *ControlState) GetRenewedFrom() []string {
+	if x != nil {
+		return x.RenewedFrom
 	}
 	return nil
 }
@@ -2388,13 +2412,14 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x0eremove_webhook\x18\x10 \x01(\v2\x1d.barrage.rpc.v1.RemoveWebhookH\x00R\rremoveWebhook\x12I\n" +
 	"\x0fdisconnect_user\x18\x11 \x01(\v2\x1e.barrage.rpc.v1.DisconnectUserH\x00R\x0edisconnectUser\x126\n" +
 	"\bmoderate\x18\x14 \x01(\v2\x18.barrage.rpc.v1.ModerateH\x00R\bmoderateB\x04\n" +
-	"\x02op\"q\n" +
+	"\x02op\"\x94\x01\n" +
 	"\x04Init\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x129\n" +
 	"\n" +
 	"placements\x18\x02 \x03(\v2\x19.barrage.rpc.v1.PlacementR\n" +
 	"placements\x12\x14\n" +
-	"\x05level\x18\x03 \x01(\rR\x05level\"e\n" +
+	"\x05level\x18\x03 \x01(\rR\x05level\x12!\n" +
+	"\frenewed_from\x18\x04 \x03(\tR\vrenewedFrom\"e\n" +
 	"\tPlacement\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x18\n" +
@@ -2422,7 +2447,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"Y\n" +
 	"\vPutPolicies\x12\x16\n" +
 	"\x06expect\x18\x01 \x01(\x04R\x06expect\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xf9\x01\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\x8f\x02\n" +
 	"\x04Edge\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -2431,7 +2456,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x05 \x01(\rR\x05ttlMs\x12\x1a\n" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\x1a\n" +
 	"\bsessions\x18\a \x01(\rR\bsessions\x126\n" +
-	"\afilters\x18\b \x03(\v2\x1c.barrage.rpc.v1.FilterReportR\afilters\"3\n" +
+	"\afilters\x18\b \x03(\v2\x1c.barrage.rpc.v1.FilterReportR\afilters\x12\x14\n" +
+	"\x05level\x18\t \x01(\rR\x05level\"3\n" +
 	"\aPutEdge\x12(\n" +
 	"\x04edge\x18\x01 \x01(\v2\x14.barrage.rpc.v1.EdgeR\x04edge\".\n" +
 	"\n" +
@@ -2512,7 +2538,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\rControlResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xab\x04\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xce\x04\n" +
 	"\fControlState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x129\n" +
@@ -2527,7 +2553,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x05drill\x18\t \x01(\v2\x15.barrage.rpc.v1.DrillR\x05drill\x12\x14\n" +
 	"\x05level\x18\n" +
 	" \x01(\rR\x05level\x124\n" +
-	"\bwebhooks\x18\v \x01(\v2\x18.barrage.rpc.v1.WebhooksR\bwebhooks\x12>\n" +
+	"\bwebhooks\x18\v \x01(\v2\x18.barrage.rpc.v1.WebhooksR\bwebhooks\x12!\n" +
+	"\frenewed_from\x18\f \x03(\tR\vrenewedFrom\x12>\n" +
 	"\tsanctions\x18\x14 \x01(\v2 .barrage.rpc.v1.PatternSanctionsR\tsanctions\"\x98\x01\n" +
 	"\vAuditRecord\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x17\n" +

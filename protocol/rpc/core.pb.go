@@ -877,7 +877,10 @@ type AttachRequest struct {
 	//	*AttachRequest_Hello
 	//	*AttachRequest_Proposal
 	//	*AttachRequest_HandOver
-	Frame         isAttachRequest_Frame `protobuf_oneof:"frame"`
+	Frame isAttachRequest_Frame `protobuf_oneof:"frame"`
+	// With the first hello: the node refuses the edge if it has problems with more shards
+	// than this. Unset: any number.
+	MostProblems  *uint32 `protobuf:"varint,4,opt,name=most_problems,json=mostProblems,proto3,oneof" json:"most_problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -944,6 +947,13 @@ func (x *AttachRequest) GetHandOver() *HandOver {
 		}
 	}
 	return nil
+}
+
+func (x *AttachRequest) GetMostProblems() uint32 {
+	if x != nil && x.MostProblems != nil {
+		return *x.MostProblems
+	}
+	return 0
 }
 
 type isAttachRequest_Frame interface {
@@ -1016,6 +1026,7 @@ type AttachResponse struct {
 	//	*AttachResponse_Reset_
 	//	*AttachResponse_State
 	//	*AttachResponse_Disconnects
+	//	*AttachResponse_Health
 	Frame         isAttachResponse_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1103,6 +1114,15 @@ func (x *AttachResponse) GetDisconnects() *Disconnects {
 	return nil
 }
 
+func (x *AttachResponse) GetHealth() *Health {
+	if x != nil {
+		if x, ok := x.Frame.(*AttachResponse_Health); ok {
+			return x.Health
+		}
+	}
+	return nil
+}
+
 type isAttachResponse_Frame interface {
 	isAttachResponse_Frame()
 }
@@ -1127,6 +1147,10 @@ type AttachResponse_Disconnects struct {
 	Disconnects *Disconnects `protobuf:"bytes,5,opt,name=disconnects,proto3,oneof"` // after the welcome all that control has, then new ones
 }
 
+type AttachResponse_Health struct {
+	Health *Health `protobuf:"bytes,6,opt,name=health,proto3,oneof"` // after every change
+}
+
 func (*AttachResponse_Welcome) isAttachResponse_Frame() {}
 
 func (*AttachResponse_Results) isAttachResponse_Frame() {}
@@ -1136,6 +1160,105 @@ func (*AttachResponse_Reset_) isAttachResponse_Frame() {}
 func (*AttachResponse_State) isAttachResponse_Frame() {}
 
 func (*AttachResponse_Disconnects) isAttachResponse_Frame() {}
+
+func (*AttachResponse_Health) isAttachResponse_Frame() {}
+
+// Health lists the shards that a core node cannot serve well.
+type Health struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problems      []*ShardProblem        `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Health) Reset() {
+	*x = Health{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Health) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Health) ProtoMessage() {}
+
+func (x *Health) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Health.ProtoReflect.Descriptor instead.
+func (*Health) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Health) GetProblems() []*ShardProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+type ShardProblem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Problem       string                 `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardProblem) Reset() {
+	*x = ShardProblem{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardProblem) ProtoMessage() {}
+
+func (x *ShardProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardProblem.ProtoReflect.Descriptor instead.
+func (*ShardProblem) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ShardProblem) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ShardProblem) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
 
 // Proposal: consecutive commands of the lane (edge incarnation, shard).
 type Proposal struct {
@@ -1154,7 +1277,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1289,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1302,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Proposal) GetShard() uint32 {
@@ -1238,7 +1361,7 @@ type ProposalResults struct {
 
 func (x *ProposalResults) Reset() {
 	*x = ProposalResults{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1373,7 @@ func (x *ProposalResults) String() string {
 func (*ProposalResults) ProtoMessage() {}
 
 func (x *ProposalResults) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1386,7 @@ func (x *ProposalResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResults.ProtoReflect.Descriptor instead.
 func (*ProposalResults) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ProposalResults) GetShard() uint32 {
@@ -1316,7 +1439,7 @@ type LaneReset struct {
 
 func (x *LaneReset) Reset() {
 	*x = LaneReset{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1328,7 +1451,7 @@ func (x *LaneReset) String() string {
 func (*LaneReset) ProtoMessage() {}
 
 func (x *LaneReset) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1341,7 +1464,7 @@ func (x *LaneReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneReset.ProtoReflect.Descriptor instead.
 func (*LaneReset) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LaneReset) GetShard() uint32 {
@@ -1382,13 +1505,14 @@ type Welcome struct {
 	// is gone; 0: it may hear nothing for long.
 	BeatMs        uint32       `protobuf:"varint,5,opt,name=beat_ms,json=beatMs,proto3" json:"beat_ms,omitempty"`
 	Times         []*ShardTime `protobuf:"bytes,6,rep,name=times,proto3" json:"times,omitempty"` // of the shards whose time this node is sure of
+	Health        *Health      `protobuf:"bytes,7,opt,name=health,proto3" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1524,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1537,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Welcome) GetNode() string {
@@ -1458,6 +1582,13 @@ func (x *Welcome) GetTimes() []*ShardTime {
 	return nil
 }
 
+func (x *Welcome) GetHealth() *Health {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
 // ShardTime is the time of a shard: what its leader would write into its log now, or
 // a little less.
 type ShardTime struct {
@@ -1470,7 +1601,7 @@ type ShardTime struct {
 
 func (x *ShardTime) Reset() {
 	*x = ShardTime{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1613,7 @@ func (x *ShardTime) String() string {
 func (*ShardTime) ProtoMessage() {}
 
 func (x *ShardTime) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1626,7 @@ func (x *ShardTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTime.ProtoReflect.Descriptor instead.
 func (*ShardTime) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ShardTime) GetShard() uint32 {
@@ -1526,7 +1657,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1669,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1682,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FeedRequest) GetFrame() isFeedRequest_Frame {
@@ -1620,7 +1751,7 @@ type FeedHello struct {
 
 func (x *FeedHello) Reset() {
 	*x = FeedHello{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +1763,7 @@ func (x *FeedHello) String() string {
 func (*FeedHello) ProtoMessage() {}
 
 func (x *FeedHello) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +1776,7 @@ func (x *FeedHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedHello.ProtoReflect.Descriptor instead.
 func (*FeedHello) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FeedHello) GetIncarnation() uint64 {
@@ -1678,7 +1809,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1821,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1834,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Subscribe) GetRoom() string {
@@ -1743,7 +1874,7 @@ type Unsubscribe struct {
 
 func (x *Unsubscribe) Reset() {
 	*x = Unsubscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1886,7 @@ func (x *Unsubscribe) String() string {
 func (*Unsubscribe) ProtoMessage() {}
 
 func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +1899,7 @@ func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unsubscribe.ProtoReflect.Descriptor instead.
 func (*Unsubscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Unsubscribe) GetRoom() string {
@@ -1795,7 +1926,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1938,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1951,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FeedResponse) GetPack() []*FeedResponse {
@@ -1934,7 +2065,7 @@ type Subscribed struct {
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2077,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2090,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Subscribed) GetRoom() string {
@@ -2049,7 +2180,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2192,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2205,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Block) GetRoom() string {
@@ -2136,7 +2267,7 @@ type TracedMessage struct {
 
 func (x *TracedMessage) Reset() {
 	*x = TracedMessage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2279,7 @@ func (x *TracedMessage) String() string {
 func (*TracedMessage) ProtoMessage() {}
 
 func (x *TracedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2292,7 @@ func (x *TracedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TracedMessage.ProtoReflect.Descriptor instead.
 func (*TracedMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TracedMessage) GetSeq() uint64 {
@@ -2191,7 +2322,7 @@ type FeedGap struct {
 
 func (x *FeedGap) Reset() {
 	*x = FeedGap{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2203,7 +2334,7 @@ func (x *FeedGap) String() string {
 func (*FeedGap) ProtoMessage() {}
 
 func (x *FeedGap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2216,7 +2347,7 @@ func (x *FeedGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGap.ProtoReflect.Descriptor instead.
 func (*FeedGap) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FeedGap) GetRoom() string {
@@ -2273,7 +2404,7 @@ type RoomUpdate struct {
 
 func (x *RoomUpdate) Reset() {
 	*x = RoomUpdate{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2416,7 @@ func (x *RoomUpdate) String() string {
 func (*RoomUpdate) ProtoMessage() {}
 
 func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2429,7 @@ func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUpdate.ProtoReflect.Descriptor instead.
 func (*RoomUpdate) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RoomUpdate) GetRoom() string {
@@ -2374,7 +2505,7 @@ type RoomGone struct {
 
 func (x *RoomGone) Reset() {
 	*x = RoomGone{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2517,7 @@ func (x *RoomGone) String() string {
 func (*RoomGone) ProtoMessage() {}
 
 func (x *RoomGone) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2530,7 @@ func (x *RoomGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGone.ProtoReflect.Descriptor instead.
 func (*RoomGone) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RoomGone) GetRoom() string {
@@ -2432,7 +2563,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2575,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2588,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HistoryRequest) GetRoom() string {
@@ -2533,7 +2664,7 @@ type HistoryPage struct {
 
 func (x *HistoryPage) Reset() {
 	*x = HistoryPage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2676,7 @@ func (x *HistoryPage) String() string {
 func (*HistoryPage) ProtoMessage() {}
 
 func (x *HistoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2689,7 @@ func (x *HistoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryPage.ProtoReflect.Descriptor instead.
 func (*HistoryPage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HistoryPage) GetCode() uint32 {
@@ -2636,7 +2767,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2779,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2792,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *EraseUserRequest) GetUser() string {
@@ -2705,7 +2836,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2717,7 +2848,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2730,7 +2861,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *EraseUserResponse) GetCode() uint32 {
@@ -2781,7 +2912,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2924,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2937,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MembersRequest) GetRoom() string {
@@ -2858,7 +2989,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2870,7 +3001,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2883,7 +3014,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *MembersResponse) GetCode() uint32 {
@@ -2938,7 +3069,7 @@ type HeadRequest struct {
 
 func (x *HeadRequest) Reset() {
 	*x = HeadRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3081,7 @@ func (x *HeadRequest) String() string {
 func (*HeadRequest) ProtoMessage() {}
 
 func (x *HeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3094,7 @@ func (x *HeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRequest.ProtoReflect.Descriptor instead.
 func (*HeadRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HeadRequest) GetRoom() string {
@@ -2995,7 +3126,7 @@ type HeadResponse struct {
 
 func (x *HeadResponse) Reset() {
 	*x = HeadResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3007,7 +3138,7 @@ func (x *HeadResponse) String() string {
 func (*HeadResponse) ProtoMessage() {}
 
 func (x *HeadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3020,7 +3151,7 @@ func (x *HeadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadResponse.ProtoReflect.Descriptor instead.
 func (*HeadResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *HeadResponse) GetCode() uint32 {
@@ -3058,6 +3189,110 @@ func (x *HeadResponse) GetIndex() uint64 {
 	return 0
 }
 
+type BeginChecksumRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginChecksumRequest) Reset() {
+	*x = BeginChecksumRequest{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginChecksumRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginChecksumRequest) ProtoMessage() {}
+
+func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginChecksumRequest.ProtoReflect.Descriptor instead.
+func (*BeginChecksumRequest) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *BeginChecksumRequest) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+type BeginChecksumResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // ShardStatus.checksum_index will be this or higher
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginChecksumResponse) Reset() {
+	*x = BeginChecksumResponse{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginChecksumResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginChecksumResponse) ProtoMessage() {}
+
+func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginChecksumResponse.ProtoReflect.Descriptor instead.
+func (*BeginChecksumResponse) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *BeginChecksumResponse) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *BeginChecksumResponse) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *BeginChecksumResponse) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
 type ClockRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3066,7 +3301,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3313,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3326,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
 }
 
 type ClockResponse struct {
@@ -3104,7 +3339,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3116,7 +3351,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3129,7 +3364,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ClockResponse) GetDayUs() int64 {
@@ -3156,7 +3391,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3403,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3416,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RelayRequest) GetEdge() uint64 {
@@ -3212,7 +3447,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3224,7 +3459,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3237,7 +3472,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RelayResponse) GetEdge() uint64 {
@@ -3297,7 +3532,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3544,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3557,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -3344,7 +3579,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3591,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3604,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -3410,7 +3645,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3422,7 +3657,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3435,7 +3670,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -3465,7 +3700,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3712,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3725,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -3542,7 +3777,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3554,7 +3789,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3567,7 +3802,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
 }
 
 type ShardStatus struct {
@@ -3583,15 +3818,19 @@ type ShardStatus struct {
 	Rooms         uint64                 `protobuf:"varint,9,opt,name=rooms,proto3" json:"rooms,omitempty"`
 	Voters        []string               `protobuf:"bytes,10,rep,name=voters,proto3" json:"voters,omitempty"`
 	Nonvoters     []string               `protobuf:"bytes,11,rep,name=nonvoters,proto3" json:"nonvoters,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,12,opt,name=bytes,proto3" json:"bytes,omitempty"` // log and state on disk, roughly
-	Level         uint32                 `protobuf:"varint,13,opt,name=level,proto3" json:"level,omitempty"` // that its log has come to on this node; 0: 1
+	Bytes         uint64                 `protobuf:"varint,12,opt,name=bytes,proto3" json:"bytes,omitempty"`                                      // log and state on disk, roughly
+	Level         uint32                 `protobuf:"varint,13,opt,name=level,proto3" json:"level,omitempty"`                                      // that its log has come to on this node; 0: 1
+	Problem       string                 `protobuf:"bytes,14,opt,name=problem,proto3" json:"problem,omitempty"`                                   // why this replica cannot serve; empty: it can
+	LagMs         uint64                 `protobuf:"varint,15,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                         // for how long it has lacked an entry that its leader has applied
+	ChecksumIndex uint64                 `protobuf:"varint,16,opt,name=checksum_index,json=checksumIndex,proto3" json:"checksum_index,omitempty"` // of the newest checksum of the state; 0: none since the node started
+	Checksum      []byte                 `protobuf:"bytes,17,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3603,7 +3842,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3616,7 +3855,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -3710,6 +3949,34 @@ func (x *ShardStatus) GetLevel() uint32 {
 	return 0
 }
 
+func (x *ShardStatus) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *ShardStatus) GetLagMs() uint64 {
+	if x != nil {
+		return x.LagMs
+	}
+	return 0
+}
+
+func (x *ShardStatus) GetChecksumIndex() uint64 {
+	if x != nil {
+		return x.ChecksumIndex
+	}
+	return 0
+}
+
+func (x *ShardStatus) GetChecksum() []byte {
+	if x != nil {
+		return x.Checksum
+	}
+	return nil
+}
+
 type NodeStatus struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Node           *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -3722,16 +3989,21 @@ type NodeStatus struct {
 	Problem        string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"` // why it is not ready; empty when it is
 	// How far the node's time of day is ahead of that in the middle of all core nodes';
 	// unset: no other node has told it.
-	ClockAheadMs  *int64 `protobuf:"varint,9,opt,name=clock_ahead_ms,json=clockAheadMs,proto3,oneof" json:"clock_ahead_ms,omitempty"`
-	Level         uint32 `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                            // the highest that the running version understands; 0: 1
-	HoldsLevel    string `protobuf:"bytes,11,opt,name=holds_level,json=holdsLevel,proto3" json:"holds_level,omitempty"` // why the level is not to rise while this node runs as it does, such as for a rollout; empty: it may
+	ClockAheadMs  *int64   `protobuf:"varint,9,opt,name=clock_ahead_ms,json=clockAheadMs,proto3,oneof" json:"clock_ahead_ms,omitempty"`
+	Level         uint32   `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                            // the highest that the running version understands; 0: 1
+	HoldsLevel    string   `protobuf:"bytes,11,opt,name=holds_level,json=holdsLevel,proto3" json:"holds_level,omitempty"` // why the level is not to rise while this node runs as it does, such as for a rollout; empty: it may
+	Empty         bool     `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`                            // the node has no data, and is looking for its cluster
+	Bootstraps    bool     `protobuf:"varint,13,opt,name=bootstraps,proto3" json:"bootstraps,omitempty"`                  // with empty: it creates a cluster if there is none
+	Removed       []string `protobuf:"bytes,14,rep,name=removed,proto3" json:"removed,omitempty"`                         // ids of the nodes that were removed from the cluster
+	Warnings      []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`                       // what needs an operator, although the node may still serve
+	WriteMs       uint64   `protobuf:"varint,16,opt,name=write_ms,json=writeMs,proto3" json:"write_ms,omitempty"`         // how long writes to the logs take now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +4015,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +4028,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -3836,6 +4108,41 @@ func (x *NodeStatus) GetHoldsLevel() string {
 	return ""
 }
 
+func (x *NodeStatus) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+func (x *NodeStatus) GetBootstraps() bool {
+	if x != nil {
+		return x.Bootstraps
+	}
+	return false
+}
+
+func (x *NodeStatus) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetWriteMs() uint64 {
+	if x != nil {
+		return x.WriteMs
+	}
+	return 0
+}
+
 type ClusterStatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         *ControlState          `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
@@ -3847,7 +4154,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3859,7 +4166,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3872,7 +4179,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -3906,7 +4213,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3918,7 +4225,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3931,7 +4238,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -3959,7 +4266,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4278,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4291,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -4031,7 +4338,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4043,7 +4350,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4056,7 +4363,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -4174,7 +4481,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4493,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4506,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -4227,7 +4534,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4546,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4559,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -4285,7 +4592,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4297,7 +4604,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4310,7 +4617,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -4377,21 +4684,29 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x12FetchFilterRequest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\"!\n" +
 	"\vFilterChunk\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xb7\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xf3\x01\n" +
 	"\rAttachRequest\x12,\n" +
 	"\x05hello\x18\x01 \x01(\v2\x14.barrage.rpc.v1.EdgeH\x00R\x05hello\x126\n" +
 	"\bproposal\x18\x02 \x01(\v2\x18.barrage.rpc.v1.ProposalH\x00R\bproposal\x127\n" +
-	"\thand_over\x18\x03 \x01(\v2\x18.barrage.rpc.v1.HandOverH\x00R\bhandOverB\a\n" +
-	"\x05frame\"\n" +
+	"\thand_over\x18\x03 \x01(\v2\x18.barrage.rpc.v1.HandOverH\x00R\bhandOver\x12(\n" +
+	"\rmost_problems\x18\x04 \x01(\rH\x01R\fmostProblems\x88\x01\x01B\a\n" +
+	"\x05frameB\x10\n" +
+	"\x0e_most_problems\"\n" +
 	"\n" +
-	"\bHandOver\"\xb5\x02\n" +
+	"\bHandOver\"\xe7\x02\n" +
 	"\x0eAttachResponse\x123\n" +
 	"\awelcome\x18\x01 \x01(\v2\x17.barrage.rpc.v1.WelcomeH\x00R\awelcome\x12;\n" +
 	"\aresults\x18\x02 \x01(\v2\x1f.barrage.rpc.v1.ProposalResultsH\x00R\aresults\x121\n" +
 	"\x05reset\x18\x03 \x01(\v2\x19.barrage.rpc.v1.LaneResetH\x00R\x05reset\x124\n" +
 	"\x05state\x18\x04 \x01(\v2\x1c.barrage.rpc.v1.ControlStateH\x00R\x05state\x12?\n" +
-	"\vdisconnects\x18\x05 \x01(\v2\x1b.barrage.rpc.v1.DisconnectsH\x00R\vdisconnectsB\a\n" +
-	"\x05frame\"\xc0\x01\n" +
+	"\vdisconnects\x18\x05 \x01(\v2\x1b.barrage.rpc.v1.DisconnectsH\x00R\vdisconnects\x120\n" +
+	"\x06health\x18\x06 \x01(\v2\x16.barrage.rpc.v1.HealthH\x00R\x06healthB\a\n" +
+	"\x05frame\"B\n" +
+	"\x06Health\x128\n" +
+	"\bproblems\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.ShardProblemR\bproblems\">\n" +
+	"\fShardProblem\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\"\xc0\x01\n" +
 	"\bProposal\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
@@ -4416,14 +4731,15 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12$\n" +
-	"\x0eretry_after_ms\x18\x04 \x01(\x04R\fretryAfterMs\"\xcd\x01\n" +
+	"\x0eretry_after_ms\x18\x04 \x01(\x04R\fretryAfterMs\"\xfd\x01\n" +
 	"\aWelcome\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x122\n" +
 	"\x05state\x18\x03 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x12\x18\n" +
 	"\asurvive\x18\x04 \x01(\tR\asurvive\x12\x17\n" +
 	"\abeat_ms\x18\x05 \x01(\rR\x06beatMs\x12/\n" +
-	"\x05times\x18\x06 \x03(\v2\x19.barrage.rpc.v1.ShardTimeR\x05times\":\n" +
+	"\x05times\x18\x06 \x03(\v2\x19.barrage.rpc.v1.ShardTimeR\x05times\x12.\n" +
+	"\x06health\x18\a \x01(\v2\x16.barrage.rpc.v1.HealthR\x06health\":\n" +
 	"\tShardTime\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\xc5\x01\n" +
@@ -4552,7 +4868,13 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04head\x18\x03 \x01(\x04R\x04head\x12\x14\n" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x14\n" +
-	"\x05index\x18\x05 \x01(\x04R\x05index\"\x0e\n" +
+	"\x05index\x18\x05 \x01(\x04R\x05index\",\n" +
+	"\x14BeginChecksumRequest\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\"[\n" +
+	"\x15BeginChecksumResponse\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"\x0e\n" +
 	"\fClockRequest\"W\n" +
 	"\rClockResponse\x12\x15\n" +
 	"\x06day_us\x18\x01 \x01(\x03R\x05dayUs\x12/\n" +
@@ -4579,7 +4901,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03put\x18\x01 \x01(\v2\x19.barrage.rpc.v1.PutFilterH\x00R\x03put\x12\x14\n" +
 	"\x04data\x18\x02 \x01(\fH\x00R\x04dataB\a\n" +
 	"\x05frame\"\x0f\n" +
-	"\rStatusRequest\"\xeb\x02\n" +
+	"\rStatusRequest\"\xdf\x03\n" +
 	"\vShardStatus\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -4595,7 +4917,11 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	" \x03(\tR\x06voters\x12\x1c\n" +
 	"\tnonvoters\x18\v \x03(\tR\tnonvoters\x12\x14\n" +
 	"\x05bytes\x18\f \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05level\x18\r \x01(\rR\x05level\"\x9b\x03\n" +
+	"\x05level\x18\r \x01(\rR\x05level\x12\x18\n" +
+	"\aproblem\x18\x0e \x01(\tR\aproblem\x12\x15\n" +
+	"\x06lag_ms\x18\x0f \x01(\x04R\x05lagMs\x12%\n" +
+	"\x0echecksum_index\x18\x10 \x01(\x04R\rchecksumIndex\x12\x1a\n" +
+	"\bchecksum\x18\x11 \x01(\fR\bchecksum\"\xa2\x04\n" +
 	"\n" +
 	"NodeStatus\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x18\n" +
@@ -4611,7 +4937,14 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05level\x18\n" +
 	" \x01(\rR\x05level\x12\x1f\n" +
 	"\vholds_level\x18\v \x01(\tR\n" +
-	"holdsLevelB\x11\n" +
+	"holdsLevel\x12\x14\n" +
+	"\x05empty\x18\f \x01(\bR\x05empty\x12\x1e\n" +
+	"\n" +
+	"bootstraps\x18\r \x01(\bR\n" +
+	"bootstraps\x12\x18\n" +
+	"\aremoved\x18\x0e \x03(\tR\aremoved\x12\x1a\n" +
+	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12\x19\n" +
+	"\bwrite_ms\x18\x10 \x01(\x04R\awriteMsB\x11\n" +
 	"\x0f_clock_ahead_ms\"\x9f\x01\n" +
 	"\x15ClusterStatusResponse\x122\n" +
 	"\x05state\x18\x01 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x120\n" +
@@ -4664,7 +4997,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12V\n" +
 	"\vLookAtRooms\x12\".barrage.rpc.v1.LookAtRoomsRequest\x1a#.barrage.rpc.v1.LookAtRoomsResponse\x12K\n" +
 	"\n" +
-	"Disconnect\x12\x1e.barrage.rpc.v1.DisconnectUser\x1a\x1d.barrage.rpc.v1.ControlResult2\xd1\x05\n" +
+	"Disconnect\x12\x1e.barrage.rpc.v1.DisconnectUser\x1a\x1d.barrage.rpc.v1.ControlResult2\xaf\x06\n" +
 	"\x04Peer\x12H\n" +
 	"\x05Relay\x12\x1c.barrage.rpc.v1.RelayRequest\x1a\x1d.barrage.rpc.v1.RelayResponse(\x010\x01\x12A\n" +
 	"\x04Head\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1c.barrage.rpc.v1.HeadResponse\x12H\n" +
@@ -4675,7 +5008,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\fModerateRoom\x12\x18.barrage.rpc.v1.Moderate\x1a\x16.barrage.rpc.v1.Result\x12Q\n" +
 	"\x0fShareHeartbeats\x12\x1e.barrage.rpc.v1.HeartbeatShare\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12@\n" +
 	"\tFindSpans\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12M\n" +
-	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse2\xac\x0e\n" +
+	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12\\\n" +
+	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\x8c\x0f\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -4704,7 +5038,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
 	"\vDecideLevel\x12\x1d.barrage.rpc.v1.LevelDecision\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
 	"\x10HeartbeatClasses\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12C\n" +
-	"\fTraceMessage\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.SpansB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
+	"\fTraceMessage\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12^\n" +
+	"\x0fCompareReplicas\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponseB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
 var (
 	file_protocol_rpc_core_proto_rawDescOnce sync.Once
@@ -4718,7 +5053,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*FindKeysRequest)(nil),       // 0: barrage.rpc.v1.FindKeysRequest
 	(*SoughtKey)(nil),             // 1: barrage.rpc.v1.SoughtKey
@@ -4738,221 +5073,232 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*AttachRequest)(nil),         // 15: barrage.rpc.v1.AttachRequest
 	(*HandOver)(nil),              // 16: barrage.rpc.v1.HandOver
 	(*AttachResponse)(nil),        // 17: barrage.rpc.v1.AttachResponse
-	(*Proposal)(nil),              // 18: barrage.rpc.v1.Proposal
-	(*ProposalResults)(nil),       // 19: barrage.rpc.v1.ProposalResults
-	(*LaneReset)(nil),             // 20: barrage.rpc.v1.LaneReset
-	(*Welcome)(nil),               // 21: barrage.rpc.v1.Welcome
-	(*ShardTime)(nil),             // 22: barrage.rpc.v1.ShardTime
-	(*FeedRequest)(nil),           // 23: barrage.rpc.v1.FeedRequest
-	(*FeedHello)(nil),             // 24: barrage.rpc.v1.FeedHello
-	(*Subscribe)(nil),             // 25: barrage.rpc.v1.Subscribe
-	(*Unsubscribe)(nil),           // 26: barrage.rpc.v1.Unsubscribe
-	(*FeedResponse)(nil),          // 27: barrage.rpc.v1.FeedResponse
-	(*Subscribed)(nil),            // 28: barrage.rpc.v1.Subscribed
-	(*Block)(nil),                 // 29: barrage.rpc.v1.Block
-	(*TracedMessage)(nil),         // 30: barrage.rpc.v1.TracedMessage
-	(*FeedGap)(nil),               // 31: barrage.rpc.v1.FeedGap
-	(*RoomUpdate)(nil),            // 32: barrage.rpc.v1.RoomUpdate
-	(*RoomGone)(nil),              // 33: barrage.rpc.v1.RoomGone
-	(*HistoryRequest)(nil),        // 34: barrage.rpc.v1.HistoryRequest
-	(*HistoryPage)(nil),           // 35: barrage.rpc.v1.HistoryPage
-	(*EraseUserRequest)(nil),      // 36: barrage.rpc.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),     // 37: barrage.rpc.v1.EraseUserResponse
-	(*MembersRequest)(nil),        // 38: barrage.rpc.v1.MembersRequest
-	(*MembersResponse)(nil),       // 39: barrage.rpc.v1.MembersResponse
-	(*HeadRequest)(nil),           // 40: barrage.rpc.v1.HeadRequest
-	(*HeadResponse)(nil),          // 41: barrage.rpc.v1.HeadResponse
-	(*ClockRequest)(nil),          // 42: barrage.rpc.v1.ClockRequest
-	(*ClockResponse)(nil),         // 43: barrage.rpc.v1.ClockResponse
-	(*RelayRequest)(nil),          // 44: barrage.rpc.v1.RelayRequest
-	(*RelayResponse)(nil),         // 45: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 46: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 47: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 48: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 49: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 50: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 51: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 52: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 53: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 54: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 55: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 56: barrage.rpc.v1.RoomDetail
-	(*ListRoomsResponse)(nil),     // 57: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 58: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 59: barrage.rpc.v1.AuditResponse
-	(*Edge)(nil),                  // 60: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 61: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 62: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 63: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 64: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 65: barrage.rpc.v1.Policy
-	(*Moderation)(nil),            // 66: barrage.rpc.v1.Moderation
-	(*ReactionCount)(nil),         // 67: barrage.rpc.v1.ReactionCount
-	(*UserPresence)(nil),          // 68: barrage.rpc.v1.UserPresence
-	(*Node)(nil),                  // 69: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 70: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 71: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 72: barrage.rpc.v1.DisconnectUser
-	(*ControlCommand)(nil),        // 73: barrage.rpc.v1.ControlCommand
-	(*Moderate)(nil),              // 74: barrage.rpc.v1.Moderate
-	(*RemoveNode)(nil),            // 75: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 76: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 77: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 78: barrage.rpc.v1.RemoveWebhook
-	(*RemoveFilter)(nil),          // 79: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 80: barrage.rpc.v1.PutRegion
-	(*PutDrill)(nil),              // 81: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 82: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 83: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 84: barrage.rpc.v1.Policies
+	(*Health)(nil),                // 18: barrage.rpc.v1.Health
+	(*ShardProblem)(nil),          // 19: barrage.rpc.v1.ShardProblem
+	(*Proposal)(nil),              // 20: barrage.rpc.v1.Proposal
+	(*ProposalResults)(nil),       // 21: barrage.rpc.v1.ProposalResults
+	(*LaneReset)(nil),             // 22: barrage.rpc.v1.LaneReset
+	(*Welcome)(nil),               // 23: barrage.rpc.v1.Welcome
+	(*ShardTime)(nil),             // 24: barrage.rpc.v1.ShardTime
+	(*FeedRequest)(nil),           // 25: barrage.rpc.v1.FeedRequest
+	(*FeedHello)(nil),             // 26: barrage.rpc.v1.FeedHello
+	(*Subscribe)(nil),             // 27: barrage.rpc.v1.Subscribe
+	(*Unsubscribe)(nil),           // 28: barrage.rpc.v1.Unsubscribe
+	(*FeedResponse)(nil),          // 29: barrage.rpc.v1.FeedResponse
+	(*Subscribed)(nil),            // 30: barrage.rpc.v1.Subscribed
+	(*Block)(nil),                 // 31: barrage.rpc.v1.Block
+	(*TracedMessage)(nil),         // 32: barrage.rpc.v1.TracedMessage
+	(*FeedGap)(nil),               // 33: barrage.rpc.v1.FeedGap
+	(*RoomUpdate)(nil),            // 34: barrage.rpc.v1.RoomUpdate
+	(*RoomGone)(nil),              // 35: barrage.rpc.v1.RoomGone
+	(*HistoryRequest)(nil),        // 36: barrage.rpc.v1.HistoryRequest
+	(*HistoryPage)(nil),           // 37: barrage.rpc.v1.HistoryPage
+	(*EraseUserRequest)(nil),      // 38: barrage.rpc.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),     // 39: barrage.rpc.v1.EraseUserResponse
+	(*MembersRequest)(nil),        // 40: barrage.rpc.v1.MembersRequest
+	(*MembersResponse)(nil),       // 41: barrage.rpc.v1.MembersResponse
+	(*HeadRequest)(nil),           // 42: barrage.rpc.v1.HeadRequest
+	(*HeadResponse)(nil),          // 43: barrage.rpc.v1.HeadResponse
+	(*BeginChecksumRequest)(nil),  // 44: barrage.rpc.v1.BeginChecksumRequest
+	(*BeginChecksumResponse)(nil), // 45: barrage.rpc.v1.BeginChecksumResponse
+	(*ClockRequest)(nil),          // 46: barrage.rpc.v1.ClockRequest
+	(*ClockResponse)(nil),         // 47: barrage.rpc.v1.ClockResponse
+	(*RelayRequest)(nil),          // 48: barrage.rpc.v1.RelayRequest
+	(*RelayResponse)(nil),         // 49: barrage.rpc.v1.RelayResponse
+	(*JoinRequest)(nil),           // 50: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 51: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 52: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 53: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 54: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 55: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 56: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 57: barrage.rpc.v1.ClusterStatusResponse
+	(*TransferLeaderRequest)(nil), // 58: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 59: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 60: barrage.rpc.v1.RoomDetail
+	(*ListRoomsResponse)(nil),     // 61: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 62: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 63: barrage.rpc.v1.AuditResponse
+	(*Edge)(nil),                  // 64: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 65: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 66: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 67: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 68: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 69: barrage.rpc.v1.Policy
+	(*Moderation)(nil),            // 70: barrage.rpc.v1.Moderation
+	(*ReactionCount)(nil),         // 71: barrage.rpc.v1.ReactionCount
+	(*UserPresence)(nil),          // 72: barrage.rpc.v1.UserPresence
+	(*Node)(nil),                  // 73: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 74: barrage.rpc.v1.PutFilter
+	(*AuditRecord)(nil),           // 75: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 76: barrage.rpc.v1.DisconnectUser
+	(*ControlCommand)(nil),        // 77: barrage.rpc.v1.ControlCommand
+	(*Moderate)(nil),              // 78: barrage.rpc.v1.Moderate
+	(*RemoveNode)(nil),            // 79: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 80: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 81: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 82: barrage.rpc.v1.RemoveWebhook
+	(*RemoveFilter)(nil),          // 83: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 84: barrage.rpc.v1.PutRegion
+	(*PutDrill)(nil),              // 85: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 86: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 87: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 88: barrage.rpc.v1.Policies
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	1,  // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
-	3,  // 1: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
-	6,  // 2: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	8,  // 3: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
-	10, // 4: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	60, // 5: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
-	18, // 6: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	16, // 7: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
-	21, // 8: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
-	19, // 9: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	20, // 10: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	61, // 11: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	62, // 12: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
-	63, // 13: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	64, // 14: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	61, // 15: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
-	22, // 16: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
-	24, // 17: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
-	25, // 18: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
-	26, // 19: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
-	27, // 20: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
-	28, // 21: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
-	29, // 22: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
-	31, // 23: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
-	32, // 24: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
-	33, // 25: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	65, // 26: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	66, // 27: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	67, // 28: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	30, // 29: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	68, // 30: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	68, // 31: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	65, // 32: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	66, // 33: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	67, // 34: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	68, // 35: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	22, // 36: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	18, // 37: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	19, // 38: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	20, // 39: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	69, // 40: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	61, // 41: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	64, // 42: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	70, // 43: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	69, // 44: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	51, // 45: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	61, // 46: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	52, // 47: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	65, // 48: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	56, // 49: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	71, // 50: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	15, // 51: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	23, // 52: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	34, // 53: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	38, // 54: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	40, // 55: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	13, // 56: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	7,  // 57: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 58: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	0,  // 59: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	4,  // 60: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	72, // 61: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	44, // 62: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	40, // 63: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	73, // 64: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	46, // 65: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	50, // 66: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	42, // 67: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	74, // 68: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	7,  // 69: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	12, // 70: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	0,  // 71: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	50, // 72: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	50, // 73: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	75, // 74: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	54, // 75: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	55, // 76: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	40, // 77: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	34, // 78: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	38, // 79: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	50, // 80: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	76, // 81: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	77, // 82: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	78, // 83: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	58, // 84: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	74, // 85: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	40, // 86: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	72, // 87: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	36, // 88: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	49, // 89: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	79, // 90: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	80, // 91: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	81, // 92: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	82, // 93: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	50, // 94: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12, // 95: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	17, // 96: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	27, // 97: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	35, // 98: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	39, // 99: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	41, // 100: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14, // 101: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,  // 102: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11, // 103: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,  // 104: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,  // 105: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	83, // 106: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	45, // 107: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	41, // 108: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	83, // 109: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	47, // 110: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	52, // 111: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	43, // 112: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	64, // 113: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	7,  // 114: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 115: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,  // 116: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	53, // 117: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	52, // 118: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	83, // 119: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	83, // 120: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	57, // 121: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	56, // 122: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	35, // 123: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	39, // 124: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	84, // 125: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	83, // 126: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	83, // 127: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	83, // 128: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	59, // 129: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	48, // 130: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	66, // 131: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	83, // 132: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	37, // 133: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	83, // 134: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	83, // 135: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	83, // 136: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	83, // 137: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	83, // 138: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,  // 139: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,  // 140: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	96, // [96:141] is the sub-list for method output_type
-	51, // [51:96] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	1,   // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
+	3,   // 1: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
+	6,   // 2: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
+	8,   // 3: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
+	10,  // 4: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
+	64,  // 5: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	20,  // 6: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	16,  // 7: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
+	23,  // 8: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
+	21,  // 9: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	22,  // 10: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	65,  // 11: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	66,  // 12: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	18,  // 13: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
+	19,  // 14: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
+	67,  // 15: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	68,  // 16: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	65,  // 17: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	24,  // 18: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
+	18,  // 19: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
+	26,  // 20: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
+	27,  // 21: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
+	28,  // 22: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
+	29,  // 23: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
+	30,  // 24: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
+	31,  // 25: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
+	33,  // 26: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
+	34,  // 27: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
+	35,  // 28: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
+	69,  // 29: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	70,  // 30: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	71,  // 31: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	32,  // 32: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	72,  // 33: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	72,  // 34: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	69,  // 35: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	70,  // 36: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	71,  // 37: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	72,  // 38: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	24,  // 39: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	20,  // 40: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	21,  // 41: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	22,  // 42: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	73,  // 43: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	65,  // 44: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	68,  // 45: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	74,  // 46: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	73,  // 47: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	55,  // 48: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	65,  // 49: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	56,  // 50: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	69,  // 51: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	60,  // 52: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	75,  // 53: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	15,  // 54: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	25,  // 55: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	36,  // 56: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	40,  // 57: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	42,  // 58: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	13,  // 59: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	7,   // 60: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 61: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	0,   // 62: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	4,   // 63: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	76,  // 64: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	48,  // 65: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	42,  // 66: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	77,  // 67: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	50,  // 68: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	54,  // 69: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	46,  // 70: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	78,  // 71: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	7,   // 72: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	12,  // 73: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	0,   // 74: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	44,  // 75: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	54,  // 76: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	54,  // 77: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	79,  // 78: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	58,  // 79: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	59,  // 80: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	42,  // 81: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	36,  // 82: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	40,  // 83: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	54,  // 84: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	80,  // 85: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	81,  // 86: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	82,  // 87: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	62,  // 88: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	78,  // 89: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	42,  // 90: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	76,  // 91: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	38,  // 92: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	53,  // 93: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	83,  // 94: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	84,  // 95: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	85,  // 96: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	86,  // 97: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	54,  // 98: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	12,  // 99: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	44,  // 100: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	17,  // 101: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	29,  // 102: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	37,  // 103: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	41,  // 104: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	43,  // 105: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	14,  // 106: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	7,   // 107: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	11,  // 108: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	2,   // 109: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	5,   // 110: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	87,  // 111: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	49,  // 112: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	43,  // 113: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	87,  // 114: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	51,  // 115: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	56,  // 116: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	47,  // 117: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	68,  // 118: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	7,   // 119: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 120: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	2,   // 121: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	45,  // 122: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	57,  // 123: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	56,  // 124: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	87,  // 125: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 126: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	61,  // 127: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	60,  // 128: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	37,  // 129: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	41,  // 130: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	88,  // 131: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	87,  // 132: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 133: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 134: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	63,  // 135: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	52,  // 136: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	70,  // 137: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	87,  // 138: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	39,  // 139: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	87,  // 140: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 141: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 142: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 143: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	87,  // 144: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	7,   // 145: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 146: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	45,  // 147: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	101, // [101:148] is the sub-list for method output_type
+	54,  // [54:101] is the sub-list for method input_type
+	54,  // [54:54] is the sub-list for extension type_name
+	54,  // [54:54] is the sub-list for extension extendee
+	0,   // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -4973,35 +5319,36 @@ func file_protocol_rpc_core_proto_init() {
 		(*AttachResponse_Reset_)(nil),
 		(*AttachResponse_State)(nil),
 		(*AttachResponse_Disconnects)(nil),
+		(*AttachResponse_Health)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[23].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[25].OneofWrappers = []any{
 		(*FeedRequest_Hello)(nil),
 		(*FeedRequest_Subscribe)(nil),
 		(*FeedRequest_Unsubscribe)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[27].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[29].OneofWrappers = []any{
 		(*FeedResponse_Subscribed)(nil),
 		(*FeedResponse_Block)(nil),
 		(*FeedResponse_Gap)(nil),
 		(*FeedResponse_Update)(nil),
 		(*FeedResponse_Gone)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[45].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[49].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[49].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[53].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[52].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[56].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   60,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -547,6 +547,7 @@ const (
 	Peer_ShareHeartbeats_FullMethodName = "/barrage.rpc.v1.Peer/ShareHeartbeats"
 	Peer_FindSpans_FullMethodName       = "/barrage.rpc.v1.Peer/FindSpans"
 	Peer_FindKeys_FullMethodName        = "/barrage.rpc.v1.Peer/FindKeys"
+	Peer_BeginChecksum_FullMethodName   = "/barrage.rpc.v1.Peer/BeginChecksum"
 )
 
 // PeerClient is the client API for Peer service.
@@ -575,6 +576,9 @@ type PeerClient interface {
 	FindSpans(ctx context.Context, in *TraceRequest, opts ...grpc.CallOption) (*Spans, error)
 	// FindKeys is for the room's leader only.
 	FindKeys(ctx context.Context, in *FindKeysRequest, opts ...grpc.CallOption) (*FindKeysResponse, error)
+	// BeginChecksum is for the shard's leader only. It has every replica calculate the
+	// checksum of its state at the same index.
+	BeginChecksum(ctx context.Context, in *BeginChecksumRequest, opts ...grpc.CallOption) (*BeginChecksumResponse, error)
 }
 
 type peerClient struct {
@@ -688,6 +692,16 @@ func (c *peerClient) FindKeys(ctx context.Context, in *FindKeysRequest, opts ...
 	return out, nil
 }
 
+func (c *peerClient) BeginChecksum(ctx context.Context, in *BeginChecksumRequest, opts ...grpc.CallOption) (*BeginChecksumResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BeginChecksumResponse)
+	err := c.cc.Invoke(ctx, Peer_BeginChecksum_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -714,6 +728,9 @@ type PeerServer interface {
 	FindSpans(context.Context, *TraceRequest) (*Spans, error)
 	// FindKeys is for the room's leader only.
 	FindKeys(context.Context, *FindKeysRequest) (*FindKeysResponse, error)
+	// BeginChecksum is for the shard's leader only. It has every replica calculate the
+	// checksum of its state at the same index.
+	BeginChecksum(context.Context, *BeginChecksumRequest) (*BeginChecksumResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -753,6 +770,9 @@ func (UnimplementedPeerServer) FindSpans(context.Context, *TraceRequest) (*Spans
 }
 func (UnimplementedPeerServer) FindKeys(context.Context, *FindKeysRequest) (*FindKeysResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindKeys not implemented")
+}
+func (UnimplementedPeerServer) BeginChecksum(context.Context, *BeginChecksumRequest) (*BeginChecksumResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method BeginChecksum not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -944,6 +964,24 @@ func _Peer_FindKeys_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_BeginChecksum_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BeginChecksumRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).BeginChecksum(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_BeginChecksum_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).BeginChecksum(ctx, req.(*BeginChecksumRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -987,6 +1025,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "FindKeys",
 			Handler:    _Peer_FindKeys_Handler,
 		},
+		{
+			MethodName: "BeginChecksum",
+			Handler:    _Peer_BeginChecksum_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -1024,6 +1066,7 @@ const (
 	Operator_DecideLevel_FullMethodName      = "/barrage.rpc.v1.Operator/DecideLevel"
 	Operator_HeartbeatClasses_FullMethodName = "/barrage.rpc.v1.Operator/HeartbeatClasses"
 	Operator_TraceMessage_FullMethodName     = "/barrage.rpc.v1.Operator/TraceMessage"
+	Operator_CompareReplicas_FullMethodName  = "/barrage.rpc.v1.Operator/CompareReplicas"
 )
 
 // OperatorClient is the client API for Operator service.
@@ -1071,6 +1114,8 @@ type OperatorClient interface {
 	HeartbeatClasses(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*HeartbeatShare, error)
 	// TraceMessage asks every node what it keeps of a traced message.
 	TraceMessage(ctx context.Context, in *TraceRequest, opts ...grpc.CallOption) (*Spans, error)
+	// CompareReplicas passes BeginChecksum on to the shard's leader.
+	CompareReplicas(ctx context.Context, in *BeginChecksumRequest, opts ...grpc.CallOption) (*BeginChecksumResponse, error)
 }
 
 type operatorClient struct {
@@ -1324,6 +1369,16 @@ func (c *operatorClient) TraceMessage(ctx context.Context, in *TraceRequest, opt
 	return out, nil
 }
 
+func (c *operatorClient) CompareReplicas(ctx context.Context, in *BeginChecksumRequest, opts ...grpc.CallOption) (*BeginChecksumResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BeginChecksumResponse)
+	err := c.cc.Invoke(ctx, Operator_CompareReplicas_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OperatorServer is the server API for Operator service.
 // All implementations must embed UnimplementedOperatorServer
 // for forward compatibility.
@@ -1369,6 +1424,8 @@ type OperatorServer interface {
 	HeartbeatClasses(context.Context, *StatusRequest) (*HeartbeatShare, error)
 	// TraceMessage asks every node what it keeps of a traced message.
 	TraceMessage(context.Context, *TraceRequest) (*Spans, error)
+	// CompareReplicas passes BeginChecksum on to the shard's leader.
+	CompareReplicas(context.Context, *BeginChecksumRequest) (*BeginChecksumResponse, error)
 	mustEmbedUnimplementedOperatorServer()
 }
 
@@ -1450,6 +1507,9 @@ func (UnimplementedOperatorServer) HeartbeatClasses(context.Context, *StatusRequ
 }
 func (UnimplementedOperatorServer) TraceMessage(context.Context, *TraceRequest) (*Spans, error) {
 	return nil, status.Error(codes.Unimplemented, "method TraceMessage not implemented")
+}
+func (UnimplementedOperatorServer) CompareReplicas(context.Context, *BeginChecksumRequest) (*BeginChecksumResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompareReplicas not implemented")
 }
 func (UnimplementedOperatorServer) mustEmbedUnimplementedOperatorServer() {}
 func (UnimplementedOperatorServer) testEmbeddedByValue()                  {}
@@ -1893,6 +1953,24 @@ func _Operator_TraceMessage_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_CompareReplicas_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BeginChecksumRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).CompareReplicas(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_CompareReplicas_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).CompareReplicas(ctx, req.(*BeginChecksumRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Operator_ServiceDesc is the grpc.ServiceDesc for Operator service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1991,6 +2069,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TraceMessage",
 			Handler:    _Operator_TraceMessage_Handler,
+		},
+		{
+			MethodName: "CompareReplicas",
+			Handler:    _Operator_CompareReplicas_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -9,11 +9,12 @@ package rpc
 // logs, stored state or snapshots that the previous release cannot read, and check
 // replica.Shard.Allows before writing it.
 //
-// Levels 1 and 2 are released, in 0.1.0 and 0.2.0, and nothing may be added to them. The
-// next change to stored data is level 3: add its line together with that change.
+// Levels 1 and 2 are released, in 0.1.0 and 0.2.0, and nothing may be added to them.
+// Level 3 is not released yet, so it may grow.
 var levels = [...]string{
 	1: "everything that the first release reads",
 	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; marks on moderators' messages, for samples; the time of the newest message that a room has trimmed; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
+	3: "log entries at which replicas compare checksums of their state; core nodes and edges that must name their cluster",
 }
 
 // The levels by feature, for code that checks whether a feature is allowed.
@@ -29,6 +30,9 @@ const (
 	LevelReactions  = 2 // edges send reactions, and the shards keep their totals
 	LevelSamples    = 2 // records mark moderators' messages, so edges may send samples
 	LevelTrimmed    = 2 // rooms store the time of their newest trimmed message
+
+	LevelChecksums = 3 // log entries ask the replicas for a checksum of their state
+	LevelClusterID = 3 // core nodes and edges that do not name their cluster are refused
 )
 
 // Level is the highest level that this version supports.

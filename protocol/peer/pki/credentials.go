@@ -56,6 +56,9 @@ func Load(dir string, log *slog.Logger) (*Credentials, error) {
 // Identity is the identity of this process.
 func (c *Credentials) Identity() Identity { return c.get().id }
 
+// Expires returns when other processes stop accepting this one's certificate.
+func (c *Credentials) Expires() time.Time { return c.get().cert.Leaf.NotAfter }
+
 // Collector exports when the certificate expires, so that operators can be warned in
 // time.
 func (c *Credentials) Collector() prometheus.Collector {
