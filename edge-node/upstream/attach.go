@@ -106,10 +106,16 @@ func (c *Client) receiveLanes(l *link) error {
 		case *rpc.AttachResponse_Reset_:
 			c.reset(f.Reset_)
 		case *rpc.AttachResponse_State:
+			if err := c.accept(f.State); err != nil {
+				return err
+			}
 			c.learn(f.State)
 		case *rpc.AttachResponse_Disconnects:
 			c.disconnects.add(f.Disconnects)
 		case *rpc.AttachResponse_Welcome:
+			if err := c.accept(f.Welcome.GetState()); err != nil {
+				return err
+			}
 			c.welcome.Store(f.Welcome)
 			c.learn(f.Welcome.GetState())
 		}

@@ -192,6 +192,9 @@ func (c *Client) attach(ctx context.Context, l *link) (err error) {
 	if l.welcome = first.GetWelcome(); l.welcome == nil {
 		return errors.New("the first answer is not a welcome")
 	}
+	if err := c.accept(l.welcome.GetState()); err != nil {
+		return err
+	}
 	l.hears()
 	l.welcomed = time.Now()
 	return nil
@@ -300,8 +303,17 @@ func (c *Client) edge() *rpc.AttachRequest {
 	return &rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{
 		Incarnation: c.cfg.Incarnation, Name: c.cfg.Edge, Region: c.cfg.Region, Endpoints: c.cfg.Endpoints,
 		TtlMs: uint32(c.cfg.TTL.Milliseconds()), Draining: c.draining.Load() || c.redirecting.Load(), Sessions: uint32(c.cfg.Sessions()),
-		Filters: c.reports(),
+		Filters: c.reports(), Level: rpc.Level,
 	}}}
+}
+
+// accept returns an error if a state is of another cluster than this edge's. The rooms,
+// cursors and lanes that the edge holds mean nothing there.
+func (c *Client) accept(state *rpc.ControlState) error {
+	if state.GetCluster() == "" {
+		return nil
+	}
+	return c.cluster.Accept(state.GetCluster(), state.GetRenewedFrom())
 }
 
 // learn stores a control state, unless it is older than the current one.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/trace"
@@ -130,6 +131,7 @@ type Client struct {
 	log *slog.Logger
 	met *metrics
 
+	cluster     clusterid.Pin // the first cluster that this edge has reached
 	state       atomic.Pointer[rpc.ControlState]
 	link        atomic.Pointer[link] // nil: not connected
 	down        atomic.Int64         // steady.Nano: when the connection was lost
