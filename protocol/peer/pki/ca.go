@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/durable"
@@ -40,6 +41,7 @@ type CA struct {
 	cluster string
 	cert    *x509.Certificate
 	key     *ecdsa.PrivateKey
+	others  []*x509.Certificate // further authorities in its ca.crt, which members trust too
 }
 
 // NewCA makes an authority for a cluster, valid from now on.
@@ -58,7 +60,7 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 		NotAfter:              now.Add(authorityLife),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
-		MaxPathLenZero:        true,
+		MaxPathLen:            1, // it may sign intermediates, so that its own key can stay offline
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
@@ -72,7 +74,8 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 	return &CA{cluster: cluster, cert: cert, key: key}, nil
 }
 
-// LoadCA reads ca.crt and ca.key of a directory.
+// LoadCA reads ca.crt and ca.key of a directory. If ca.crt holds several authorities, the
+// one that belongs to the key issues, and its certificates come with all of them.
 func LoadCA(dir string) (*CA, error) {
 	certPEM, err := os.ReadFile(filepath.Join(dir, FileCA))
 	if err != nil {
@@ -90,18 +93,14 @@ func LoadCA(dir string) (*CA, error) {
 }
 
 func parseCA(certPEM, keyPEM []byte) (*CA, error) {
-	block, _ := pem.Decode(certPEM)
-	if block == nil {
+	all := authorities(certPEM)
+	if len(all) == 0 {
 		return nil, errors.New("no PEM certificate in " + FileCA)
 	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", FileCA, err)
-	}
-	if len(cert.URIs) != 1 || !cert.IsCA || len(cert.URIs[0].Path) < 2 {
+	if !slices.ContainsFunc(all, madeHere) {
 		return nil, errors.New(FileCA + " is not an authority made by barrage cert")
 	}
-	block, _ = pem.Decode(keyPEM)
+	block, _ := pem.Decode(keyPEM)
 	if block == nil {
 		return nil, errors.New("no PEM key in " + FileCAKey)
 	}
@@ -110,17 +109,46 @@ func parseCA(certPEM, keyPEM []byte) (*CA, error) {
 		return nil, errors.New(FileCAKey + " is not a PKCS #8 key")
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
-	if !ok || !key.PublicKey.Equal(cert.PublicKey) {
+	i := slices.IndexFunc(all, func(c *x509.Certificate) bool { return ok && madeHere(c) && key.PublicKey.Equal(c.PublicKey) })
+	if i < 0 {
 		return nil, errors.New(FileCAKey + " does not belong to " + FileCA)
 	}
-	return &CA{cluster: cert.URIs[0].Path[1:], cert: cert, key: key}, nil
+	cert := all[i]
+	return &CA{cluster: cert.URIs[0].Path[1:], cert: cert, key: key, others: slices.Delete(all, i, i+1)}, nil
+}
+
+// madeHere reports whether c is an authority like those of NewCA.
+func madeHere(c *x509.Certificate) bool {
+	return c.IsCA && len(c.URIs) == 1 && len(c.URIs[0].Path) >= 2
+}
+
+// authorities returns the certificates in the text of a ca.crt. It skips everything
+// else, as a process does when it loads the file.
+func authorities(text []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, cert)
+		}
+	}
+	return all
+}
+
+// bundle returns the text of a ca.crt that holds each of the authorities once.
+func bundle(all []*x509.Certificate) (text []byte) {
+	for i, cert := range all {
+		if !slices.ContainsFunc(all[:i], cert.Equal) {
+			text = append(text, encodeCert(cert.Raw)...)
+		}
+	}
+	return text
 }
 
 // Cluster is the cluster whose certificates this authority issues.
 func (ca *CA) Cluster() string { return ca.cluster }
 
-// CertPEM is the authority's certificate, which every member needs.
-func (ca *CA) CertPEM() []byte { return encodeCert(ca.cert.Raw) }
+// CertPEM is the authority's certificate, which every member needs, followed by the
+// other authorities of its ca.crt.
+func (ca *CA) CertPEM() []byte { return bundle(append([]*x509.Certificate{ca.cert}, ca.others...)) }
 
 // Write stores ca.crt and ca.key in dir, readable by the owner only.
 func (ca *CA) Write(dir string) error {
@@ -192,9 +220,19 @@ type Certificate struct {
 	CA, Cert, Key []byte
 }
 
-// Write stores ca.crt, tls.crt and tls.key in dir, readable by the owner only.
+// Write stores ca.crt, tls.crt and tls.key in dir, readable by the owner only. If the
+// ca.crt there holds several authorities, they all stay: the authority is being replaced,
+// and peers may still have certificates of any of them.
 func (c *Certificate) Write(dir string) error {
-	return writeFiles(dir, file{FileCA, c.CA}, file{FileKey, c.Key}, file{FileCert, c.Cert})
+	before, err := os.ReadFile(filepath.Join(dir, FileCA))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("write credentials: %w", err)
+	}
+	trusted := c.CA
+	if kept := authorities(before); len(kept) > 1 {
+		trusted = bundle(append(kept, authorities(c.CA)...))
+	}
+	return writeFiles(dir, file{FileCA, trusted}, file{FileKey, c.Key}, file{FileCert, c.Cert})
 }
 
 // Credentials returns credentials in memory, which are never reloaded.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,9 +35,10 @@ type Credentials struct {
 
 // material is the content of the files, read together; it never changes.
 type material struct {
-	id    Identity
-	cert  tls.Certificate
-	roots *x509.CertPool
+	id      Identity
+	cert    tls.Certificate
+	roots   *x509.CertPool
+	expires time.Time // of the chain from cert to one of roots
 }
 
 // Load reads ca.crt, tls.crt and tls.key of dir. A nil log is the default one.
@@ -45,26 +47,27 @@ func Load(dir string, log *slog.Logger) (*Credentials, error) {
 		log = slog.Default()
 	}
 	c := &Credentials{dir: dir, log: log, now: time.Now}
+	c.tried = c.stamp() // before reading, so that no change is missed
 	m, err := readMaterial(dir)
 	if err != nil {
 		return nil, fmt.Errorf("load credentials %s: %w", dir, err)
 	}
-	c.current, c.checked, c.tried = m, c.now(), c.stamp()
+	c.current, c.checked = m, c.now()
 	return c, nil
 }
 
 // Identity is the identity of this process.
 func (c *Credentials) Identity() Identity { return c.get().id }
 
-// Expires returns when other processes stop accepting this one's certificate.
-func (c *Credentials) Expires() time.Time { return c.get().cert.Leaf.NotAfter }
+// Expires returns when other processes stop accepting this one's certificate: the
+// earliest expiry in its chain, the root included.
+func (c *Credentials) Expires() time.Time { return c.get().expires }
 
-// Collector exports when the certificate expires, so that operators can be warned in
-// time.
+// Collector exports Expires, so that operators can be warned in time.
 func (c *Credentials) Collector() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "barrage_certificate_expires_timestamp_seconds", Help: "When the certificate for other processes expires, in Unix time.",
-	}, func() float64 { return float64(c.get().cert.Leaf.NotAfter.Unix()) })
+		Name: "barrage_certificate_expires_timestamp_seconds", Help: "When the certificate for other processes or one of its authorities expires, in Unix time.",
+	}, func() float64 { return float64(c.Expires().Unix()) })
 }
 
 // get returns the newest usable material.
@@ -106,7 +109,7 @@ func (c *Credentials) read() {
 		c.log.Error("new credentials have another identity; still using the old ones. Restart the process to change its identity",
 			"dir", c.dir, "identity", c.current.id.String(), "found", m.id.String())
 	default:
-		c.log.Info("credentials replaced", "dir", c.dir, "until", m.cert.Leaf.NotAfter)
+		c.log.Info("credentials replaced", "dir", c.dir, "until", m.expires)
 		c.current = m
 	}
 }
@@ -155,10 +158,28 @@ func parseMaterial(caPEM, certPEM, keyPEM []byte) (*material, error) {
 		return nil, fmt.Errorf("%s: %w", FileCert, err)
 	}
 	m := &material{id: id, cert: cert, roots: roots}
-	if err := m.verify([]*x509.Certificate{cert.Leaf}, x509.ExtKeyUsageClientAuth, time.Now()); err != nil {
+	chain, err := x509.ParseCertificates(slices.Concat(cert.Certificate...))
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", FileCert, err)
 	}
+	verified, err := m.verify(chain, x509.ExtKeyUsageClientAuth, time.Now())
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", FileCert, err)
+	}
+	m.expires = expiry(verified)
 	return m, nil
+}
+
+// expiry returns when the last of the chains stops being valid. There are several chains
+// when an authority was renewed with the same key, and peers accept any of them.
+func expiry(chains [][]*x509.Certificate) (last time.Time) {
+	for _, chain := range chains {
+		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(last) {
+			last = first.NotAfter
+		}
+	}
+	return last
 }
 
 // ServerConfig is mutual TLS 1.3 for a listener. It accepts every role of this cluster.
@@ -210,7 +231,7 @@ func (c *Credentials) verifyPeer(state tls.ConnectionState, usage x509.ExtKeyUsa
 		return Identity{}, err
 	}
 	m := c.get()
-	if err := m.verify(state.PeerCertificates, usage, time.Now()); err != nil {
+	if _, err := m.verify(state.PeerCertificates, usage, time.Now()); err != nil {
 		return Identity{}, fmt.Errorf("%w %s: %w", ErrIdentity, id, err)
 	}
 	if id.Cluster != m.id.Cluster {
@@ -219,16 +240,16 @@ func (c *Credentials) verifyPeer(state tls.ConnectionState, usage x509.ExtKeyUsa
 	return id, nil
 }
 
-func (m *material) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) error {
+// verify returns the valid chains from the first certificate to a root.
+func (m *material) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) ([][]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
 	for _, cert := range chain[1:] {
 		intermediates.AddCert(cert)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{
+	return chain[0].Verify(x509.VerifyOptions{
 		Roots:         m.roots,
 		Intermediates: intermediates,
 		CurrentTime:   now,
 		KeyUsages:     []x509.ExtKeyUsage{usage},
 	})
-	return err
 }
