@@ -79,6 +79,7 @@ func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, err
 	}
 	registry.MustRegister(a.requests, a.refused)
 	a.routes = a.table()
+	a.startCounters()
 	var err error
 	if a.document, err = describe(a.routes); err != nil {
 		return nil, fmt.Errorf("describe the API: %w", err)

@@ -43,6 +43,7 @@ func (m *metrics) add(webhook string) {
 		m.deliveries.WithLabelValues(webhook, result)
 	}
 	m.events.WithLabelValues(webhook)
+	m.seconds.WithLabelValues(webhook)
 	m.backlog(webhook, 0, time.Time{})
 }
 

@@ -66,6 +66,7 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 	}
 	s := &Server{region: region, load: load, log: log, stop: make(chan struct{})}
 	s.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_predictor_keda_requests_total", Help: "Requests of KEDA, by method and code."}, []string{"method", "code"})
+	s.startCounters()
 	if err := reg.Register(s.requests); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}

@@ -40,6 +40,9 @@ var ErrRefused = errors.New("refused")
 
 func (o *outlet) open(queue int, met *metrics) {
 	o.queue, o.met, o.done = make(chan *Span, queue), met, make(chan struct{})
+	met.sent.WithLabelValues(o.to) // the counters start at 0, so that the first loss is an increase
+	met.dropped.WithLabelValues(o.to, "full")
+	met.dropped.WithLabelValues(o.to, "failed")
 	ctx, cancel := context.WithCancel(context.Background())
 	o.cancel = cancel
 	go func() {

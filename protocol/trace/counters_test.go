@@ -1,0 +1,23 @@
+package trace
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+)
+
+func TestCountersStartAtZero(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	met, err := newMetrics(registry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := &outlet{to: "collector", size: 1, every: time.Second}
+	o.open(1, met)
+	defer func() { o.cancel(); <-o.done }()
+	if n, err := testutil.GatherAndCount(registry); n != 3 || err != nil {
+		t.Errorf("%d series, %v; want sent, full and failed", n, err)
+	}
+}
