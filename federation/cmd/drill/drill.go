@@ -32,14 +32,15 @@ const usage = `Usage: barrage drill region REGION [flags]   like a power failure
 This is a real outage: the processes leave the network for --for, and return by
 themselves. Clients in every region exchange messages in a separate room and check
 every message. The exit code is 1 when one was lost, doubled or out of order, when
-an application would have seen an error, or when a client waited longer than --recovery.
+an application would have seen an error, when a client waited longer than --recovery,
+or when the outage touched none of the clients.
 
 The command asks the core node at --server (or BARRAGE_CORE_SERVER) with the
 credentials in --tls (or BARRAGE_OPERATOR_TLS). See barrage drill region --help.
 `
 
-// ErrMissed says that the drill found a broken promise, or a longer wait than
-// allowed.
+// ErrMissed says that the drill found a broken promise or a longer wait than allowed, or
+// that it proved nothing because it touched none of its clients.
 var ErrMissed = errors.New("the drill failed")
 
 const (
@@ -86,6 +87,7 @@ type report struct {
 	For       int64        `json:"for_ms"`
 	Recovery  float64      `json:"recovery_ms"` // the longest wait for an acknowledgement
 	Objective int64        `json:"objective_ms"`
+	Touched   bool         `json:"touched"` // the clients depended on the part that was cut off
 	Held      bool         `json:"held"`
 	Regions   []string     `json:"regions"` // names of the entries of account.regions, in the same order
 	Account   *soak.Report `json:"account"`
@@ -99,6 +101,7 @@ type drill struct {
 	name    string
 	regions []string   // of the clients
 	urls    [][]string // endpoints of their edges
+	votes   bool       // the part includes a core node that votes
 	stdout  io.Writer
 	began   time.Time
 }
@@ -186,6 +189,7 @@ func (d *drill) prepare(ctx context.Context) error {
 	if err := d.known(st.GetState()); err != nil {
 		return err
 	}
+	d.votes = d.hitsVoter(st)
 	found := map[string][]string{}
 	for _, e := range d.Edges {
 		region, url, ok := strings.Cut(e, "=")
@@ -303,9 +307,9 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 func (d *drill) judge(account *soak.Report) error {
 	r := report{
 		Part: d.part, Name: d.name, For: d.For.Milliseconds(), Recovery: account.Max, Objective: d.Recovery.Milliseconds(),
-		Regions: d.regions, Account: account,
+		Touched: d.touched(account), Regions: d.regions, Account: account,
 	}
-	r.Held = r.Recovery <= float64(r.Objective) && len(account.Errors)+len(account.Broken) == 0
+	r.Held = r.Touched && r.Recovery <= float64(r.Objective) && len(account.Errors)+len(account.Broken) == 0
 	if err := d.print(&r); err != nil {
 		return err
 	}
@@ -315,6 +319,9 @@ func (d *drill) judge(account *soak.Report) error {
 	why := append(slices.Clone(account.Broken), account.Errors...)
 	if r.Recovery > float64(r.Objective) {
 		why = append(why, fmt.Sprintf("a client waited %s for an acknowledgement; the objective is %v", seconds(r.Recovery), d.Recovery))
+	}
+	if !r.Touched {
+		why = append(why, d.untouched())
 	}
 	return fmt.Errorf("%w: %s", ErrMissed, strings.Join(why, "\n"))
 }
@@ -329,7 +336,11 @@ func (d *drill) print(r *report) error {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", operator.Printable(r.Regions[i]), region.Acknowledged, seconds(region.Silence))
 	}
 	fmt.Fprintf(w, "\n%d sent, %d acknowledged, %d delivered; %d promises broken, %d errors\n", r.Account.Sent, r.Account.Acknowledged, r.Account.Delivered, len(r.Account.Broken), len(r.Account.Errors))
-	fmt.Fprintf(w, "recovered after %s; the objective is %v\n", seconds(r.Recovery), d.Recovery)
+	if r.Touched {
+		fmt.Fprintf(w, "recovered after %s; the objective is %v\n", seconds(r.Recovery), d.Recovery)
+	} else {
+		fmt.Fprintln(w, "the outage touched none of the clients")
+	}
 	return w.Flush()
 }
 
