@@ -61,6 +61,7 @@ type Ops struct {
 	log      *slog.Logger
 
 	mu        sync.Mutex       // guards the fields below
+	reported  bool             // SetReady has been called
 	reasons   map[string]error // why parts are not ready, by part
 	elsewhere error            // why clients should use other endpoints, although the process is ready
 }
@@ -130,10 +131,12 @@ func (o *Ops) Addr() net.Addr {
 var ErrDraining = errors.New("draining")
 
 // SetReady records why the named part is not ready, or with nil that it is ready. The
-// process is ready when every part that was named is ready.
+// process is ready when every part that was named is ready, and never before the first
+// call.
 func (o *Ops) SetReady(part string, reason error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.reported = true
 	if reason == nil {
 		delete(o.reasons, part)
 		return
@@ -198,6 +201,9 @@ func (o *Ops) serveReady(w http.ResponseWriter, r *http.Request, clients bool) {
 		Elsewhere string            `json:"elsewhere,omitempty"`
 	}{Ready: true}
 	o.mu.Lock()
+	if !o.reported {
+		answer.Ready, answer.Reasons = false, map[string]string{"process": "starting"}
+	}
 	for part, reason := range o.reasons {
 		if answer.Reasons == nil {
 			answer.Reasons = map[string]string{}

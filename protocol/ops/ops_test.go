@@ -54,6 +54,15 @@ func get(t *testing.T, o *ops.Ops, method, path string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
+func TestAProcessIsNotReadyBeforeItSaysSo(t *testing.T) {
+	o := start(t)
+	for _, path := range []string{"/readyz", "/readyz?draining=ok", "/readyz/clients"} {
+		if code, body := get(t, o, http.MethodGet, path); code != http.StatusServiceUnavailable || !strings.Contains(body, "starting") {
+			t.Errorf("%s: got %d %s", path, code, body)
+		}
+	}
+}
+
 func TestReadinessNamesItsReasonsAndLivenessDoesNotCare(t *testing.T) {
 	o := start(t)
 	o.SetReady("core", errors.New("no core node answers"))
@@ -92,6 +101,7 @@ func TestClientsGoElsewhereWhileTheProcessIsReady(t *testing.T) {
 			}
 		}
 	}
+	o.SetReady("core", nil)
 	check(http.StatusOK, http.StatusOK, `"ready":true`)
 	o.SetElsewhere(errors.New("eu is drained"))
 	check(http.StatusOK, http.StatusServiceUnavailable, `"elsewhere":"eu is drained"`)
@@ -115,6 +125,7 @@ func TestDrainingCountsAsReadyOnRequest(t *testing.T) {
 			}
 		}
 	}
+	o.SetReady("core", nil)
 	check(http.StatusOK, http.StatusOK)
 	o.SetReady("edge", ops.ErrDraining)
 	check(http.StatusServiceUnavailable, http.StatusOK)
