@@ -33,6 +33,9 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 
 var metric = regexp.MustCompile(`\b(barrage|kube)_[a-z0-9_]+`)
 
+// recorded matches the series that rules record, which no process exports.
+var recorded = regexp.MustCompile(`\w+:\w+`)
+
 // Each test of the alerts lists the alerts that fire. Every alert must fire in one of
 // them. The first test is a busy day without alerts, and must have data for every
 // metric that an alert uses.
@@ -54,10 +57,10 @@ func TestEveryAlertIsTriedBothWays(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range rules.Groups[0].Rules {
-		if !strings.Contains(others, `alertname="`+r.Alert+`"`) {
+		if r.Alert != "" && !strings.Contains(others, `alertname="`+r.Alert+`"`) {
 			t.Errorf("%s fires in no test", r.Alert)
 		}
-		for _, name := range metric.FindAllString(r.Expr, -1) {
+		for _, name := range metric.FindAllString(recorded.ReplaceAllString(r.Expr, ""), -1) {
 			if !strings.Contains(busy, "'"+name+"{") {
 				t.Errorf("%s uses %s, which has no data in the first test", r.Alert, name)
 			}

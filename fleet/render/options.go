@@ -15,15 +15,23 @@ import (
 )
 
 // monitoring has the objects of the Prometheus operator, which say what to scrape and
-// when to alert, and the dashboards.
-func (c *cluster) monitoring() (part, error) {
-	rules := object{}
+// when to alert, and the dashboards. It records which parts should run, so that an alert
+// also fires for one that has never started.
+func (c *cluster) monitoring(running []part) (part, error) {
+	var rules struct{ Groups list }
 	if err := yaml.Unmarshal(manifests.Alerts, &rules); err != nil {
 		return part{}, fmt.Errorf("alerts: %w", err)
 	}
+	var expected list
+	for _, p := range running {
+		expected = append(expected, object{
+			"record": "region_kind:barrage_expected", "expr": "vector(1)", "labels": object{"region": c.region.Name, "kind": p.name},
+		})
+	}
+	groups := append(rules.Groups, object{"name": "barrage-expected", "rules": expected})
 	return part{name: "monitoring", after: []string{"base"}, objects: []object{{
 		"apiVersion": "monitoring.coreos.com/v1", "kind": "PrometheusRule",
-		"metadata": object{"name": "barrage", "labels": object{"app.kubernetes.io/part-of": "barrage"}}, "spec": rules,
+		"metadata": object{"name": "barrage", "labels": object{"app.kubernetes.io/part-of": "barrage"}}, "spec": object{"groups": groups},
 	}}}, nil
 }
 

@@ -76,7 +76,7 @@ func (c *cluster) render(components Components) error {
 		parts = append(parts, c.predictor())
 	}
 	if c.f.Options.ServiceMonitor {
-		p, err := c.monitoring()
+		p, err := c.monitoring(parts[1:]) // all but base run processes
 		if err != nil {
 			return err
 		}

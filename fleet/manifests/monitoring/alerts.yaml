@@ -5,6 +5,46 @@
 groups:
   - name: barrage
     rules:
+      # The kinds of process that report from a region. Each kind is known by a metric that
+      # only it has, so this needs no particular labels on the targets.
+      - record: region_kind:barrage_reporting
+        expr: |
+          label_replace(group by (region) (barrage_core_edges), "kind", "core", "", "")
+          or label_replace(group by (region) (barrage_edge_connections), "kind", "edge", "", "")
+          or label_replace(group by (region) (barrage_federation_looks_total), "kind", "federation", "", "")
+          or label_replace(group by (region) (barrage_predictor_fresh_ratio), "kind", "predictor", "", "")
+      # A kind should run if region_kind:barrage_expected says so, which a fleet records for
+      # its parts. In a region without that series, it should run if it reported within a
+      # day, or if it has pods.
+      - alert: BarrageProcessesMissing
+        expr: |
+          group by (region, kind) (
+            region_kind:barrage_expected
+            or (
+              last_over_time(region_kind:barrage_reporting[1d])
+              or label_replace(up{namespace="barrage", container=~"core|edge|federation|predictor"}, "kind", "$1", "container", "(.*)")
+            ) unless on (region) region_kind:barrage_expected
+          ) unless on (region, kind) region_kind:barrage_reporting
+        for: 2m
+        labels: {severity: '{{ if eq $labels.kind "predictor" }}warning{{ else }}critical{{ end }}'}
+        annotations:
+          summary: All processes of one kind are down or missing
+          description: 'No {{ $labels.kind }} process of region {{ $labels.region }} reports.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/processes-missing.md
+      # The average also catches a process that is up for a moment between its crashes.
+      - alert: BarrageProcessDown
+        expr: |
+          avg_over_time(up[10m]) < 0.5 and up
+          and on (job, instance) (
+            last_over_time(barrage_build_info[1d])
+            or up{namespace="barrage", container=~"core|edge|federation|predictor"}
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A process is down, or keeps crashing
+          description: '{{ or $labels.pod $labels.instance }} in region {{ $labels.region }} does not answer Prometheus.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/process-down.md
       - alert: BarrageAcknowledgementsSlow
         expr: |
           histogram_quantile(0.99, sum by (region, le) (rate(barrage_edge_publish_seconds_bucket[5m]))) > 1

@@ -36,6 +36,11 @@ tests:
       - {series: 'kube_horizontalpodautoscaler_spec_max_replicas{namespace="barrage", horizontalpodautoscaler="edge"}', values: '20x60'}
       - {series: 'kube_horizontalpodautoscaler_status_desired_replicas{namespace="other", horizontalpodautoscaler="edge"}', values: '3x60'}
       - {series: 'kube_horizontalpodautoscaler_spec_max_replicas{namespace="other", horizontalpodautoscaler="edge"}', values: '3x60'}
+      - {series: 'barrage_core_edges{region="eu"}', values: '2x20 stale 2x38'} # the region's only node restarts; no federation runs
+      - {series: 'barrage_federation_looks_total{region="us"}', values: '0+30x60'}
+      - {series: 'barrage_build_info{region="eu", job="barrage", instance="core-0"}', values: '1x16 stale _x3 1x39'}
+      - {series: 'up{region="eu", job="barrage", instance="core-0", namespace="barrage", container="core"}', values: '1x16 0x3 1x39'}
+      - {series: 'up{region="eu", job="other", instance="edge-0", namespace="other", container="edge"}', values: '0x60'} # not ours
     promql_expr_test:
       - {eval_time: 22m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - {eval_time: 29m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
@@ -217,3 +222,50 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{alertname="BarrageCertificateExpires"}', value: 1}]
+
+  - name: all processes of a kind disappear, a different kind in each region
+    interval: 1m
+    input_series:
+      - {series: 'barrage_core_edges{region="a"}', values: '1x10 stale'}
+      - {series: 'barrage_edge_connections{region="b"}', values: '1x10 stale'}
+      - {series: 'barrage_federation_looks_total{region="c", outcome="ok"}', values: '1x10 stale'}
+      - {series: 'barrage_predictor_fresh_ratio{region="d"}', values: '1x10 stale'}
+      - {series: 'barrage_edge_connections{region="e", pod="edge-1"}', values: '1x10 stale'} # scaled down
+      - {series: 'barrage_edge_connections{region="e", pod="edge-2"}', values: '1x60'}
+    promql_expr_test:
+      - {eval_time: 12m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - expr: count by (alertname, region, kind, severity) (ALERTS{alertstate="firing"})
+        eval_time: 59m
+        exp_samples:
+          - {labels: '{alertname="BarrageProcessesMissing", region="a", kind="core", severity="critical"}', value: 1}
+          - {labels: '{alertname="BarrageProcessesMissing", region="b", kind="edge", severity="critical"}', value: 1}
+          - {labels: '{alertname="BarrageProcessesMissing", region="c", kind="federation", severity="critical"}', value: 1}
+          - {labels: '{alertname="BarrageProcessesMissing", region="d", kind="predictor", severity="warning"}', value: 1}
+
+  - name: a fleet's edges were never created, and its predictor was turned off
+    interval: 1m
+    input_series:
+      - {series: 'region_kind:barrage_expected{region="eu", kind="core"}', values: '1x30'}
+      - {series: 'region_kind:barrage_expected{region="eu", kind="edge"}', values: '1x30'}
+      - {series: 'barrage_core_edges{region="eu"}', values: '0x30'}
+      - {series: 'barrage_predictor_fresh_ratio{region="eu"}', values: '1x10 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, kind) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="BarrageProcessesMissing", kind="edge"}', value: 1}]
+
+  - name: one process never started, one keeps crashing, and one was removed
+    interval: 1m
+    input_series:
+      - {series: 'up{region="eu", job="pods", instance="never", namespace="barrage", container="federation"}', values: '0x30'}
+      - {series: 'up{job="static", instance="crashes"}', values: '1x5 0x3 1 0x3 1 0x3 1 0x3 1 0x4'}
+      - {series: 'barrage_build_info{job="static", instance="crashes"}', values: '1x5 stale'}
+      - {series: 'up{job="static", instance="removed"}', values: '0x20 stale'}
+      - {series: 'barrage_build_info{job="static", instance="removed"}', values: '1 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, kind) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="BarrageProcessesMissing", kind="federation"}', value: 1}
+          - {labels: '{alertname="BarrageProcessDown", instance="never"}', value: 1}
+          - {labels: '{alertname="BarrageProcessDown", instance="crashes"}', value: 1}

@@ -189,6 +189,45 @@ spec:
   groups:
   - name: barrage
     rules:
+    - expr: |
+        label_replace(group by (region) (barrage_core_edges), "kind", "core", "", "")
+        or label_replace(group by (region) (barrage_edge_connections), "kind", "edge", "", "")
+        or label_replace(group by (region) (barrage_federation_looks_total), "kind", "federation", "", "")
+        or label_replace(group by (region) (barrage_predictor_fresh_ratio), "kind", "predictor", "", "")
+      record: region_kind:barrage_reporting
+    - alert: BarrageProcessesMissing
+      annotations:
+        description: No {{ $labels.kind }} process of region {{ $labels.region }}
+          reports.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/processes-missing.md
+        summary: All processes of one kind are down or missing
+      expr: |
+        group by (region, kind) (
+          region_kind:barrage_expected
+          or (
+            last_over_time(region_kind:barrage_reporting[1d])
+            or label_replace(up{namespace="barrage", container=~"core|edge|federation|predictor"}, "kind", "$1", "container", "(.*)")
+          ) unless on (region) region_kind:barrage_expected
+        ) unless on (region, kind) region_kind:barrage_reporting
+      for: 2m
+      labels:
+        severity: '{{ if eq $labels.kind "predictor" }}warning{{ else }}critical{{
+          end }}'
+    - alert: BarrageProcessDown
+      annotations:
+        description: '{{ or $labels.pod $labels.instance }} in region {{ $labels.region
+          }} does not answer Prometheus.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/process-down.md
+        summary: A process is down, or keeps crashing
+      expr: |
+        avg_over_time(up[10m]) < 0.5 and up
+        and on (job, instance) (
+          last_over_time(barrage_build_info[1d])
+          or up{namespace="barrage", container=~"core|edge|federation|predictor"}
+        )
+      for: 5m
+      labels:
+        severity: warning
     - alert: BarrageAcknowledgementsSlow
       annotations:
         description: 'Region {{ $labels.region }}: the 99th percentile is {{ $value
@@ -378,3 +417,25 @@ spec:
       for: 15m
       labels:
         severity: warning
+  - name: barrage-expected
+    rules:
+    - expr: vector(1)
+      labels:
+        kind: core
+        region: eu
+      record: region_kind:barrage_expected
+    - expr: vector(1)
+      labels:
+        kind: edge
+        region: eu
+      record: region_kind:barrage_expected
+    - expr: vector(1)
+      labels:
+        kind: federation
+        region: eu
+      record: region_kind:barrage_expected
+    - expr: vector(1)
+      labels:
+        kind: predictor
+        region: eu
+      record: region_kind:barrage_expected
