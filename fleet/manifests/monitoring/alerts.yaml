@@ -92,6 +92,44 @@ groups:
           summary: A core node is missing; one more and rooms may stop
           description: 'Leaders in region {{ $labels.region }} do not reach {{ $value }} of their replicas.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-missing.md
+      - alert: BarrageReplicaBehind
+        expr: max by (region, instance) (barrage_replica_lag_seconds) > 10
+        for: 5m
+        labels: {severity: warning, cause: lag}
+        annotations:
+          summary: A core node is behind its leaders; one more failure and rooms may stop
+          description: '{{ $labels.instance }} is {{ $value | humanizeDuration }} behind.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-behind.md
+      - alert: BarrageReplicaBehind
+        expr: sum by (region, instance) (increase(barrage_replica_log_overruns_total[30m])) > 0
+        labels: {severity: warning, cause: log_overrun}
+        annotations:
+          summary: A leader had to delete entries that a follower still needs
+          description: 'The log of {{ $labels.instance }} has reached its limit, so a follower needs another copy.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-behind.md
+      - alert: BarrageReplicaCannotVote
+        expr: max by (region, instance) (barrage_replica_problem{reason=~"no_vote|stopped"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A core node answers but does not vote; one more failure and rooms may stop
+          description: 'A replica on {{ $labels.instance }} has stopped, or waits to be refilled.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-cannot-vote.md
+      - alert: BarrageDiskSlow
+        expr: max by (region, instance) (avg_over_time(barrage_replica_problem{reason="slow_disk"}[5m]) > 0.5)
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of a core node is too slow
+          description: '{{ $labels.instance }} takes too long to write its log.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/disk-slow.md
+      - alert: BarrageTwoClusters
+        expr: sum by (region, instance) (increase(barrage_core_connections_refused_total{reason="other_cluster"}[10m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Processes of two clusters try to reach each other; users may be split between them
+          description: '{{ $labels.instance }} refuses connections of another cluster.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/two-clusters.md
       - alert: BarrageClocksDiffer
         expr: abs(barrage_core_clock_ahead_seconds) > 1
         for: 10m

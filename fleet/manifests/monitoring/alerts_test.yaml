@@ -41,6 +41,13 @@ tests:
       - {series: 'barrage_build_info{region="eu", job="barrage", instance="core-0"}', values: '1x16 stale _x3 1x39'}
       - {series: 'up{region="eu", job="barrage", instance="core-0", namespace="barrage", container="core"}', values: '1x16 0x3 1x39'}
       - {series: 'up{region="eu", job="other", instance="edge-0", namespace="other", container="edge"}', values: '0x60'} # not ours
+      - {series: 'barrage_replica_lag_seconds{region="eu", instance="core-0", shard="1"}', values: '2x18 90x3 2x37'} # it catches up after a restart
+      - {series: 'barrage_replica_log_overruns_total{region="eu", instance="core-0", shard="1"}', values: '1x60'} # long ago
+      - {series: 'barrage_replica_problem{region="eu", instance="core-0", shard="1", reason="slow_disk"}', values: '0x19 1x1 0x38'}
+      - {series: 'barrage_replica_problem{region="eu", instance="core-0", shard="1", reason="no_vote"}', values: '0x15 1x7 0x36'}
+      - {series: 'barrage_replica_problem{region="eu", instance="core-0", shard="1", reason="differs"}', values: '0x60'}
+      - {series: 'barrage_core_connections_refused_total{region="eu", instance="core-0", reason="other_cluster"}', values: '0x60'}
+      - {series: 'barrage_core_connections_refused_total{region="eu", instance="core-0", reason="handshake"}', values: '0+5x60'}
     promql_expr_test:
       - {eval_time: 22m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
       - {eval_time: 29m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
@@ -269,3 +276,39 @@ tests:
           - {labels: '{alertname="BarrageProcessesMissing", kind="federation"}', value: 1}
           - {labels: '{alertname="BarrageProcessDown", instance="never"}', value: 1}
           - {labels: '{alertname="BarrageProcessDown", instance="crashes"}', value: 1}
+
+  - name: a replica stays behind, and its leader's log overruns
+    interval: 1m
+    input_series:
+      - {series: 'barrage_replica_lag_seconds{instance="core-1", shard="1"}', values: '0+60x20'}
+      - {series: 'barrage_replica_lag_seconds{instance="core-1", shard="2"}', values: '0x20'}
+      - {series: 'barrage_replica_log_overruns_total{instance="core-0", shard="1"}', values: '0x8 1x11'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, cause) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="BarrageReplicaBehind", instance="core-1", cause="lag"}', value: 1}
+          - {labels: '{alertname="BarrageReplicaBehind", instance="core-0", cause="log_overrun"}', value: 1}
+
+  - name: one disk is slow most of the time, and two replicas do not vote
+    interval: 1m
+    input_series:
+      - {series: 'barrage_replica_problem{instance="core-0", shard="1", reason="slow_disk"}', values: '1x2 0 1x2 0 1x2 0 1x3'}
+      - {series: 'barrage_replica_problem{instance="core-1", shard="1", reason="no_vote"}', values: '1x15'}
+      - {series: 'barrage_replica_problem{instance="core-2", shard="2", reason="stopped"}', values: '1x15'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BarrageDiskSlow", instance="core-0"}', value: 1}
+          - {labels: '{alertname="BarrageReplicaCannotVote", instance="core-1"}', value: 1}
+          - {labels: '{alertname="BarrageReplicaCannotVote", instance="core-2"}', value: 1}
+
+  - name: a single connection comes from another cluster
+    interval: 1m
+    input_series:
+      - {series: 'barrage_core_connections_refused_total{instance="core-0", reason="other_cluster"}', values: '0x4 1x5'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="BarrageTwoClusters"}', value: 1}]

@@ -285,6 +285,60 @@ spec:
       for: 10m
       labels:
         severity: warning
+    - alert: BarrageReplicaBehind
+      annotations:
+        description: '{{ $labels.instance }} is {{ $value | humanizeDuration }} behind.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-behind.md
+        summary: A core node is behind its leaders; one more failure and rooms may
+          stop
+      expr: max by (region, instance) (barrage_replica_lag_seconds) > 10
+      for: 5m
+      labels:
+        cause: lag
+        severity: warning
+    - alert: BarrageReplicaBehind
+      annotations:
+        description: The log of {{ $labels.instance }} has reached its limit, so a
+          follower needs another copy.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-behind.md
+        summary: A leader had to delete entries that a follower still needs
+      expr: sum by (region, instance) (increase(barrage_replica_log_overruns_total[30m]))
+        > 0
+      labels:
+        cause: log_overrun
+        severity: warning
+    - alert: BarrageReplicaCannotVote
+      annotations:
+        description: A replica on {{ $labels.instance }} has stopped, or waits to
+          be refilled.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-cannot-vote.md
+        summary: A core node answers but does not vote; one more failure and rooms
+          may stop
+      expr: max by (region, instance) (barrage_replica_problem{reason=~"no_vote|stopped"})
+        == 1
+      for: 10m
+      labels:
+        severity: warning
+    - alert: BarrageDiskSlow
+      annotations:
+        description: '{{ $labels.instance }} takes too long to write its log.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/disk-slow.md
+        summary: The disk of a core node is too slow
+      expr: max by (region, instance) (avg_over_time(barrage_replica_problem{reason="slow_disk"}[5m])
+        > 0.5)
+      for: 3m
+      labels:
+        severity: warning
+    - alert: BarrageTwoClusters
+      annotations:
+        description: '{{ $labels.instance }} refuses connections of another cluster.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/two-clusters.md
+        summary: Processes of two clusters try to reach each other; users may be split
+          between them
+      expr: sum by (region, instance) (increase(barrage_core_connections_refused_total{reason="other_cluster"}[10m]))
+        > 0
+      labels:
+        severity: critical
     - alert: BarrageClocksDiffer
       annotations:
         description: '{{ $labels.instance }} differs by {{ $value }} s from most core
