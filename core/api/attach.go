@@ -28,6 +28,8 @@ type edge struct {
 	lanes       *lanes
 	fenced      chan struct{} // closed when a newer Attach takes over
 	hellos      chan *rpc.Edge
+
+	mostProblems *uint32 // from the first hello; set before that is passed on
 }
 
 // Attach serves one edge until its stream ends.
@@ -53,6 +55,12 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	if s.state.now().GetCluster() == "" {
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; attach to another one")
 	}
+	problems, err := s.admit(stream, e.mostProblems) // before attach, which ends the edge's older stream
+	if err != nil {
+		return err
+	}
+	var told healthReport
+	told.set(problems)
 	e.incarnation = hello.GetIncarnation()
 	if err := s.attach(e); err != nil {
 		return err
@@ -63,9 +71,9 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	defer lease.stop()
 
 	state, changed := s.state.forEdges()
-	err := stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
+	err = stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
 		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: s.placementSurvives(state),
-		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.times(),
+		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.times(), Health: problems,
 	}}})
 	var batch []answer
 	moved := changed // nil until stateEvery has passed since the last state was sent
@@ -77,7 +85,11 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	for err == nil {
 		select {
 		case <-beat.C:
-			err = stream.Send(&rpc.AttachResponse{})
+			if err = s.reportHealth(stream, &told); err == nil {
+				err = stream.Send(&rpc.AttachResponse{})
+			}
+		case <-told.recheck:
+			err = s.reportHealth(stream, &told)
 		case <-e.lanes.out.wake:
 			batch, err = e.flush(stream, batch)
 		case <-moved:
@@ -118,6 +130,9 @@ func (e *edge) read(ctx context.Context, recv func() (*rpc.AttachRequest, error)
 		case *rpc.AttachRequest_Hello:
 			if err := checkHello(f.Hello, incarnation); err != nil {
 				return err
+			}
+			if incarnation == 0 {
+				e.mostProblems = m.MostProblems
 			}
 			incarnation = f.Hello.GetIncarnation()
 			select { // a newer hello replaces one that has not been read

@@ -48,9 +48,12 @@ type cursor struct {
 // A feed is one edge's subscriptions. The Feed call owns it: one goroutine reads subscriptions, the handler sends. A
 // slow edge blocks only its own sender, and its cursors wait.
 type feed struct {
-	s     *Server
-	wake  chan struct{} // capacity 1: dirty is not empty
-	packs bool          // from the hello; set before the sender starts
+	s    *Server
+	wake chan struct{} // capacity 1: dirty is not empty
+
+	// From the hello; set before the sender starts.
+	packs       bool
+	incarnation uint64
 
 	mu      sync.Mutex // guards the fields below, and dirty and gone of every cursor
 	cursors map[string]*cursor
@@ -78,8 +81,8 @@ func (c coreService) Feed(stream rpc.Core_FeedServer) error {
 	defer cancel()
 	f := &feed{s: s, wake: make(chan struct{}, 1), cursors: map[string]*cursor{}}
 	greeted := make(chan struct{})
-	broken := make(chan error, 1)
-	s.wg.Go(func() { // ends at the latest when the handler has returned
+	broken := make(chan error, 2) // for the reader and for checkHealth
+	s.wg.Go(func() {              // ends at the latest when the handler has returned
 		broken <- f.read(stream.Recv, greeted)
 		f.close()
 	})
@@ -92,6 +95,11 @@ func (c coreService) Feed(stream rpc.Core_FeedServer) error {
 	case <-s.ctx.Done():
 		return errClosing
 	}
+	if err := s.sendAway(); err != nil {
+		return err
+	}
+	s.health.watch(f, broken)
+	defer s.health.forget(f)
 	// An edge that connects through a mesh cannot know which node it has reached. The header confirms that this node
 	// serves the feed.
 	if err := stream.SendHeader(nil); err != nil {
@@ -115,7 +123,7 @@ func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct
 			if hello || r.Hello.GetIncarnation() == 0 {
 				return status.Error(codes.InvalidArgument, "send exactly one hello, with the edge's incarnation")
 			}
-			hello, f.packs = true, r.Hello.GetPacks()
+			hello, f.packs, f.incarnation = true, r.Hello.GetPacks(), r.Hello.GetIncarnation()
 			close(greeted)
 		case *rpc.FeedRequest_Subscribe:
 			if !hello {

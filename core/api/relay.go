@@ -2,7 +2,9 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/core/replica"
@@ -18,6 +20,8 @@ type relay struct {
 	address string
 	wake    chan struct{} // capacity 1: queue is not empty
 	freed   chan struct{} // capacity 1: queued has decreased
+
+	failing atomic.Bool // the last attempt to open a stream has failed
 
 	mu     sync.Mutex // guards the fields below
 	queue  []relayed
@@ -101,17 +105,29 @@ func (l *relay) mergeLocked(r relayed) bool {
 
 func (l *relay) run(ctx context.Context) {
 	for {
+		var retry <-chan time.Time // edges leave a node whose relay fails, so no proposal would make it try again
+		failed := l.failing.Load()
+		if failed {
+			retry = time.After(resetWaitMax)
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.wake:
+		case <-retry:
+			if !l.needed() {
+				l.failing.Store(false)
+				continue
+			}
 		}
 		err := l.stream(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		l.s.log.Warn("relay to another node ended", "node", l.address, "error", err)
-		l.s.metrics.relayBreaks.Inc()
+		if !failed || !l.failing.Load() {
+			l.s.log.Warn("relay to another node ended", "node", l.address, "error", err)
+			l.s.metrics.relayBreaks.Inc()
+		}
 		l.mu.Lock()
 		l.queue, l.queued = nil, 0
 		l.down = time.Now().Add(resetWaitMin)
@@ -119,6 +135,14 @@ func (l *relay) run(ctx context.Context) {
 		signal(l.freed)
 		l.s.eachEdge(func(e *edge) { e.lanes.resetVia(func(via *relay) bool { return via == l }, 0) })
 	}
+}
+
+// needed reports whether the other node leads a shard.
+func (l *relay) needed() bool {
+	return slices.ContainsFunc(l.s.node.Shards(), func(shard *replica.Shard) bool {
+		_, address, _ := shard.Leader()
+		return address == l.address
+	})
 }
 
 // stream runs one stream until it breaks.
@@ -130,6 +154,7 @@ func (l *relay) stream(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := rpc.NewPeerClient(conn).Relay(ctx)
+	l.failing.Store(err != nil)
 	if err != nil {
 		return err
 	}
