@@ -69,6 +69,9 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "barrage_edge_handshakes_refused_total", Help: "Connections that ended during the transport's handshake, by reason.",
 	}, []string{"reason"})
+	for _, reason := range []string{"closed", "handshake", "origin", "request", "subprotocol", "tls"} {
+		l.refused.WithLabelValues(reason)
+	}
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
 		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },

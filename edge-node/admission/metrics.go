@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/edge-node/backend"
 )
 
 type metrics struct {
@@ -28,5 +30,8 @@ func newMetrics() metrics {
 }
 
 func (m *metrics) register(reg prometheus.Registerer) error {
+	for _, reason := range backend.Reasons() {
+		m.failures.WithLabelValues(reason)
+	}
 	return errors.Join(reg.Register(m.all), reg.Register(m.failures), reg.Register(m.seconds), reg.Register(m.open))
 }

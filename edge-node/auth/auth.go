@@ -83,6 +83,9 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 			Help: "Tokens that were refused, by reason.",
 		}, []string{"reason"}),
 	}
+	for _, reason := range reasons {
+		v.refused.WithLabelValues(reason)
+	}
 	options := []jwt.ParserOption{
 		jwt.WithValidMethods(token.Algorithms()),
 		jwt.WithStrictDecoding(),
@@ -148,6 +151,12 @@ func (v *Verifier) Close() {
 			i.remote.close()
 		}
 	}
+}
+
+// reasons lists those of all refusals, so that their counters start at 0.
+var reasons = []string{
+	"algorithm", "audience", "claims", "expired", "for_servers", "issuer", "keys_unavailable",
+	"malformed", "missing", "no_expiry", "not_yet", "signature", "too_large", "unknown_key",
 }
 
 // A refusal is the error for a token that is not accepted. Its reason is the label of the

@@ -141,3 +141,7 @@ func (c *Calls) run(ctx context.Context, trial bool, call func(context.Context) 
 	}
 	return err == nil
 }
+
+// Reasons lists the reasons that Observer.Failed is called with, so that their counters
+// can start at 0.
+func Reasons() []string { return []string{"error", "garbage", "in_flight", "open", "timeout"} }

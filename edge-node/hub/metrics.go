@@ -42,6 +42,16 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		joins:     vec("joins_total", "Joins, by how they were answered: head, tail, history, ahead, epoch, failed.", "result"),
 		sanctions: vec("sanctions_total", "Members that were notified of a sanction or its end, by action.", "action"),
 	}
+	// Prometheus does not count the first value of a series as an increase.
+	for _, reason := range []string{"trimmed", "slow", "epoch"} {
+		m.gaps.WithLabelValues(reason)
+	}
+	for _, reason := range []string{"crc", "damaged", "hole", "corrupt", "history_retry", "push_busy"} {
+		m.dropped.WithLabelValues(reason)
+	}
+	for _, result := range []string{"head", "tail", "history", "ahead", "epoch", "failed"} {
+		m.joins.WithLabelValues(result)
+	}
 	if reg == nil {
 		return m, nil
 	}

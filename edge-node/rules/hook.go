@@ -106,6 +106,9 @@ func (h *Hook) measure(reg prometheus.Registerer) error {
 	for i := range actions {
 		h.met.answers[i] = answers.WithLabelValues(filter.Action(i).String())
 	}
+	for _, reason := range backend.Reasons() {
+		h.met.failures.WithLabelValues(reason)
+	}
 	if reg == nil {
 		return nil
 	}

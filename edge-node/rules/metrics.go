@@ -62,6 +62,9 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		m.messages[i] = messages.WithLabelValues(filter.Action(i).String())
 		m.reported[i] = reported.WithLabelValues(filter.Action(i).String())
 	}
+	for _, reason := range []string{reasonKey, reasonSignature, reasonName, reasonVersion, reasonSize, reasonWords, reasonHits, reasonMode, reasonCopy, reasonPanic} {
+		m.refused.WithLabelValues(reason)
+	}
 	if reg == nil {
 		return m, nil
 	}

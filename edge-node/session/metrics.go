@@ -1,6 +1,10 @@
 package session
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol"
+)
 
 type metrics struct {
 	sessions     *prometheus.GaugeVec
@@ -54,6 +58,19 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		itemsDropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_feed_dropped_total", Help: "Items that did not reach moderation feeds, by reason."}, []string{"reason"}),
 		closed:       prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_closed_total", Help: "Connections that ended or were refused, by reason."}, []string{"reason"}),
 		moderated:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_moderated_total", Help: "Commands of moderators that were carried out, by action."}, []string{"action"}),
+	}
+	// Prometheus does not count the first value of a series as an increase.
+	m.closed.WithLabelValues("client")
+	m.itemsDropped.WithLabelValues("flood")
+	for _, code := range protocol.Codes() {
+		if code >= protocol.CloseDraining {
+			m.closed.WithLabelValues(code.Name())
+			continue
+		}
+		m.refused.WithLabelValues(code.Name())
+		if code.Temporary() {
+			m.itemsDropped.WithLabelValues(code.Name())
+		}
 	}
 	if reg == nil {
 		return m, nil
