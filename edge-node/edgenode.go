@@ -305,22 +305,18 @@ func (e *Edge) Endpoints() []string {
 
 // Ready returns why clients could not be served well, or nil if they can.
 func (e *Edge) Ready() error {
-	if e.core.Connected() {
-		return nil
+	s := e.core.Service()
+	if s.Everywhere || s.Lost > 0 && s.Lost < session.LostGrace {
+		return errLost{s.Problem}
 	}
-	if lost := e.core.Lost(); lost > 0 && lost < session.LostGrace {
-		return errLost{}
-	}
-	return errNoCore
+	return s.Problem
 }
 
-var errNoCore = errors.New("no core node can be reached")
+// errLost makes an edge that has lost core count as draining: for session.LostGrace, so
+// that it can still ask its clients to move, and while no other edge would serve them
+// better, so that they can still read.
+type errLost struct{ error }
 
-// errLost replaces errNoCore for session.LostGrace after core is lost. During that time
-// the edge counts as draining, so that it can still ask its clients to move.
-type errLost struct{}
-
-func (errLost) Error() string        { return errNoCore.Error() }
 func (errLost) Is(target error) bool { return target == ops.ErrDraining }
 
 // RedirectsClients returns why clients are sent to other regions although this edge is

@@ -19,7 +19,7 @@ import (
 
 // An edge that loses core becomes not ready, and then packets of its QUIC clients are
 // sent to other edges. So it asks these clients to move before that. Clients over TCP
-// keep their connections. That the request comes within session.LostGrace is tested in
+// are not asked if no other edge offers TCP. That the request comes within session.LostGrace is tested in
 // package session, in virtual time.
 func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	skipIfShort(t, "waits for timers")
@@ -29,7 +29,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	e := startEdge(t, core, func(c *Config) {
 		c.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0", QUIC: "127.0.0.1:0", Cert: cert, Key: key}
 	})
-	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"quic://other.example"}})
+	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: endpoints(e, "quic")}) // behind the same balancer
 	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
 	tcp := enter(t, e, "tcp", "ann")
 	quic := dialURL(t, endpoints(e, "quic")[0], transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})
@@ -38,9 +38,9 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 	core.Stop()
 	await.True(t, "the edge has noticed that core is lost", func() bool { return e.Ready() != nil })
 	await.True(t, "the edge is not ready", func() bool {
-		before := e.core.Lost()
+		before := e.core.Service().Lost
 		draining := errors.Is(e.Ready(), ops.ErrDraining)
-		if after := e.core.Lost(); draining && before >= session.LostGrace || !draining && after < session.LostGrace {
+		if after := e.core.Service().Lost; draining && before >= session.LostGrace || !draining && after < session.LostGrace {
 			t.Fatalf("%v after core was lost, the edge counts as draining: %t", after, draining)
 		}
 		return !draining

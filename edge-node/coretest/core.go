@@ -33,6 +33,8 @@ type Core struct {
 	attach        []*attachment
 	refuse        func(*rpc.Publish) protocol.Code
 	beat          time.Duration
+	node          string
+	health        *rpc.Health
 	silent        bool
 	headless      bool
 	reset         map[laneKey]uint64 // generations that were reset because there was no leader
@@ -90,7 +92,7 @@ func New() *Core {
 			Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1, 2}}},
 			Policies:   &rpc.Policies{Version: 1, Policies: []*rpc.Policy{policy}},
 		},
-		policy: policy, beat: 10 * time.Second,
+		node: "fake", policy: policy, beat: 10 * time.Second,
 	}
 }
 
@@ -196,6 +198,30 @@ func (c *Core) Silence(silent bool) { c.change(func() { c.silent = silent }) }
 // Headless simulates a shard without a leader: proposals are not applied, and their lanes
 // are reset.
 func (c *Core) Headless(headless bool) { c.change(func() { c.headless = headless }) }
+
+// Member makes this core the node id of a cluster of all nodes. A node's address is its id,
+// with port 1.
+func (c *Core) Member(cluster, id string, all ...string) {
+	c.editState(func(s *rpc.ControlState) {
+		c.node, s.Cluster, s.Nodes = id, cluster, nil
+		for _, other := range all {
+			s.Nodes = append(s.Nodes, &rpc.Node{Id: other, Address: other + ":1", Region: "eu"})
+		}
+	})
+}
+
+// Problems sets the shards that this core says it cannot serve.
+func (c *Core) Problems(shards ...uint32) {
+	c.change(func() {
+		c.health = &rpc.Health{}
+		for _, shard := range shards {
+			c.health.Problems = append(c.health.Problems, &rpc.ShardProblem{Shard: shard, Problem: "no leader"})
+		}
+		for _, a := range c.attach {
+			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Health{Health: c.health}})
+		}
+	})
+}
 
 // Lag stops the feeds: this replica does not receive new messages.
 func (c *Core) Lag(lag bool) { c.change(func() { c.lagging = lag }) }

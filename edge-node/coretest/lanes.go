@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -47,6 +50,11 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	defer cancel()
 	a := &attachment{edge: first.GetHello().GetIncarnation(), out: make(chan *rpc.AttachResponse, 1<<16), fenced: cancel}
 	c.mu.Lock()
+	if first.MostProblems != nil && len(c.health.GetProblems()) > int(first.GetMostProblems()) {
+		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, c.node))
+		c.mu.Unlock()
+		return status.Error(codes.Unavailable, "this node has too many problems")
+	}
 	for _, older := range c.attach {
 		if older.edge == a.edge {
 			older.fenced()
@@ -55,7 +63,7 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 	beat := c.beat
 	c.edges[a.edge] = first.GetHello()
 	c.attach = append(c.attach, a)
-	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: "fake", Region: "eu", State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})
+	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{Node: c.node, Health: c.health, Region: "eu", State: c.state, Survive: "zone", BeatMs: uint32(beat.Milliseconds())}}})
 	a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Disconnects{Disconnects: &rpc.Disconnects{TimeMs: time.Now().UnixMilli(), Disconnects: c.disconnects}}})
 	c.mu.Unlock()
 	c.PutEdge(first.GetHello())

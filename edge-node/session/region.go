@@ -21,10 +21,11 @@ const forever = time.Duration(math.MaxInt64)
 // A clientRouting is the result of one control state: where the clients of this edge can
 // connect.
 type clientRouting struct {
-	state  *rpc.ControlState
-	left   bool     // the clients must move to other regions
-	own    []string // URLs of other edges in this region
-	others []string // URLs of edges in other regions
+	state    *rpc.ControlState
+	left     bool     // the clients must move to other regions
+	own      []string // URLs of other edges in this region
+	others   []string // URLs of edges in other regions
+	balanced bool     // this edge shares a URL with others, so it is behind a load balancer
 }
 
 // routing returns the routing for the newest control state.
@@ -62,6 +63,11 @@ func newRouting(state *rpc.ControlState, region string, self uint64) *clientRout
 		*list = append(*list, urls...)
 	}
 	o.own, o.others = distinct(o.own), distinct(o.others)
+	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
+		return e.GetIncarnation() == self && slices.ContainsFunc(e.GetEndpoints(), func(url string) bool {
+			return slices.Contains(o.own, url) || slices.Contains(o.others, url)
+		})
+	})
 	return o
 }
 

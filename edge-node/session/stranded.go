@@ -6,10 +6,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// An edge that has lost core keeps its connections. Behind Kubernetes, however, it is no
-// longer ready, so packets from clients over UDP are sent to another edge, which does not
+// An edge that has lost core keeps its connections, but asks its clients to move. Behind
+// Kubernetes it is no longer ready, so packets from clients over UDP are sent to another edge, which does not
 // know these connections. The clients would notice that only after most of a minute.
-// Therefore this edge asks them to move earlier, with a delay, so that they reconnect
+// Therefore this edge asks them in time, and with a delay, so that they reconnect
 // when the load balancer already uses other edges.
 const (
 	// lostAfter is how long core must be lost before clients are asked to move. Normally
@@ -23,28 +23,44 @@ const (
 	lostWaitMin = 5 * time.Second
 	lostWaitMax = 10 * time.Second
 	lostEvery   = 200 * time.Millisecond
+	// strandedWait bounds that delay for clients over TCP, and for all if there is no load
+	// balancer. They move soon, because they cannot publish.
+	strandedWait = 2 * time.Second
+	// askAgainAfter is when clients are asked a second time, including those who have come
+	// since. It doubles each time: if all edges are lost, moving helps nobody.
+	askAgainAfter = 10 * time.Second
 )
 
-// watchCore runs in its own goroutine. It asks clients over UDP to move when core is
-// lost.
+// watchCore runs in its own goroutine. It asks clients to move when core does not serve
+// this edge, and may serve others.
 func (s *Server) watchCore() {
 	tick := time.NewTicker(lostEvery)
 	defer tick.Stop()
-	for asked := false; ; {
+	var next time.Time
+	pause := askAgainAfter
+	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-tick.C:
 		}
-		lost := s.core.Lost() >= lostAfter
-		if lost && !asked && len(s.OtherEndpoints(true)) > 0 {
-			for _, c := range s.wheel.all() {
-				if c.overUDP() {
-					c.askToReconnect("unavailable", lostWaitMin, lostWaitMax)
-				}
+		core, now := s.core.Service(), time.Now()
+		if core.Problem == nil {
+			next, pause = time.Time{}, askAgainAfter
+		}
+		if core.Everywhere || !core.Useless && core.Lost < lostAfter || now.Before(next) || len(s.OtherEndpoints(true)) == 0 {
+			continue
+		}
+		next, pause = now.Add(pause), 2*pause
+		s.log.Warn("core does not serve this edge; asking its clients to move", "sessions", s.Count(), "reason", core.Problem)
+		overTCP, balanced := len(s.OtherEndpoints(false)) > 0, s.routing().balanced
+		for _, c := range s.wheel.all() {
+			if c.overUDP() && balanced {
+				c.askToReconnect("unavailable", lostWaitMin, lostWaitMax)
+			} else if c.overUDP() || overTCP {
+				c.askToReconnect("unavailable", 0, strandedWait)
 			}
 		}
-		asked = lost
 	}
 }
 

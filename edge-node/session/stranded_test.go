@@ -29,38 +29,51 @@ func (c *quicConn) Info() transport.Info {
 	return info
 }
 
+// behindFake starts a server whose core is a fake in the same bubble. stop ends that core.
+func behindFake(t *testing.T, core *coretest.Core) (s *Server, stop func()) {
+	t.Helper()
+	log := slog.New(slog.DiscardHandler)
+	server, ln := grpc.NewServer(), bufconn.Listen(1<<16)
+	rpc.RegisterCoreServer(server, core)
+	go func() { _ = server.Serve(ln) }()
+	t.Cleanup(server.Stop)
+	link, err := upstream.Start(upstream.Config{
+		Nodes: []string{"a:1"}, Edge: "edge-1",
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if address != "a:1" {
+				return nil, net.ErrClosed
+			}
+			return ln.DialContext(ctx)
+		},
+	}, log, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(link.Close)
+	rooms, err := hub.New(hub.Config{}, link, log, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(rooms.Close)
+	s, err = New(Default(), link, rooms, verifier(anybody), log, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	time.Sleep(time.Second)
+	if !link.Connected() {
+		t.Fatal("the edge has not connected to core")
+	}
+	return s, server.Stop
+}
+
 // After LostGrace, the packets of a QUIC client may be sent to another edge. The client
 // must have been asked to move by then, but not for a short loss of core.
 func TestQUICClientsAreAskedToMoveWithinTheGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := slog.New(slog.DiscardHandler)
-		core, server, ln := coretest.New(), grpc.NewServer(), bufconn.Listen(1<<16)
+		core := coretest.New()
 		core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Endpoints: []string{"quic://other.example"}})
-		rpc.RegisterCoreServer(server, core)
-		go func() { _ = server.Serve(ln) }()
-		defer server.Stop()
-		link, err := upstream.Start(upstream.Config{
-			Nodes: []string{"core:1"}, Edge: "edge-1",
-			Dial: func(ctx context.Context, _ string) (net.Conn, error) { return ln.DialContext(ctx) },
-		}, log, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer link.Close()
-		rooms, err := hub.New(hub.Config{}, link, log, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer rooms.Close()
-		s, err := New(Default(), link, rooms, verifier(anybody), log, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer s.Close()
-		time.Sleep(time.Second)
-		if !link.Connected() {
-			t.Fatal("the edge has not connected to core")
-		}
+		s, stop := behindFake(t, core)
 		tcp, _ := enter(t, s, "ann")
 		quic := &quicConn{}
 		s.Accept(quic).OnFrame(frame(1, "bob"))
@@ -69,7 +82,7 @@ func TestQUICClientsAreAskedToMoveWithinTheGrace(t *testing.T) {
 			return slices.ContainsFunc(c.take(t), func(f *wire.ServerFrame) bool { return f.GetReconnect() != nil })
 		}
 
-		server.Stop()
+		stop()
 		time.Sleep(lostAfter - time.Millisecond)
 		if asked(&quic.conn) {
 			t.Errorf("the QUIC client was asked to move before core was lost for %v", lostAfter)
@@ -79,7 +92,40 @@ func TestQUICClientsAreAskedToMoveWithinTheGrace(t *testing.T) {
 			t.Errorf("the QUIC client was not asked to move within %v", LostGrace)
 		}
 		if asked(tcp) {
-			t.Error("the TCP client was asked to move")
+			t.Error("the TCP client was asked to move, although no other edge offers TCP")
 		}
 	})
+}
+
+func TestClientsAreAskedToMoveIfOtherEdgesMayBeServed(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes []string // the edge reaches only the first
+		lost  bool     // or none
+		want  int
+	}{
+		"a minority without a leader": {nodes: []string{"a", "b", "c"}, want: 1},
+		"no node":                     {nodes: []string{"a", "b", "c"}, lost: true, want: 1},
+		"no leader anywhere":          {nodes: []string{"a"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				core := coretest.New()
+				core.Member("test", "a", c.nodes...)
+				core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Endpoints: []string{"tcp://other.example:1"}})
+				s, stop := behindFake(t, core)
+				tcp, _ := enter(t, s, "ann")
+				if core.Problems(1); c.lost {
+					stop()
+				}
+				for _, wait := range []time.Duration{5 * time.Second, askAgainAfter} {
+					time.Sleep(wait)
+					synctest.Wait()
+					asked := slices.DeleteFunc(tcp.take(t), func(f *wire.ServerFrame) bool { return f.GetReconnect() == nil })
+					if len(asked) != c.want {
+						t.Fatalf("the client was asked %d times within %v, want %d", len(asked), wait, c.want)
+					}
+				}
+			})
+		})
+	}
 }

@@ -110,6 +110,8 @@ func (c *Client) receiveLanes(l *link) error {
 				return err
 			}
 			c.learn(f.State)
+		case *rpc.AttachResponse_Health:
+			l.hearsHealth(f.Health, time.Now())
 		case *rpc.AttachResponse_Disconnects:
 			c.disconnects.add(f.Disconnects)
 		case *rpc.AttachResponse_Welcome:
@@ -168,6 +170,9 @@ func (c *Client) reset(r *rpc.LaneReset) {
 	if l := c.lanes[r.GetShard()]; l != nil && l.open && l.generation == r.GetGeneration() {
 		wait := max(time.Duration(r.GetRetryAfterMs())*time.Millisecond, minResetWait)
 		l.stop(now.Add(min(wait, maxPause)), now)
+		if code := protocol.Code(r.GetCode()); code == protocol.DiskFull || code == protocol.Overloaded {
+			l.waiting = time.Time{} // the leader has answered, and would say the same through any node
+		}
 	}
 	c.mu.Unlock()
 	c.met.resets.WithLabelValues(protocol.Code(r.GetCode()).Name()).Inc()
@@ -189,6 +194,7 @@ func (c *Client) runTimers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			c.running(time.Now())
 			c.expire()
 			c.queuePresence()
 		case <-react.C:

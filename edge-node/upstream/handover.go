@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
@@ -12,8 +13,9 @@ import (
 // errReplaced ends a link after the next link has been opened.
 var errReplaced = errors.New("replaced by the next link")
 
-// replaceLink opens the next link when l has reached its age, or when a node in this
-// edge's own region can be reached again. Streams never end by themselves, and changed
+// replaceLink opens the next link when l's node is of little use and another one is
+// better, when l has reached its age, or when a healthy node in this edge's own region can
+// be reached again. Streams never end by themselves, and changed
 // weights, localities and addresses take effect only for new streams. The new link uses
 // clientCtx. It cannot use linkCtx: a new link to the same node ends l, which cancels linkCtx.
 func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link, error) {
@@ -21,7 +23,9 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 	defer age.Stop()
 	home := time.NewTicker(homeEvery)
 	defer home.Stop()
+	var logged time.Time
 	for {
+		mostProblems := 0
 		target := l.node
 		if first := c.nodes()[0]; mesh.Target(first) {
 			target = first // l.node may be one of the plain addresses after it
@@ -29,14 +33,20 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 		select {
 		case <-linkCtx.Done():
 			return nil, linkCtx.Err()
+		case <-l.leave:
+			if next := c.findBetter(clientCtx, linkCtx, l, &logged); next != nil {
+				return next, errReplaced
+			}
+			continue
 		case <-age.C:
+			mostProblems = len(l.reported())
 		case <-home.C:
 			if l.welcome.GetRegion() == c.cfg.Region || !c.homeReachable(linkCtx) {
 				continue
 			}
 			target = c.nodes()[0]
 		}
-		next, err := c.open(clientCtx, target)
+		next, err := c.find(clientCtx, linkCtx, &search{nodes: []string{target}, mostProblems: mostProblems, headStart: headStart})
 		if err == nil {
 			return next, errReplaced
 		}
@@ -48,6 +58,30 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 			age.Reset(min(handoverRetry, c.age()))
 		}
 	}
+}
+
+// findBetter returns a link to a node with fewer problems than l's. If there is none, it
+// returns nil after a pause. logged is when that was last written to the log.
+func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, logged *time.Time) *link {
+	now := time.Now()
+	v := c.judge(l, now)
+	if v.leave == nil {
+		return nil
+	}
+	others := slices.DeleteFunc(c.nodes(), func(node string) bool { return node == l.node && !mesh.Target(node) })
+	next, err := c.find(clientCtx, linkCtx, &search{nodes: c.trouble.order(others, now), mostProblems: v.problems - 1, headStart: headStart})
+	if next != nil {
+		c.trouble.leave(l.node, now)
+		c.met.left.Inc()
+		c.log.Warn("leaving a core node for a better one", "from", l.welcome.GetNode(), "to", next.welcome.GetNode(), "reason", v.leave)
+		return next
+	}
+	if linkCtx.Err() == nil && time.Since(*logged) > logEvery {
+		*logged = time.Now()
+		c.log.Warn("no better core node can be reached; staying", "reason", v.leave, "err", err)
+	}
+	sleep(linkCtx, searchEvery+rand.N(searchEvery/2))
+	return nil
 }
 
 // age returns a random age limit for a link: up to a quarter more or less than

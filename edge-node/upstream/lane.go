@@ -94,6 +94,7 @@ type lane struct {
 	inFlight   []uint64  // the last ordinal of each proposal in flight
 	lastSend   time.Time // when a proposal was last sent in this generation
 	progress   time.Time // the last answer, or the first proposal after an idle time
+	waiting    time.Time // like progress, but a new generation does not renew it; zero: no answer is awaited
 	open       bool      // a generation has started on the current stream
 	resumeAt   time.Time // if not open: when the next generation may start
 	stalled    time.Time // if not open: since when
@@ -209,6 +210,9 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 	if l.sent == 0 {
 		l.progress = now
 	}
+	if l.waiting.IsZero() {
+		l.waiting = now
+	}
 	l.sent += n
 	l.lastSend = now
 	l.inFlight = append(l.inFlight, l.base+uint64(l.sent)-1)
@@ -228,7 +232,10 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 	l.base += uint64(n)
 	l.sent -= n
 	l.queue = l.queue[n:]
-	l.progress = now
+	l.progress, l.waiting = now, now
+	if l.sent == 0 {
+		l.waiting = time.Time{}
+	}
 	for len(l.inFlight) > 0 && l.inFlight[0] < l.base {
 		l.inFlight = l.inFlight[1:]
 	}
@@ -347,6 +354,12 @@ func (l *lane) unhold(o *op) {
 	if left, held := l.held[o.room]; held && o.kind == opPublish {
 		l.held[o.room] = left - 1
 	}
+}
+
+// unanswered reports whether the lane has had no result for longer than limit, however
+// often it was reset in that time.
+func (l *lane) unanswered(now time.Time, limit time.Duration) bool {
+	return !l.waiting.IsZero() && now.Sub(l.waiting) >= limit
 }
 
 // stuck reports whether a sent command has waited for longer than limit without any

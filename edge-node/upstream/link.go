@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
@@ -54,6 +56,9 @@ type link struct {
 	since    time.Time     // when it was opened
 	welcomed time.Time     // when welcome arrived
 	heard    atomic.Int64  // when the newest frame arrived, in nanoseconds after since
+
+	problems atomic.Pointer[[]problem] // what the node has reported
+	leave    chan struct{}             // has a value when a better node should be looked for
 }
 
 // hears records that a frame has arrived.
@@ -68,43 +73,40 @@ func (c *Client) sendHello() {
 }
 
 // run keeps one link open, and moves from node to node if necessary. After a link has
-// broken, its node is tried last: if the machine has no power, each attempt takes
-// connectTimeout.
+// broken, its node is tried last: if the machine has no power, the attempt takes long.
 func (c *Client) run(ctx context.Context) {
-	pause, at, lost := minPause, 0, ""
+	pause := minPause
 	var logged time.Time
 	for ctx.Err() == nil {
-		nodes := c.nodes()
-		if i := slices.Index(nodes, lost); i >= 0 {
-			nodes = append(slices.Delete(nodes, i, i+1), lost)
-		}
-		address := nodes[at%len(nodes)]
-		l, err := c.open(ctx, address)
-		up := l != nil
+		l, err := c.findAny(ctx)
+		up, address := l != nil, ""
 		for l != nil {
 			address = l.node
 			l, err = c.serve(ctx, l)
 		}
 		if up {
 			c.end()
+			c.trouble.leave(address, time.Now())
+			pause, logged = minPause, time.Time{}
 		}
 		if ctx.Err() != nil {
 			return
 		}
 		c.met.reconnects.Inc()
-		if up || time.Since(logged) > logEvery {
-			logged = time.Now()
-			c.log.Warn("no connection to core; retrying", "node", address, "err", err)
+		if ofOtherCluster(err) {
+			err = fmt.Errorf("core is not the cluster that this edge has served; check the addresses, or restart the edge if the cluster was created again on purpose: %w", err)
+			c.trouble.setForeign(err)
 		}
-		if up {
-			at, pause, lost = 0, minPause, address // start again with the nearest node
-		} else {
-			at++
-			if at%len(nodes) == 0 { // all nodes have been tried
-				pause = min(2*pause, maxPause)
+		if time.Since(logged) > logEvery {
+			logged = time.Now()
+			level := slog.LevelWarn
+			if ofOtherCluster(err) {
+				level = slog.LevelError
 			}
+			c.log.Log(ctx, level, "no connection to core; retrying", "err", err)
 		}
 		sleep(ctx, pause/2+rand.N(pause))
+		pause = min(2*pause, maxPause)
 	}
 }
 
@@ -127,18 +129,15 @@ func (c *Client) nodes() []string {
 	return nodes
 }
 
-// open opens a link to a core node. The caller passes the link to serve.
-func (c *Client) open(clientCtx context.Context, node string) (_ *link, err error) {
-	conn, err := c.connect(node)
-	if err != nil {
-		return nil, fmt.Errorf("dial core node %s: %w", node, err)
-	}
+// open opens a link to a core node that has at most mostProblems. It takes over conn. The
+// caller passes the link to serve.
+func (c *Client) open(clientCtx context.Context, node string, conn *conn, mostProblems int) (*link, error) {
 	// The streams must stay open for a moment after clientCtx has ended, to say good-bye.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(clientCtx))
 	abort := context.AfterFunc(clientCtx, cancel)
 	late := time.AfterFunc(connectTimeout, cancel)
-	l := &link{node: node, conn: conn, core: rpc.NewCoreClient(conn), cancel: cancel, hello: make(chan struct{}, 1), since: time.Now()}
-	err = c.openStreams(ctx, l)
+	l := &link{node: node, conn: conn, core: rpc.NewCoreClient(conn), cancel: cancel, hello: make(chan struct{}, 1), leave: make(chan struct{}, 1), since: time.Now()}
+	err := c.openStreams(ctx, l, mostProblems)
 	if !late.Stop() {
 		err = errors.Join(fmt.Errorf("no welcome within %v", connectTimeout), err)
 	}
@@ -156,7 +155,7 @@ func (c *Client) open(clientCtx context.Context, node string) (_ *link, err erro
 // openStreams opens both streams. Attach is last, because a node that this edge is
 // already attached to then ends the old attach stream. If an earlier step fails, the old
 // link is not affected.
-func (c *Client) openStreams(ctx context.Context, l *link) (err error) {
+func (c *Client) openStreams(ctx context.Context, l *link, mostProblems int) (err error) {
 	if l.feed, err = l.core.Feed(ctx); err != nil {
 		return fmt.Errorf("feed: %w", err)
 	}
@@ -169,7 +168,7 @@ func (c *Client) openStreams(ctx context.Context, l *link) (err error) {
 			return fmt.Errorf("feed: %w", errors.Join(err, ended))
 		}
 	}
-	if err := c.attach(ctx, l); err != nil {
+	if err := c.attach(ctx, l, mostProblems); err != nil {
 		_ = l.feed.CloseSend()
 		_, _ = l.feed.Recv() // ends the stream cleanly: see endedCleanly
 		return err
@@ -178,15 +177,23 @@ func (c *Client) openStreams(ctx context.Context, l *link) (err error) {
 }
 
 // attach opens the attach stream: it sends hello and waits for welcome.
-func (c *Client) attach(ctx context.Context, l *link) (err error) {
+func (c *Client) attach(ctx context.Context, l *link, mostProblems int) (err error) {
 	if l.attach, err = l.core.Attach(ctx); err != nil {
 		return err
 	}
-	if err := l.attach.Send(c.edge()); err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv returns the reason
+	hello := c.edge()
+	if mostProblems != anyProblems {
+		hello.MostProblems = proto.Uint32(uint32(mostProblems))
+	}
+	if err := l.attach.Send(hello); err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv returns the reason
 		return err
 	}
 	first, err := l.attach.Recv()
 	if err != nil {
+		if id := l.attach.Trailer().Get(rpc.UnhealthyKey); len(id) > 0 {
+			c.trouble.refusedBy(id[0], time.Now())
+			return unhealthyError{err}
+		}
 		return err
 	}
 	if l.welcome = first.GetWelcome(); l.welcome == nil {
@@ -197,6 +204,7 @@ func (c *Client) attach(ctx context.Context, l *link) (err error) {
 	}
 	l.hears()
 	l.welcomed = time.Now()
+	l.hearsHealth(l.welcome.GetHealth(), l.welcomed)
 	return nil
 }
 
@@ -265,6 +273,10 @@ func (c *Client) begin(l *link) {
 	c.welcome.Store(l.welcome)
 	c.learn(l.welcome.GetState())
 	now := time.Now()
+	c.trouble.setForeign(nil)
+	if c.unreachable() { // what was judged before says nothing about now
+		c.trouble.judged("", nil, now)
+	}
 	c.mu.Lock()
 	before := c.link.Swap(l)
 	for shard, ln := range c.lanes {
@@ -328,7 +340,8 @@ func (c *Client) learn(state *rpc.ControlState) {
 	c.watchers.wake()
 }
 
-// watch returns an error if the node sends nothing, or leaves commands unanswered.
+// watch returns an error if the node sends nothing, or leaves commands unanswered. If the
+// node is only of little use, it asks replaceLink for a better one.
 func (c *Client) watch(ctx context.Context, l *link) error {
 	check := time.NewTicker(watchEvery)
 	defer check.Stop()
@@ -341,6 +354,11 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			now := time.Now()
 			if limit > 0 && now.Sub(l.since)-time.Duration(l.heard.Load()) > limit {
 				return fmt.Errorf("core node %s has sent nothing for %v", l.node, limit)
+			}
+			v := c.judge(l, now)
+			c.trouble.judged(l.welcome.GetNode(), v.useless, now)
+			if v.leave != nil {
+				notify(l.leave)
 			}
 			c.mu.Lock()
 			stuck := false

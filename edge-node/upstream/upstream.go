@@ -104,7 +104,8 @@ type Publish struct {
 	// if one of them fails; nil: no order.
 	Line any
 
-	// Owner is notified of the outcome. ID, Order and Taken are for the owner's use.
+	// Owner is notified of the outcome. ID and Order are for the owner's use. Taken is
+	// when the edge read the message; zero: now.
 	Owner Owner
 	ID    uint64
 	Order uint64
@@ -141,6 +142,8 @@ type Client struct {
 	filters     atomic.Pointer[[]*rpc.FilterReport] // reports on this edge's filter rules
 	watchers    watchers                            // the channels from Watch
 	disconnects disconnects
+	trouble     trouble
+	standstills standstills
 
 	mu    sync.Mutex // guards the lanes
 	lanes map[uint32]*lane
@@ -181,6 +184,7 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	c.roster.init()
 	c.feeds.init()
 	c.down.Store(steady.Nano(time.Now()))
+	c.running(time.Now())
 	c.done.Go(func() { c.run(ctx) })
 	c.done.Go(func() { c.runTimers(ctx) })
 	if cfg.Lookup != nil {
@@ -228,15 +232,6 @@ func (c *Client) Survive() string { return c.welcome.Load().GetSurvive() }
 // Connected reports whether this edge is connected to a core node.
 func (c *Client) Connected() bool { return c.link.Load() != nil }
 
-// Lost returns for how long this edge has had no connection to core. It is 0 while there
-// is one, and before the first one.
-func (c *Client) Lost() time.Duration {
-	if c.link.Load() != nil || c.state.Load() == nil {
-		return 0
-	}
-	return time.Since(steady.Time(c.down.Load()))
-}
-
 // Unanswered returns the number of publishes, moderators' commands and sums of reactions
 // without an answer. An answer counts only after its owner has received it.
 func (c *Client) Unanswered() int {
@@ -273,6 +268,10 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	if c.unreachable() {
 		return unavailable()
 	}
+	var err *protocol.Error
+	if p.Deadline, err = c.deadline(p.Taken, p.Deadline); err != nil {
+		return err
+	}
 	return c.push(&op{kind: opPublish, room: p.Room, data: encodePublish(&p, m), publish: p})
 }
 
@@ -286,7 +285,10 @@ func (c *Client) Moderate(m *rpc.Moderate, done func(*rpc.Result)) *protocol.Err
 	o := &op{kind: opModerate, room: m.GetRoom(), data: encodeModerate(m), done: done}
 	if at := m.GetDeadlineMs(); at != 0 { // the deadline is in this machine's time of day; now has a steady clock too
 		now := time.Now()
-		o.deadline = now.Add(time.Duration(at-now.UnixMilli()) * time.Millisecond)
+		var err *protocol.Error
+		if o.deadline, err = c.deadline(now, now.Add(time.Duration(at-now.UnixMilli())*time.Millisecond)); err != nil {
+			return err
+		}
 	}
 	return c.push(o)
 }

@@ -1,0 +1,211 @@
+package upstream
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// problemLimit is how long a node may report problems before the edge looks for a better
+	// one. An ordinary change of leader is over sooner.
+	problemLimit = 1500 * time.Millisecond
+	// answerLimit is the same for a lane without an answer, whatever the node reports.
+	answerLimit = 3 * time.Second
+	// searchEvery is the shortest pause between two searches for a better node.
+	searchEvery = time.Second
+	// uselessAfter is how long the search may take before the edge counts as lost.
+	uselessAfter = 2 * time.Second
+	// noBetterLasts is how long the edge relies on having found a node unable to serve.
+	noBetterLasts = 15 * time.Second
+	// avoidLasts is how long a node that the edge has left is tried after the others.
+	avoidLasts = time.Minute
+)
+
+// controlShard holds no rooms, so clients are served while only it has a problem.
+const controlShard = 0
+
+// A problem is a shard that a node has reported it cannot serve.
+type problem struct {
+	shard uint32
+	text  string
+	since time.Time
+}
+
+// A verdict is the edge's opinion of its core node.
+type verdict struct {
+	problems int   // shards that the node reports, or that do not answer
+	leave    error // why another node should be tried; nil: no reason
+	useless  error // why clients are not served; nil: they are
+}
+
+// hearsHealth stores what the node has reported.
+func (l *link) hearsHealth(h *rpc.Health, now time.Time) {
+	before := l.reported()
+	var next []problem
+	for _, p := range h.GetProblems() {
+		since := now
+		if i := slices.IndexFunc(before, func(old problem) bool { return old.shard == p.GetShard() }); i >= 0 {
+			since = before[i].since
+		}
+		next = append(next, problem{p.GetShard(), p.GetProblem(), since})
+	}
+	l.problems.Store(&next)
+}
+
+func (l *link) reported() []problem {
+	if p := l.problems.Load(); p != nil {
+		return *p
+	}
+	return nil
+}
+
+// judge decides about a link's node, each shard by itself.
+func (c *Client) judge(l *link, now time.Time) verdict {
+	reported := l.reported()
+	v := verdict{problems: len(reported)}
+	for _, p := range reported {
+		if now.Sub(p.since) >= problemLimit {
+			v.leave = fmt.Errorf("core node %s cannot serve shard %d: %s", l.welcome.GetNode(), p.shard, p.text)
+			if p.shard != controlShard {
+				v.useless = v.leave
+			}
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for shard, ln := range c.lanes {
+		if !ln.unanswered(now, answerLimit) {
+			continue
+		}
+		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), answerLimit)
+		if v.useless == nil {
+			v.useless = err
+		}
+		if now.Sub(l.welcomed) < answerLimit { // the lane has waited on an earlier link
+			continue
+		}
+		if v.leave == nil {
+			v.leave = err
+		}
+		if !slices.ContainsFunc(reported, func(p problem) bool { return p.shard == shard }) {
+			v.problems++
+		}
+	}
+	return v
+}
+
+// trouble is what the edge remembers about core nodes that did not serve it.
+type trouble struct {
+	mu       sync.Mutex           // guards the fields below
+	useless  error                // of the newest verdict
+	since    time.Time            // if useless: the first such verdict in a row, on any link
+	noBetter map[string]time.Time // by id: when a node was last found unable to serve
+	left     map[string]time.Time // by address: when the edge left or lost a node
+	foreign  error                // the newest refusal because of another cluster, since the last link
+}
+
+// judged stores why the verdict on a node says that it is useless; nil: it is not.
+func (t *trouble) judged(node string, useless error, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.useless == nil {
+		t.since = now
+	}
+	t.useless = useless
+	if useless != nil {
+		remember(&t.noBetter, node, now, noBetterLasts)
+	}
+}
+
+// refusedBy records that a node has too many problems to take this edge.
+func (t *trouble) refusedBy(node string, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	remember(&t.noBetter, node, now, noBetterLasts)
+}
+
+// leave records that the edge has left or lost the node at an address.
+func (t *trouble) leave(address string, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	remember(&t.left, address, now, avoidLasts)
+}
+
+func remember(times *map[string]time.Time, key string, now time.Time, lasts time.Duration) {
+	if *times == nil {
+		*times = map[string]time.Time{}
+	}
+	maps.DeleteFunc(*times, func(_ string, at time.Time) bool { return now.Sub(at) >= lasts })
+	(*times)[key] = now
+}
+
+// order moves the nodes that the edge has left lately to the end, the newest last.
+func (t *trouble) order(addresses []string, now time.Time) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ago := func(address string) time.Duration { return min(now.Sub(t.left[address]), avoidLasts) }
+	slices.SortStableFunc(addresses, func(a, b string) int { return cmp.Compare(ago(b), ago(a)) })
+	return addresses
+}
+
+func (t *trouble) setForeign(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.foreign = err
+}
+
+var errNoCore = errors.New("no core node can be reached")
+
+// A Service says how well core serves this edge.
+type Service struct {
+	// Problem is why clients cannot publish or receive in some or all rooms; nil: they can.
+	Problem error
+	// Lost is how long the edge has looked for a node that serves it. It is 0 without a
+	// Problem, and before the first connection.
+	Lost time.Duration
+	// Useless is true if the edge has a node, which may still answer reads.
+	Useless bool
+	// Everywhere is true if most core nodes have a problem, so other edges are no better.
+	Everywhere bool
+}
+
+// Service returns how well core serves this edge now.
+func (c *Client) Service() Service {
+	now, state, t := time.Now(), c.state.Load(), &c.trouble
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c.link.Load() == nil {
+		s := Service{Problem: errNoCore}
+		if t.foreign != nil {
+			s.Problem = t.foreign
+		}
+		if state != nil {
+			s.Lost = now.Sub(steady.Time(c.down.Load()))
+		}
+		return s
+	}
+	if t.useless == nil || now.Sub(t.since) < uselessAfter {
+		return Service{}
+	}
+	nodes, bad := 0, 0
+	for _, n := range state.GetNodes() {
+		if !n.GetRemoved() {
+			nodes++
+			if now.Sub(t.noBetter[n.GetId()]) < noBetterLasts {
+				bad++
+			}
+		}
+	}
+	return Service{
+		Problem: fmt.Errorf("%w; no better core node can be reached", t.useless),
+		Lost:    now.Sub(t.since), Useless: true, Everywhere: 2*bad > nodes,
+	}
+}

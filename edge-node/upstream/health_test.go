@@ -1,0 +1,173 @@
+package upstream
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/barrage-im/barrage/edge-node/coretest"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A fakeCluster is an edge and the core nodes a, b, c …, in a synctest bubble.
+type fakeCluster struct {
+	*Client
+	t       *testing.T
+	core    map[string]*coretest.Core
+	servers map[string]*grpc.Server
+	dropped sync.Map // ids of the nodes whose packets are dropped
+}
+
+// inCluster runs a test. prepare runs before the edge starts.
+func inCluster(t *testing.T, nodes string, prepare, test func(*fakeCluster)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeCluster{t: t, core: map[string]*coretest.Core{}, servers: map[string]*grpc.Server{}}
+		ids, listeners := strings.Split(nodes, ""), map[string]*bufconn.Listener{}
+		cfg := Config{Edge: "edge", Region: "eu", Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			if _, dropped := f.dropped.Load(address[:1]); dropped {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return listeners[address[:1]].DialContext(ctx)
+		}}
+		for _, id := range ids {
+			core, server, ln := coretest.New(), grpc.NewServer(), bufconn.Listen(1<<16)
+			core.Member("ours", id, ids...)
+			rpc.RegisterCoreServer(server, core)
+			go func() { _ = server.Serve(ln) }()
+			defer server.Stop()
+			f.core[id], f.servers[id], listeners[id] = core, server, ln
+			cfg.Nodes = append(cfg.Nodes, id+":1")
+		}
+		if prepare != nil {
+			prepare(f)
+		}
+		var err error
+		if f.Client, err = Start(cfg, slog.New(slog.DiscardHandler), nil); err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		time.Sleep(time.Second)
+		test(f)
+	})
+}
+
+// isAt checks which node the edge uses after some time.
+func (f *fakeCluster) isAt(after time.Duration, want string) {
+	f.t.Helper()
+	time.Sleep(after)
+	got := "no node"
+	if l := f.link.Load(); l != nil {
+		got = l.welcome.GetNode()
+	}
+	if got != want {
+		f.t.Fatalf("the edge is at %s, want %s", got, want)
+	}
+}
+
+// publish returns a channel that gets the outcome.
+func (f *fakeCluster) publish() outcome {
+	f.t.Helper()
+	done := make(outcome, 1)
+	if err := f.Publish(Publish{Room: "lobby", Owner: done}, &Message{User: "ann", Key: []byte("k"), Text: []byte("hi")}); err != nil {
+		f.t.Fatal(err)
+	}
+	return done
+}
+
+type outcome chan *rpc.Result
+
+func (o outcome) Answered(_ *Publish, r *rpc.Result) { o <- r }
+func (outcome) Flush()                               {}
+
+func TestAnEdgeLeavesANodeThatReportsProblems(t *testing.T) {
+	inCluster(t, "abcde", nil, func(f *fakeCluster) {
+		f.core["a"].Problems(1, 2)
+		time.Sleep(time.Second) // an election
+		f.core["a"].Problems()
+		f.isAt(10*time.Second, "a")
+
+		f.core["a"].Problems(2)
+		f.core["b"].Problems(1)
+		f.dropped.Store("c", true)
+		f.isAt(3*time.Second, "d")
+		if s := f.Service(); s.Problem != nil {
+			t.Errorf("after the move: %v", s.Problem)
+		}
+	})
+}
+
+func TestTheFirstAttachPrefersAHealthyNode(t *testing.T) {
+	inCluster(t, "ab", func(f *fakeCluster) { f.core["a"].Problems(1) }, func(f *fakeCluster) { f.isAt(0, "b") })
+	inCluster(t, "ab", func(f *fakeCluster) {
+		f.core["a"].Problems(1, 2)
+		f.core["b"].Problems(1)
+	}, func(f *fakeCluster) {
+		f.isAt(0, "a") // any node is better than none
+		f.isAt(2*time.Second, "b")
+		f.isAt(time.Minute, "b")
+	})
+}
+
+// Nodes of release 0.2.0 report nothing, and reset the lane again and again.
+func TestAnEdgeLeavesNodesThatOnlyResetItsLanes(t *testing.T) {
+	inCluster(t, "abc", nil, func(f *fakeCluster) {
+		f.core["a"].Headless(true)
+		f.core["b"].Headless(true)
+		done := f.publish()
+		f.isAt(2*answerLimit+time.Second, "c")
+		if len(done) == 0 || (<-done).GetCode() != 0 || f.Service().Problem != nil {
+			t.Errorf("the message was not acknowledged, or the edge has the problem %v", f.Service().Problem)
+		}
+		f.isAt(time.Minute, "c")
+	})
+}
+
+func TestAnEdgeWithOnlyUselessNodesStaysAndSaysSo(t *testing.T) {
+	for name, everywhere := range map[string]bool{"the others are cut off": false, "no node has a leader": true} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, "abc", nil, func(f *fakeCluster) {
+				f.core["a"].Problems(1)
+				for _, id := range []string{"b", "c"} {
+					if everywhere {
+						f.core[id].Problems(1)
+					} else {
+						f.dropped.Store(id, true)
+					}
+				}
+				for _, wait := range []time.Duration{4 * time.Second, time.Minute} {
+					f.isAt(wait, "a")
+					if s := f.Service(); !s.Useless || s.Everywhere != everywhere || !strings.Contains(s.Problem.Error(), "shard 1") {
+						t.Fatalf("got %+v", s)
+					}
+				}
+				f.core["a"].Problems(controlShard)
+				if f.isAt(10*time.Second, "a"); f.Service().Problem != nil {
+					t.Errorf("all rooms are served, but: %v", f.Service().Problem)
+				}
+			})
+		})
+	}
+}
+
+func TestAnEdgeRefusesAnotherCluster(t *testing.T) {
+	inCluster(t, "ab", func(f *fakeCluster) { f.core["b"].Member("theirs", "b", "b") }, func(f *fakeCluster) {
+		if got := f.core["a"].Edge(f.Incarnation()).GetLevel(); got != rpc.Level {
+			t.Errorf("the edge has reported level %d", got)
+		}
+		f.servers["a"].Stop()
+		f.isAt(10*time.Second, "no node")
+		if err := f.Service().Problem; !strings.Contains(err.Error(), "restart the edge") || f.State().GetCluster() != "ours" {
+			t.Errorf("the edge has the state of %s, and says: %v", f.State().GetCluster(), err)
+		}
+	})
+}

@@ -1,0 +1,106 @@
+package upstream
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+)
+
+const (
+	// minStandstill is the shortest gap between two signs of life that counts as a pause of
+	// the process. runTimers gives one every timerEvery.
+	minStandstill = time.Second
+	// backlogTime is how long the edge may need after a pause to read what has waited in
+	// its sockets.
+	backlogTime = 2 * time.Second
+	// maxStandstills bounds the pauses whose backlog is still being read.
+	maxStandstills = 16
+)
+
+// A standstill is one pause of the process, in steady.Nano. A command that is read between
+// from and until may have arrived at from.
+type standstill struct{ from, until int64 }
+
+// standstills notices that the process was paused, for example by a signal or by swapping.
+// A command's timeout starts when the edge reads it. After a pause that is too late: the
+// client may have given up long ago, and sent its next messages through another edge.
+type standstills struct {
+	ran   atomic.Int64 // when the process was last seen running; 0: never
+	until atomic.Int64 // of the newest pause
+
+	mu     sync.Mutex   // guards the field below, and changes of the fields above
+	recent []standstill // oldest first
+}
+
+// running records a sign of life. It returns the length of the pause that this has ended,
+// or 0.
+func (s *standstills) running(at time.Time) time.Duration {
+	now := steady.Nano(at)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ran := s.ran.Load()
+	defer s.ran.Store(max(ran, now)) // last, because deadline reads it first
+	gap := now - ran
+	if ran == 0 || gap < int64(minStandstill) {
+		return 0
+	}
+	kept := s.recent[:0]
+	for _, p := range s.recent {
+		if p.until > ran { // its backlog was not read yet
+			kept = append(kept, standstill{p.from, p.until + gap})
+		}
+	}
+	next := standstill{ran, now + int64(backlogTime)}
+	if last := len(kept) - 1; last+1 == maxStandstills {
+		next.from, kept = kept[last].from, kept[:last]
+	}
+	s.recent = append(kept, next)
+	s.until.Store(next.until)
+	return time.Duration(gap)
+}
+
+// waited returns how long a command that was read at a time may have waited unread.
+func (s *standstills) waited(read time.Time) time.Duration {
+	at := steady.Nano(read)
+	if at >= s.until.Load() {
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.recent {
+		if at-p.from >= int64(minStandstill) && at < p.until {
+			return time.Duration(at - p.from)
+		}
+	}
+	return 0
+}
+
+// running records a sign of life, and logs the end of a pause.
+func (c *Client) running(now time.Time) {
+	if gap := c.standstills.running(now); gap > 0 {
+		c.log.Warn("this process has stood still; commands that may have waited for too long are refused", "for", gap.Round(time.Millisecond))
+	}
+}
+
+// deadline returns the deadline of a command that was read at a time; zero: now. After a
+// pause the timeout counts from its start. If less than half of it is left, the command is
+// refused temporarily: it may be a new one, and core's answer expired would be final.
+func (c *Client) deadline(read, deadline time.Time) (time.Time, *protocol.Error) {
+	if deadline.IsZero() {
+		return deadline, nil
+	}
+	if read.IsZero() {
+		read = time.Now()
+	}
+	if steady.Nano(read)-c.standstills.ran.Load() >= int64(minStandstill) {
+		c.running(read) // this goroutine has woken before runTimers
+	}
+	waited := c.standstills.waited(read)
+	if waited > 0 && waited > deadline.Sub(read)/2 {
+		return deadline, &protocol.Error{Code: protocol.Unavailable, Message: "this edge was paused, so the command may be too old; send it again", RetryAfter: 1000}
+	}
+	return deadline.Add(-waited), nil
+}
