@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -21,6 +22,7 @@ type Leaders struct {
 	// Set by NewLeaders, never changed.
 	secure *pki.Credentials
 	latest func() Status
+	pin    *clusterid.Pin
 
 	mu    sync.Mutex               // guards the field below
 	conns map[string][]*leaderConn // by address; each with at least one stream
@@ -34,7 +36,7 @@ type leaderConn struct {
 
 // NewLeaders makes a Leaders that finds nodes in the latest status of a watcher.
 func NewLeaders(w *Watcher, secure *pki.Credentials) *Leaders {
-	return &Leaders{secure: secure, latest: w.Latest, conns: map[string][]*leaderConn{}}
+	return &Leaders{secure: secure, latest: w.Latest, pin: &w.nodes.pin, conns: map[string][]*leaderConn{}}
 }
 
 // Follow opens a stream of events at a shard's leader. The caller must call done when
@@ -97,7 +99,7 @@ func (l *Leaders) acquire(address string) (*leaderConn, error) {
 			return c, nil
 		}
 	}
-	conn, err := connect(address, l.secure)
+	conn, err := connect(address, l.secure, l.pin)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -25,7 +26,7 @@ func TestStreamsShareConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &Leaders{secure: secure, conns: map[string][]*leaderConn{}}
+	l := &Leaders{secure: secure, pin: &clusterid.Pin{}, conns: map[string][]*leaderConn{}}
 	const address = "core:7000"
 	var used []*leaderConn
 	for range maxStreams + 1 {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol/peer/alive"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -44,13 +45,14 @@ var silence = alive.Limits{Quiet: 10 * time.Second, Wait: 5 * time.Second}
 type Nodes struct {
 	conns   []*grpc.ClientConn
 	current atomic.Int32
+	pin     clusterid.Pin // the Watcher sets it
 }
 
 // Dial prepares the connections. They are opened when they are needed.
 func Dial(addresses []string, secure *pki.Credentials) (*Nodes, error) {
 	n := &Nodes{}
 	for _, a := range addresses {
-		conn, err := connect(a, secure)
+		conn, err := connect(a, secure, &n.pin)
 		if err != nil {
 			return nil, errors.Join(err, n.Close())
 		}
@@ -60,11 +62,12 @@ func Dial(addresses []string, secure *pki.Credentials) (*Nodes, error) {
 }
 
 // connect prepares a connection to one node.
-func connect(address string, secure *pki.Credentials) (*grpc.ClientConn, error) {
+func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(alive.Credentials(credentials.NewTLS(secure.ClientConfig(pki.Core, "h2")), silence)),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithNoProxy(),
+		pin.DialOption(),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxPause},
 			MinConnectTimeout: connectTimeout,

@@ -106,6 +106,12 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	answer, err := w.core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if state := answer.GetState(); state.GetCluster() != "" {
+		// A core node of an older release answers whatever cluster the caller names.
+		if err = w.nodes.pin.Accept(state.GetCluster(), state.GetRenewedFrom()); err != nil {
+			w.nodes.Skip()
+		}
+	}
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled): // the caller has gone away, which says nothing about core
 		return before
