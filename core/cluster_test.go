@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -44,6 +46,7 @@ type node struct {
 	cfg         core.Config
 	understands uint32
 	registry    *prometheus.Registry
+	waitsFor    atomic.Value // a string: what the node has waited for while it had no data
 }
 
 const shards = 2
@@ -116,6 +119,14 @@ func (c *cluster) add() *node {
 
 func (c *cluster) start(n *node) {
 	c.t.Helper()
+	if err := c.prepare(n)(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// prepare opens a node's port, and returns the function that starts the node.
+func (c *cluster) prepare(n *node) (start func(context.Context) error) {
+	c.t.Helper()
 	ln, err := net.Listen("tcp", n.cfg.Listen)
 	if err != nil {
 		c.t.Fatal(err)
@@ -128,9 +139,9 @@ func (c *cluster) start(n *node) {
 	}
 	n.registry = prometheus.NewRegistry()
 	opts := core.Options{Credentials: c.credentials(pki.Core, n.cfg.Node), Listener: ln, Log: log, Clock: c.clock, Registry: n.registry}
-	n.Core, err = core.Start(c.t.Context(), n.cfg, opts.WithLevel(n.understands))
-	if err != nil {
-		c.t.Fatal(err)
+	return func(ctx context.Context) (err error) {
+		n.Core, err = core.Start(ctx, n.cfg, opts.WithLevel(n.understands).WithWaiting(func(why error) { n.waitsFor.Store(why.Error()) }))
+		return err
 	}
 }
 
@@ -173,7 +184,11 @@ func (c *cluster) credentials(role pki.Role, name string) *pki.Credentials {
 // dial connects to a node with a certificate for role and name.
 func (c *cluster) dial(n *node, role pki.Role, name string) *grpc.ClientConn {
 	c.t.Helper()
-	conn, err := api.Dial(n.cfg.Advertise, c.credentials(role, name), nil)
+	cluster := clusterid.None
+	if role == pki.Core {
+		cluster = n.Cluster()
+	}
+	conn, err := api.Dial(n.cfg.Advertise, c.credentials(role, name), nil, api.Naming(cluster))
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -38,6 +39,8 @@ type Options struct {
 	Clock    replica.Clock         // the system's clocks, except in tests
 
 	level uint32 // the level that this node supports; 0: rpc.Level. Only tests set it
+
+	waiting func(error) // is told what a node without data is waiting for; may be nil
 }
 
 // A Core is a running core node. Close ends it.
@@ -59,16 +62,6 @@ type Core struct {
 	closed error
 }
 
-// Fault means that the process must end and not be restarted automatically. An operator must check its disk, which
-// cannot be trusted or has another cluster's data.
-type Fault struct{ Err error }
-
-func (f *Fault) Error() string { return f.Err.Error() }
-func (f *Fault) Unwrap() error { return f.Err }
-
-// ExitCode returns 3.
-func (f *Fault) ExitCode() int { return 3 }
-
 // Run runs a core node until ctx ends or a fatal error occurs.
 func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	relaxTimers()
@@ -81,7 +74,7 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	defer func() { _ = status.Close() }()
 	status.SetReady("core", errors.New("starting"))
 
-	c, err := Start(ctx, cfg, Options{Log: log, Registry: status.Registry()})
+	c, err := Start(ctx, cfg, Options{Log: log, Registry: status.Registry(), waiting: func(err error) { status.SetReady("core", err) }})
 	if err != nil {
 		return err
 	}
@@ -125,10 +118,14 @@ const (
 	joinPause = 300 * time.Millisecond
 	// initTimeout bounds one attempt to initialise the cluster.
 	initTimeout = 10 * time.Second
+	// strayHeartbeats is for how many heartbeats a node that must join waits for a leader of its own cluster, while
+	// it finds another cluster. That is enough for several elections.
+	strayHeartbeats = 30
 )
 
 // Start starts a core node, and returns when it serves. The node then becomes a member of the cluster in the
-// background: see Ready. ctx bounds only the start.
+// background: see Ready. A node without data first waits until it has found its cluster, or is sure that there is
+// none. ctx bounds only the start.
 func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -150,10 +147,8 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if err := opts.Registry.Register(opts.Credentials.Collector()); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	// Do this before the listener is opened. Nodes that start together ask each other for a cluster. If a port is
-	// open but not served yet, the others have to wait.
-	member, err := identify(ctx, cfg, opts)
-	if err != nil {
+	member, err := identify(cfg)
+	if err != nil && !errors.Is(err, errNoData) {
 		return nil, err
 	}
 	ln := opts.Listener
@@ -162,8 +157,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 			return nil, fmt.Errorf("--listen: %w", err)
 		}
 	}
-	power := &outage.Switch{}
-	ln, opts.Dial = power.Listener(socket.Listener(ln)), power.Dial(opts.Dial)
+	ln = socket.Listener(ln)
 	c := &Core{
 		cfg: cfg, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, secure: opts.Credentials,
 		fatal: make(chan error, 1), work: make(chan struct{}, 1), cancel: func() {},
@@ -177,19 +171,29 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	if c.address, err = advertised(cfg, ln.Addr()); err != nil {
 		return nil, err
 	}
+	if c.member == nil {
+		if c.member, ln, err = search(ctx, cfg, opts, ln, c.address); err != nil {
+			return nil, err
+		}
+		if err := c.member.write(filepath.Join(cfg.Data, memberFile)); err != nil {
+			return nil, err
+		}
+	}
+	power := &outage.Switch{}
+	ln, opts.Dial = power.Listener(ln), power.Dial(opts.Dial)
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
-	server, err := api.New(api.Config{Self: self, Shards: c.member.all(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock, LevelAfter: cfg.LevelAfter, HoldsLevel: func() string { return heldBy(cfg.LevelHold) }}, opts.Log, opts.Registry)
+	server, err := api.New(api.Config{Self: self, Cluster: c.member.cluster(), Shards: c.member.all(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock, LevelAfter: cfg.LevelAfter, HoldsLevel: func() string { return heldBy(cfg.LevelHold) }}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err
 	}
 	c.node, err = replica.Open(c.replicaConfig(self, server, opts.Clock), opts.Log, opts.Registry)
 	if err != nil {
 		server.Close()
-		return nil, c.diskFault(err)
+		return nil, classify(err)
 	}
 	c.server = server
 	if err := c.node.SetClusterID(c.member.Cluster); err != nil {
-		return nil, c.diskFault(err)
+		return nil, classify(err)
 	}
 	server.Start(c.node)
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -219,18 +223,8 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 		LeaderPriority: server.LeaderPriority, Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
 		CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast)},
-		Fatal: func(err error) { c.fail(&Fault{err}) },
+		Fatal: func(err error) { c.fail(classify(err)) },
 	}
-}
-
-// diskFault marks errors that a restart cannot fix.
-func (c *Core) diskFault(err error) error {
-	for _, bad := range []error{replica.ErrCorrupt, replica.ErrNewerSchema, replica.ErrOtherCluster} {
-		if errors.Is(err, bad) {
-			return &Fault{err}
-		}
-	}
-	return err
 }
 
 // fail stores the first fatal error.
@@ -241,22 +235,28 @@ func (c *Core) fail(err error) {
 	}
 }
 
-// Failed returns a channel with the first fatal error, which is sent once. A *Fault is about the node's disk.
+// Failed returns a channel with the first fatal error, which is sent once. See Fault and Mismatch.
 func (c *Core) Failed() <-chan error { return c.fatal }
 
 // becomeMember initialises the cluster if this node is the first one. Then it joins the cluster, or updates this
 // node's record there.
 func (c *Core) becomeMember(ctx context.Context) {
+	led := time.Now() // when control last had a leader
 	for !c.server.Member() {
 		err := c.makeCluster(ctx)
 		if err == nil {
 			err = c.server.Join(ctx, c.member.Cluster, c.seeds())
 		}
+		if _, _, ok := c.node.Shard(api.ControlShard).Leader(); ok {
+			led = time.Now()
+		}
+		// One seed of another cluster must not end a node whose own cluster is only starting.
+		stray := errors.Is(err, replica.ErrOtherCluster) && time.Since(led) > strayHeartbeats*c.cfg.Heartbeat
 		switch {
 		case ctx.Err() != nil:
 			return
-		case errors.Is(err, replica.ErrOtherCluster), errors.Is(err, &protocol.Error{Code: protocol.Forbidden}):
-			c.fail(c.diskFault(err))
+		case stray, errors.Is(err, &protocol.Error{Code: protocol.Forbidden}):
+			c.fail(classify(err))
 			return
 		case err != nil:
 			c.log.Info("this node could not join its cluster yet; retrying", "error", err)
@@ -266,6 +266,14 @@ func (c *Core) becomeMember(ctx context.Context) {
 		}
 	}
 	c.log.Info("this node is a member of the cluster", "cluster", c.member.Cluster)
+	if c.member.Bootstrap {
+		// Otherwise this node would create the cluster again, under the same id, if it lost its logs.
+		done := *c.member
+		done.Bootstrap = false
+		if err := done.write(filepath.Join(c.cfg.Data, memberFile)); err != nil {
+			c.log.Warn("could not record that the cluster was created; retrying at the next start", "error", err)
+		}
+	}
 }
 
 // pause waits until the time most has passed, or until this node is a member. It returns false when the node

@@ -46,7 +46,7 @@ func (c *cluster) attach(n *node, incarnation uint64, shard uint32) *testEdge {
 		c.t.Fatal(err)
 	}
 	err = stream.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{
-		Incarnation: incarnation, Name: fmt.Sprint("edge", incarnation), Region: "r1", TtlMs: 3000,
+		Incarnation: incarnation, Name: fmt.Sprint("edge", incarnation), Region: "r1", TtlMs: 3000, Level: rpc.Level,
 	}}})
 	if err != nil {
 		c.t.Fatal(err)

@@ -8,8 +8,17 @@ func (o Options) WithLevel(level uint32) Options {
 	return o
 }
 
+// WithWaiting returns o for a node that reports what it waits for while it has no data.
+func (o Options) WithWaiting(report func(error)) Options {
+	o.waiting = report
+	return o
+}
+
 // Shard returns a shard's replica on this node.
 func (c *Core) Shard(id uint32) *replica.Shard { return c.node.Shard(id) }
 
 // Node is this node's id.
 func (c *Core) Node() string { return c.member.Node }
+
+// Cluster is the id of this node's cluster.
+func (c *Core) Cluster() string { return c.member.Cluster }

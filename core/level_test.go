@@ -71,7 +71,7 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 	c.upgrade(first)
 	c.upgrade(second)
 	await.Success(t, "core level names the node that is behind", func() error {
-		if out := c.command(first, "level"); out != "level 1; level 2 needs a newer version on n3\n" {
+		if out := c.command(first, "level"); out != fmt.Sprintf("level 1; level %d needs a newer version on n3\n", rpc.Level) {
 			return fmt.Errorf("it printed %q", out)
 		}
 		return nil
@@ -100,7 +100,7 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 		t.Errorf("core level printed %q", out)
 	}
 	c.command(third, "level", "release")
-	c.awaitLevel(2)
+	c.awaitLevel(rpc.Level)
 	want := []string{"who holds the level at 1: a trial put_node", "who releases the level put_node", "control raise_level"}
 	if got := c.audited(second, want...); !slices.Equal(got, want) {
 		t.Errorf("the audit log has %q, want %q", got, want)
@@ -108,7 +108,7 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 	incarnation := uint64(0)
 	eventually(t, "edges receive the level", func() bool {
 		incarnation++
-		return c.attach(second, incarnation, 1).welcome.GetState().GetLevel() == 2
+		return c.attach(second, incarnation, 1).welcome.GetState().GetLevel() == rpc.Level
 	})
 }
 
@@ -127,7 +127,7 @@ func TestANewVersionRunsForAWhileBeforeTheLevelRises(t *testing.T) {
 	if res, err := op.DecideLevel(t.Context(), &rpc.LevelDecision{}); err != nil || res.GetCode() != 0 {
 		t.Fatalf("release: %v, %v", res, err)
 	}
-	c.awaitLevel(2)
+	c.awaitLevel(rpc.Level)
 	want := []string{"who releases the level put_node", "control raise_level"}
 	if got := c.audited(n, want...); !slices.Equal(got, want) {
 		t.Errorf("the audit log has %q, want %q", got, want)
@@ -171,7 +171,7 @@ func TestARolloutHoldsTheLevel(t *testing.T) {
 	if res, err := op.DecideLevel(t.Context(), &rpc.LevelDecision{}); err != nil || res.GetCode() != 0 {
 		t.Fatalf("release: %v, %v", res, err)
 	}
-	const want = "level 1; level 2 is held by n1: the rollout of 1.5.0 is under way\n"
+	want := fmt.Sprintf("level 1; level %d is held by n1: the rollout of 1.5.0 is under way\n", rpc.Level)
 	if out := c.command(n, "level"); out != want {
 		t.Errorf("core level printed %q, want %q", out, want)
 	}
@@ -181,11 +181,11 @@ func TestARolloutHoldsTheLevel(t *testing.T) {
 		t.Errorf("the level is %v although it is held", got)
 	}
 	write("")
-	c.awaitLevel(2)
+	c.awaitLevel(rpc.Level)
 	if err := os.Remove(hold); err != nil {
 		t.Fatal(err)
 	}
-	if out := c.command(n, "level"); out != "level 2\n" {
+	if out := c.command(n, "level"); out != fmt.Sprintf("level %d\n", rpc.Level) {
 		t.Errorf("core level printed %q", out)
 	}
 }

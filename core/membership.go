@@ -1,15 +1,11 @@
 package core
 
 import (
-	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
-	"time"
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
@@ -19,77 +15,51 @@ import (
 // memberFile has the data that a node needs before it can open its replicas.
 const memberFile = "MEMBER"
 
-// membership is the identity of a data directory. It is created once and never changes.
+// membership is the identity of a data directory. Only Bootstrap ever changes.
 type membership struct {
 	Node      string   `json:"node"`      // never used by another data directory
 	Cluster   string   `json:"cluster"`   // random id of the cluster
 	Shards    []uint32 `json:"shards"`    // the room shards, without control
-	Bootstrap bool     `json:"bootstrap"` // whether this directory is the cluster's first one
+	Bootstrap bool     `json:"bootstrap"` // whether this node still has to create the cluster
+
+	// As in api.Cluster. Releases before level 3 neither write nor read them.
+	RenewedFrom []string `json:"renewed_from,omitempty"`
+	Level       uint32   `json:"level,omitempty"`
+	Members     []string `json:"members,omitempty"`
 }
 
-// probePause is the wait between two attempts to find the cluster.
-const probePause = 500 * time.Millisecond
+// stateDir is the directory of the replicas' state. It is created after memberFile.
+const stateDir = "state"
 
-// logEvery is how often a warning is logged while no cluster is found.
-const logEvery = 10 * time.Second
+// errNoData: the data directory is empty, or does not exist.
+var errNoData = errors.New("no data")
 
-// identify reads the membership of this node. For an empty directory it creates one: for the cluster that the seeds
-// belong to, or for the first node of a new cluster.
-func identify(ctx context.Context, cfg Config, opts Options) (*membership, error) {
+// identify reads the membership of this node. It returns errNoData if the node has none yet.
+func identify(cfg Config) (*membership, error) {
+	const advice = "move the data directory away, so that this node joins under a new id"
 	path := filepath.Join(cfg.Data, memberFile)
 	b, err := os.ReadFile(path)
-	if err == nil {
-		m := &membership{}
-		if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 {
-			return nil, fmt.Errorf("%s is damaged: remove the data directory, so that this node joins under a new id", path)
+	if errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(cfg.Data, stateDir)); err == nil {
+			return nil, &Fault{fmt.Errorf("%s is missing, although the directory has data: %s", path, advice)}
 		}
-		if api.BaseName(m.Node) != cfg.Node {
-			return nil, fmt.Errorf("data directory %s belongs to node %s, not %s", cfg.Data, m.Node, cfg.Node)
-		}
-		return m, nil
+		return nil, errNoData
 	}
-	if !errors.Is(err, os.ErrNotExist) {
-		return nil, err
-	}
-	m, err := newMember(ctx, cfg, opts)
 	if err != nil {
 		return nil, err
 	}
-	return m, m.write(path)
+	m := &membership{}
+	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 {
+		return nil, &Fault{fmt.Errorf("%s is damaged: %s", path, advice)}
+	}
+	if api.BaseName(m.Node) != cfg.Node {
+		return nil, &Mismatch{fmt.Errorf("data directory %s belongs to node %s, not %s", cfg.Data, m.Node, cfg.Node)}
+	}
+	return m, nil
 }
 
-func newMember(ctx context.Context, cfg Config, opts Options) (*membership, error) {
-	if len(cfg.Join) == 0 && !cfg.bootstraps() {
-		return nil, errors.New("this node has no data: set nodes of the cluster with --join, or create a new cluster with --bootstrap")
-	}
-	var logged time.Time
-	for {
-		state, err := api.Probe(ctx, cfg.Join, opts.Credentials, opts.Dial)
-		switch {
-		case ctx.Err() != nil:
-			return nil, fmt.Errorf("stopped before a cluster was found at %s", strings.Join(cfg.Join, ", "))
-		case state != nil:
-			m := &membership{Node: api.NextID(state, cfg.Node), Cluster: state.GetCluster()}
-			for _, p := range state.GetPlacements() {
-				m.Shards = append(m.Shards, p.GetShards()...)
-			}
-			return m, nil
-		case cfg.bootstraps():
-			m := &membership{Node: cfg.Node, Cluster: rand.Text(), Bootstrap: true}
-			for i := range cfg.Shards {
-				m.Shards = append(m.Shards, i+1)
-			}
-			return m, nil
-		}
-		if time.Since(logged) > logEvery {
-			logged = time.Now()
-			opts.Log.Warn("no cluster found to join; retrying", "error", err)
-		}
-		select {
-		case <-time.After(probePause):
-		case <-ctx.Done():
-		}
-	}
+func (m *membership) cluster() api.Cluster {
+	return api.Cluster{ID: m.Cluster, RenewedFrom: m.RenewedFrom, Level: m.Level, Members: m.Members}
 }
 
 // init returns the first command of a new cluster.

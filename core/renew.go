@@ -23,13 +23,14 @@ func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) 
 		return "", "", err
 	}
 	m := &membership{}
-	if err := json.Unmarshal(b, m); err != nil || m.Node == "" {
+	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" {
 		return "", "", fmt.Errorf("%s is damaged: use the directory of another node", memberFile)
 	}
 	if _, err := os.Lstat(to); !errors.Is(err, os.ErrNotExist) {
 		return "", "", errors.Join(err, fmt.Errorf("%s already exists: choose a directory that does not", to))
 	}
-	m.Cluster = rand.Text()
+	m.RenewedFrom = append(m.RenewedFrom, m.Cluster)
+	m.Cluster, m.Bootstrap, m.Members = rand.Text(), false, []string{api.BaseName(m.Node)}
 	// The directory gets its final name only when it is complete, so that no node can start with an incomplete one.
 	parent := filepath.Dir(filepath.Clean(to))
 	if err := os.MkdirAll(parent, 0o700); err != nil {
@@ -42,7 +43,7 @@ func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) 
 	cfg := replica.Config{Node: m.Node, Dir: from, Shards: m.all(), Machine: api.NewMachine, Codec: api.NewCodec}
 	err = replica.Renew(cfg, partial, log, func(shard uint32, by uint64, key, value []byte) (k, v []byte, err error) {
 		if shard == api.ControlShard {
-			return control.Move(key, value, m.Cluster)
+			return control.Move(key, value, m.Cluster, m.Node)
 		}
 		return room.Move(key, value, by)
 	})

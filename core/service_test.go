@@ -48,7 +48,7 @@ func TestListenerRefusesStrangers(t *testing.T) { // B72
 	edge := c.credentials(pki.Edge, "e")
 	closes("an edge that uses Raft", tls.Client(dial(), edge.ClientConfig(pki.Core, api.ALPNRaft)), "\x01")
 	closes("a client without ALPN", tls.Client(dial(), edge.ClientConfig(pki.Core)), "x")
-	closes("Raft with an unknown shard", tls.Client(dial(), c.credentials(pki.Core, "x").ClientConfig(pki.Core, api.ALPNRaft)), "\xff\xff\x7f")
+	closes("Raft with an unknown shard", tls.Client(dial(), c.credentials(pki.Core, "x").ClientConfig(pki.Core, "barrage-raft/3 "+c.nodes[0].Cluster())), "\xff\xff\x7f")
 
 	e := c.attach(c.nodes[0], 7, 1) // the node still works
 	_ = e.published()

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -90,6 +91,9 @@ func (s *Server) authorise(ctx context.Context, method string) error {
 		s.log.Warn("call denied", "method", method, "identity", id.String())
 		return status.Errorf(codes.PermissionDenied, "%s may not call %s", id, method)
 	}
+	if err := s.checkCall(ctx, id, method); err != nil {
+		return foreignError{err}
+	}
 	// Do not start a call whose deadline has passed.
 	if err := ctx.Err(); err != nil {
 		return status.FromContextError(err).Err()
@@ -99,6 +103,13 @@ func (s *Server) authorise(ctx context.Context, method string) error {
 	}
 	return nil
 }
+
+// A foreignError refuses a call because of the caller's cluster. For the caller this node is as good as down, so it
+// should try another one.
+type foreignError struct{ error }
+
+func (e foreignError) Unwrap() error              { return e.error }
+func (e foreignError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, e.Error()) }
 
 func caller(ctx context.Context) (pki.Identity, bool) {
 	p, ok := peer.FromContext(ctx)
@@ -111,6 +122,10 @@ func caller(ctx context.Context) (pki.Identity, bool) {
 
 func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	if err := s.authorise(ctx, info.FullMethod); err != nil {
+		if errors.Is(err, errUnnamed) && info.FullMethod == rpc.Peer_Join_FullMethodName {
+			// With this answer an older release ends and shows the reason. After an error it would retry for ever.
+			return &rpc.JoinResponse{Code: uint32(protocol.Forbidden), Message: err.Error()}, nil
+		}
 		return nil, err
 	}
 	timeout := callTimeout

@@ -35,7 +35,7 @@ func TestEveryMethodHasItsRoles(t *testing.T) { // B71
 }
 
 func TestCallsAreDeniedByDefaultAndWhenTooLate(t *testing.T) { // B61, B71
-	s := &Server{metrics: testMetrics(t), log: slog.New(slog.DiscardHandler)}
+	s := &Server{metrics: testMetrics(t), log: slog.New(slog.DiscardHandler), state: newState()}
 	edge := peer.NewContext(t.Context(), &peer.Peer{AuthInfo: authInfo{id: pki.Identity{Cluster: "c", Role: pki.Edge, Name: "e"}}})
 	late, cancel := context.WithDeadline(edge, time.Now().Add(-time.Second))
 	defer cancel()

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -74,7 +72,7 @@ func (s *Server) joinAt(ctx context.Context, address, cluster string) (leader st
 	case st.GetCluster() == "":
 		return "", fmt.Errorf("%s is not yet a member of a cluster", address)
 	case cluster != "" && st.GetCluster() != cluster:
-		return "", fmt.Errorf("%s belongs to cluster %q, not %q: %w", address, st.GetCluster(), cluster, replica.ErrOtherCluster)
+		return "", fmt.Errorf("%w: %w", replica.ErrOtherCluster, s.otherCluster("the node at "+address, st.GetCluster()))
 	}
 	res, err := rpc.NewPeerClient(conn).Join(ctx, &rpc.JoinRequest{Node: s.self()})
 	switch {
@@ -86,31 +84,6 @@ func (s *Server) joinAt(ctx context.Context, address, cluster string) (leader st
 		return "", fmt.Errorf("join at %s: %w", address, &protocol.Error{Code: protocol.Code(res.GetCode()), Message: res.GetMessage()})
 	}
 	return "", nil
-}
-
-// Probe returns the control state of the first seed that is a member of a cluster.
-func Probe(ctx context.Context, seeds []string, creds *pki.Credentials, dial func(context.Context, string) (net.Conn, error)) (*rpc.ControlState, error) {
-	p := newPeers(creds, dial)
-	defer p.close()
-	var errs []error
-	for _, address := range seeds {
-		conn, err := p.conn(address)
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-		res, err := rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
-		cancel()
-		switch {
-		case err != nil:
-			errs = append(errs, fmt.Errorf("ask %s: %w", address, err))
-		case res.GetState().GetCluster() == "":
-			errs = append(errs, fmt.Errorf("%s is not a member of a cluster yet", address))
-		default:
-			return res.GetState(), nil
-		}
-	}
-	return nil, errors.Join(errs...)
 }
 
 // Init creates the cluster. Only the first node calls it, once it leads control.

@@ -161,23 +161,23 @@ func (s *Server) Starting() bool {
 		return false // the level may not rise for a long time
 	}
 	var first uint32
-	s.viewControl(func(c *control.Control) { first = min(c.FirstLevel(), rpc.LevelAllowed(nodes)) })
+	s.viewControl(func(c *control.Control) { first = min(c.FirstLevel(), control.LevelAllowed(c.State())) })
 	state, _ := s.state.forEdges()
 	return rpc.AsLevel(state.GetLevel()) < first
 }
 
-// raiseLevel raises the level of the cluster when every node has understood the next one for long enough. Only
-// control's leader does it.
+// raiseLevel raises the level of the cluster when every node and edge has understood the next one for long enough.
+// Only control's leader does it.
 func (s *Server) raiseLevel(shard *replica.Shard) {
 	l := &s.levels
-	next := min(rpc.AsLevel(s.cfg.Self.GetLevel()), rpc.LevelAllowed(s.state.now().GetNodes()))
+	next := min(rpc.AsLevel(s.cfg.Self.GetLevel()), control.LevelAllowed(s.state.now()))
 	if !shard.IsLeader() || next <= shard.Level() {
 		l.trial = trial{}
 		return
 	}
 	if l.trial.begin(next, time.Now()) {
 		l.check = time.Time{}
-		s.log.Info("every core node understands the next level", "level", next, "used_after", l.after)
+		s.log.Info("every core node and edge understands the next level", "level", next, "used_after", l.after)
 	}
 	if time.Now().Before(l.check) {
 		return
@@ -197,7 +197,7 @@ func (s *Server) raiseLevel(shard *replica.Shard) {
 	// After Verify, the state has every node record that is in the log or could get there before the entry below.
 	allowed := uint32(0)
 	if err := shard.Verify(ctx); err == nil {
-		s.viewControl(func(c *control.Control) { allowed = rpc.LevelAllowed(c.State().GetNodes()) })
+		s.viewControl(func(c *control.Control) { allowed = control.LevelAllowed(c.State()) })
 	}
 	if allowed < next || next <= shard.Level() {
 		unlock()

@@ -63,7 +63,7 @@ func startAlone(t *testing.T) *Server {
 	}
 	log, registry, shards := slog.New(slog.DiscardHandler), prometheus.NewRegistry(), []uint32{ControlShard, 1}
 	self := &rpc.Node{Id: "n1", Address: "127.0.0.1:1", Region: "r", Voter: true, Level: rpc.Level} // no node connects to it
-	s, err := New(Config{Self: self, Shards: shards, Credentials: creds}, log, registry)
+	s, err := New(Config{Self: self, Cluster: Cluster{ID: "c"}, Shards: shards, Credentials: creds}, log, registry)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
@@ -17,8 +18,10 @@ import (
 
 // Protocols on a core node's port, by ALPN.
 const (
-	ALPNRaft = "barrage-raft/2" // the first bytes name the shard and the intended node
-	alpnRPC  = "h2"
+	alpnRaftOf = "barrage-raft/3 "       // followed by the cluster's id; the first bytes name the shard and the intended node
+	ALPNRaft   = "barrage-raft/2"        // the same without the id, for releases before level 3
+	alpnOther  = "barrage-other-cluster" // each end sends its cluster's id in one line, and closes the connection
+	alpnRPC    = "h2"
 )
 
 // A listener accepts the connections of one port, checks their certificates within the limits, and passes them to
@@ -27,10 +30,11 @@ type listener struct {
 	ctx     context.Context //nolint:containedctx // the server's life: handshakes end with it
 	ln      net.Listener
 	config  *tls.Config
-	raft    func(net.Conn)
+	raft    func(*tls.Conn)                  // owns the connection; nil if config offers only gRPC
 	learn   func(name string, from net.Addr) // stores where a core node has connected from
 	refused func(reason string)
 	log     *slog.Logger
+	logged  logLimit
 
 	rpc        chan net.Conn // finished handshakes for gRPC
 	handshakes chan struct{} // tokens
@@ -41,9 +45,9 @@ type listener struct {
 	ended      chan struct{}  // closed when run and all of its goroutines have ended
 }
 
-func newListener(ctx context.Context, ln net.Listener, creds *pki.Credentials, raft func(net.Conn), learn func(string, net.Addr), refused func(string), log *slog.Logger) *listener {
+func newListener(ctx context.Context, ln net.Listener, config *tls.Config, log *slog.Logger) *listener {
 	return &listener{
-		ctx: ctx, ln: ln, config: creds.ServerConfig(alpnRPC, ALPNRaft), raft: raft, learn: learn, refused: refused, log: log,
+		ctx: ctx, ln: ln, config: config, learn: func(string, net.Addr) {}, refused: func(string) {}, log: log,
 		rpc: make(chan net.Conn), handshakes: make(chan struct{}, maxHandshakes), closed: make(chan struct{}), ended: make(chan struct{}),
 	}
 }
@@ -99,14 +103,18 @@ func (l *listener) admit(raw net.Conn) {
 	<-l.handshakes
 	if err != nil || reason != "" {
 		l.refused(reason)
-		l.log.Debug("connection refused", "remote", raw.RemoteAddr().String(), "reason", reason, "error", err)
+		level := slog.LevelDebug // port scans and health checks end here too
+		if aboutCertificate(err) && l.logged.due(reason, time.Now()) {
+			level = slog.LevelWarn
+		}
+		l.log.Log(l.ctx, level, "connection refused", "remote", raw.RemoteAddr().String(), "reason", reason, "error", err)
 		_ = raw.Close()
 		return
 	}
 	if id.Role == pki.Core {
 		l.learn(id.Name, raw.RemoteAddr())
 	}
-	if conn.ConnectionState().NegotiatedProtocol == ALPNRaft {
+	if conn.ConnectionState().NegotiatedProtocol != alpnRPC {
 		l.raft(conn)
 		return
 	}
@@ -115,6 +123,14 @@ func (l *listener) admit(raw net.Conn) {
 	case <-l.closed:
 		_ = conn.Close()
 	}
+}
+
+// aboutCertificate reports whether a handshake has failed because the peer's certificate has expired, is from an
+// unknown authority, or has the wrong name.
+func aboutCertificate(err error) bool {
+	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	return invalid || unknown || errors.Is(err, pki.ErrIdentity)
 }
 
 func (l *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, reason string, err error) {
@@ -130,12 +146,12 @@ func (l *listener) handshake(raw net.Conn) (conn *tls.Conn, id pki.Identity, rea
 	}
 	switch conn.ConnectionState().NegotiatedProtocol {
 	case alpnRPC:
-	case ALPNRaft:
+	case "":
+		return nil, id, "protocol", errors.New("no protocol was selected by ALPN")
+	default:
 		if id.Role != pki.Core {
 			return nil, id, "role", errors.New("only core nodes may use Raft")
 		}
-	default:
-		return nil, id, "protocol", errors.New("no protocol was selected by ALPN")
 	}
 	return conn, id, "", nil
 }

@@ -65,5 +65,12 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		level:         gauge("level", "Level that the shards use, or will use within minutes. Versions that understand only a lower one can then no longer be started."),
 		understood:    gauge("level_understood", "Highest level that this version understands."),
 	}
+	// An alert on an increase misses the first event of a series that does not start at 0.
+	for _, reason := range []string{"accept", "too_many", "handshake", "identity", "role", "protocol", reasonOther, reasonUnnamed} {
+		m.refused.WithLabelValues(reason)
+	}
+	for _, reason := range []string{"identity", "role"} {
+		m.denied.WithLabelValues(reason)
+	}
 	return m, errors.Join(errs...)
 }

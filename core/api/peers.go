@@ -22,17 +22,18 @@ import (
 type peers struct {
 	creds *pki.Credentials
 	dial  func(ctx context.Context, address string) (net.Conn, error)
+	opts  []grpc.DialOption
 
 	mu    sync.Mutex // guards the field below
 	conns map[string]*grpc.ClientConn
 }
 
-func newPeers(creds *pki.Credentials, dial func(context.Context, string) (net.Conn, error)) *peers {
-	return &peers{creds: creds, dial: dial, conns: map[string]*grpc.ClientConn{}}
+func newPeers(creds *pki.Credentials, dial func(context.Context, string) (net.Conn, error), opts ...grpc.DialOption) *peers {
+	return &peers{creds: creds, dial: dial, opts: opts, conns: map[string]*grpc.ClientConn{}}
 }
 
 // Dial makes a gRPC connection to a core node, which reconnects by itself. A nil dial means TCP.
-func Dial(address string, creds *pki.Credentials, dial func(context.Context, string) (net.Conn, error)) (*grpc.ClientConn, error) {
+func Dial(address string, creds *pki.Credentials, dial func(context.Context, string) (net.Conn, error), more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	opts := []grpc.DialOption{
 		grpc.WithTransportCredentials(alive.Credentials(credentials.NewTLS(creds.ClientConfig(pki.Core, alpnRPC)), silence)),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -48,7 +49,7 @@ func Dial(address string, creds *pki.Credentials, dial func(context.Context, str
 	if dial != nil {
 		opts = append(opts, grpc.WithContextDialer(dial))
 	}
-	return grpc.NewClient("passthrough:///"+address, opts...)
+	return grpc.NewClient("passthrough:///"+address, append(opts, more...)...)
 }
 
 func (p *peers) conn(address string) (*grpc.ClientConn, error) {
@@ -57,7 +58,7 @@ func (p *peers) conn(address string) (*grpc.ClientConn, error) {
 	if c := p.conns[address]; c != nil {
 		return c, nil
 	}
-	c, err := Dial(address, p.creds, p.dial)
+	c, err := Dial(address, p.creds, p.dial, p.opts...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to node at %s: %w", address, err)
 	}
@@ -87,18 +88,27 @@ func (s *Server) DialRaft(ctx context.Context, address string) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	secure := s.cfg.Credentials.ClientConfig(pki.Core, ALPNRaft)
+	secure := s.cfg.Credentials.ClientConfig(pki.Core, raftProtocols(s.cfg.Cluster.ID)...)
 	secure.ServerName, _, _ = net.SplitHostPort(address) // not used for verification; proxies may route by it
 	conn := tls.Client(raw, secure)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake with %s: %w", address, err)
 	}
-	if conn.ConnectionState().NegotiatedProtocol != ALPNRaft {
+	if err := s.checkRaft(ctx, conn); err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("%s does not support %s", address, ALPNRaft)
+		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
 	return conn, nil
+}
+
+// acceptRaft passes a connection to the replicas, unless it comes from another cluster.
+func (s *Server) acceptRaft(conn *tls.Conn) {
+	if err := s.checkRaft(s.ctx, conn); err != nil {
+		_ = conn.Close() // checkRaft has reported it
+		return
+	}
+	s.node.Handoff(conn)
 }
 
 // askOthers calls ask for all other nodes at the same time, and waits at most statusTimeout. It returns the answers,

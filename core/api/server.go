@@ -33,6 +33,7 @@ const ControlShard = 0
 // Config is what a Server needs.
 type Config struct {
 	Self        *rpc.Node
+	Cluster     Cluster
 	Shards      []uint32 // including control
 	Credentials *pki.Credentials
 	// Dial opens connections to other nodes; nil means TCP.
@@ -62,6 +63,7 @@ type Server struct {
 	ctx     context.Context //nolint:containedctx // the server's life; Close ends it
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+	running chan struct{} // closed by Start
 
 	state        *state
 	controlMoved chan struct{} // capacity 1: control has applied an entry
@@ -80,6 +82,7 @@ type Server struct {
 	tracing      tracing
 	health       health
 	warnings     warnings
+	refusals     logLimit
 
 	clockAhead atomic.Pointer[time.Duration] // see followClocks; nil: unknown
 
@@ -103,13 +106,14 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Server, erro
 	dialer := &fallbackDialer{dial: cfg.Dial, state: state, seen: map[string]string{}}
 	s := &Server{
 		cfg: cfg, log: log, metrics: m, started: time.Now(), tails: map[uint32]*tailCache{},
-		dialer: dialer, peers: newPeers(cfg.Credentials, dialer.Dial), state: state,
+		dialer: dialer, state: state, running: make(chan struct{}),
 		disconnects:  disconnectSignal{moved: make(chan struct{})},
 		controlMoved: make(chan struct{}, 1), historyReads: make(chan struct{}, maxHistoryReads), feedReads: make(chan struct{}, maxHistoryReads),
 		eventReads: make(chan struct{}, maxHistoryReads), events: newEventReaders(), fetches: make(chan struct{}, maxFetches), pushes: make(chan struct{}, maxPushes),
 		edges: map[uint64]*edge{}, relays: map[string]*relay{},
 		levels: levels{after: cfg.LevelAfter}, frontiers: frontiers{by: map[uint32]frontier{}}, networks: newNetworks(),
 	}
+	s.peers = newPeers(cfg.Credentials, dialer.Dial, Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.checkStatus))
 	m.understood.Set(float64(rpc.AsLevel(cfg.Self.GetLevel())))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for _, id := range cfg.Shards {
@@ -187,6 +191,7 @@ func (s *Server) Start(node *replica.Node) {
 	s.node = node
 	s.tracing.node.Store(node)
 	s.readControl()
+	close(s.running)
 	s.wg.Go(s.followControl)
 	s.wg.Go(s.followClocks)
 	s.wg.Go(s.spreadNetworks)
@@ -197,7 +202,9 @@ func (s *Server) Start(node *replica.Node) {
 
 // Serve accepts connections until Close. It may be called once.
 func (s *Server) Serve(ln net.Listener) error {
-	d := newListener(s.ctx, ln, s.cfg.Credentials, s.node.Handoff, s.dialer.learn, func(reason string) { s.metrics.refused.WithLabelValues(reason).Inc() }, s.log)
+	d := newListener(s.ctx, ln, s.cfg.Credentials.ServerConfig(append(raftProtocols(s.cfg.Cluster.ID), alpnRPC)...), s.log)
+	d.raft, d.learn = s.acceptRaft, s.dialer.learn
+	d.refused = func(reason string) { s.metrics.refused.WithLabelValues(reason).Inc() }
 	s.mu.Lock()
 	closing := s.ctx.Err() != nil
 	if !closing {

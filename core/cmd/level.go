@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -61,6 +62,14 @@ func describeLevel(st *rpc.ClusterStatusResponse) string {
 			behind = append(behind, n.GetId())
 		}
 	}
+	var oldEdges []string
+	for _, e := range state.GetEdges() {
+		if control.EdgeLevel(e) <= used {
+			oldEdges = append(oldEdges, operator.Printable(e.GetName()))
+		} else {
+			lowest = min(lowest, control.EdgeLevel(e))
+		}
+	}
 	held := slices.IndexFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool { return n.GetHoldsLevel() != "" })
 	text := fmt.Sprint(used)
 	d := rpc.NewestDecision(state.GetNodes())
@@ -73,13 +82,28 @@ func describeLevel(st *rpc.ClusterStatusResponse) string {
 	case highest <= used:
 	case lowest <= used:
 		text += fmt.Sprintf("; level %d needs a newer version on %s", highest, strings.Join(behind, " "))
+	case len(oldEdges) > 0:
+		text += fmt.Sprintf("; level %d needs a newer version on the edges %s", lowest, someOf(oldEdges))
 	case held >= 0:
 		n := st.GetNodes()[held]
 		text += fmt.Sprintf("; level %d is held by %s: %s", lowest, n.GetNode().GetId(), operator.Printable(n.GetHoldsLevel()))
 	case lowest <= d.GetLevel():
 		text += fmt.Sprintf("; level %d follows as soon as every core node responds", lowest)
 	default:
-		text += fmt.Sprintf("; level %d follows when all core nodes have run the new version for long enough, or at once with barrage core level release", lowest)
+		text += fmt.Sprintf("; level %d follows when all core nodes and edges have run the new version for long enough, or at once with barrage core level release", lowest)
 	}
 	return text
+}
+
+// maxNames is how many edges are named in one line. A cluster may have thousands.
+const maxNames = 10
+
+// someOf lists the first names, and counts the others.
+func someOf(names []string) string {
+	slices.Sort(names)
+	names = slices.Compact(names)
+	if len(names) <= maxNames {
+		return strings.Join(names, " ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], " "), len(names)-maxNames)
 }

@@ -35,6 +35,7 @@ func renew(args []string, stdout, stderr io.Writer) error {
 	_, err = fmt.Fprintf(stdout, `%s has the new cluster %s, with node %s as its only member
 1. start that node with --data %s, and its other settings as before
 2. start the other nodes with empty data directories, so that they join
+nodes that still have a directory of the old cluster are refused
 `, o.To, cluster, node, o.To)
 	return err
 }

@@ -279,6 +279,7 @@ func (c *Control) build() {
 		Cluster: c.init.GetCluster(), Version: c.version, Placements: c.init.GetPlacements(),
 		Nodes: slices.Clone(c.nodes), Policies: c.table, Filters: slices.Clone(c.filters),
 		Regions: slices.Clone(c.regions), Drill: c.drill, Level: c.Level(), Sanctions: c.sanctions,
+		RenewedFrom: c.init.GetRenewedFrom(),
 	}
 	if c.hooks.Version > 0 {
 		c.state.Webhooks = c.hooks

@@ -232,19 +232,29 @@ func (c *Control) load(key, content []byte) bool {
 	return false
 }
 
-// Move converts a stored pair for a cluster with another ID.
-func Move(key, value []byte, cluster string) (k, v []byte, err error) {
-	if len(key) != 1 || key[0] != keyInit {
-		return key, value, nil
+// Move converts a stored pair for a cluster with another ID, whose only member is node. The other nodes count as
+// removed, so that their IDs are not used again.
+func Move(key, value []byte, cluster, node string) (k, v []byte, err error) {
+	switch {
+	case len(key) == 1 && key[0] == keyInit:
+		in := &rpc.Init{}
+		value, err = rewrite(key, value, in, func() { in.RenewedFrom, in.Cluster = append(in.RenewedFrom, in.Cluster), cluster })
+	case len(key) > 1 && key[0] == keyNode && string(key[1:]) != node:
+		n := &rpc.Node{}
+		value, err = rewrite(key, value, n, func() { n.Removed, n.Voter = true, false })
 	}
+	return key, value, err
+}
+
+// rewrite decodes a stored value into m, calls change, and returns the new value.
+func rewrite(key, value []byte, m proto.Message, change func()) ([]byte, error) {
 	content, err := machine.OpenValue(key, value)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	in := &rpc.Init{}
-	if err := proto.Unmarshal(content, in); err != nil {
-		return nil, nil, fmt.Errorf("stored init: %w: %w", machine.ErrCorrupt, err)
+	if err := proto.Unmarshal(content, m); err != nil {
+		return nil, fmt.Errorf("stored record %q: %w: %w", key, machine.ErrCorrupt, err)
 	}
-	in.Cluster = cluster
-	return key, machine.EndValue(key, encode(machine.BeginValue(nil), in)), nil
+	change()
+	return machine.EndValue(key, encode(machine.BeginValue(nil), m)), nil
 }

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -122,9 +123,13 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 	for _, p := range c.all() {
 		p.env = append(p.env, "BARRAGE_PLANT="+o.plant)
 	}
-	// Start them one at a time. A core node that is still looking for its cluster has opened its
-	// port but does not answer, so calls to it wait until they time out.
-	for _, part := range [][]*process{c.cores[:1], c.cores[1:], c.edges} {
+	// The first node creates the cluster when the others have said that they have no data. Earlier releases do not
+	// answer until they have found a cluster, so their first node starts alone.
+	parts := [][]*process{c.cores, c.edges}
+	if o.program != "" {
+		parts = [][]*process{c.cores[:1], c.cores[1:], c.edges}
+	}
+	for _, part := range parts {
 		launch(t, part...)
 	}
 	// Keep every message, because the checker reads the whole log at the end.
@@ -230,7 +235,7 @@ func (c *cluster) command(t *testing.T, core int) operator {
 }
 
 func dialCore(address string, config *tls.Config) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(credentials.NewTLS(config)), new(clusterid.Pin).DialOption())
 }
 
 // ask calls f with a client of the operator service of a core node that

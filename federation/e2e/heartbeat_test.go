@@ -42,9 +42,7 @@ func twoRegions(t *testing.T, edge ...string) (c *cluster, scout *pki.Credential
 		}, edge...)...))
 		c.endpoints = append(c.endpoints, "tcp://"+at[8+i])
 	}
-	for _, p := range c.cores {
-		launch(t, p)
-	}
+	launch(t, c.cores...)
 	return c, issue(t, c.ca, pki.Edge, "edge-scout", "")
 }
 

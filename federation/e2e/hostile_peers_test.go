@@ -45,6 +45,12 @@ func TestHostilePeers(t *testing.T) {
 		t.Fatal(err)
 	}
 	trusting := func(c *tls.Config) { c.InsecureSkipVerify, c.VerifyConnection = true, nil }
+	var named string // Raft, with the cluster's id
+	g.askUntil(t, "learn the cluster's id", func(ctx context.Context, op rpc.OperatorClient) error {
+		st, err := op.GetNode(ctx, &rpc.StatusRequest{})
+		named = "barrage-raft/3 " + st.GetCluster()
+		return err
+	})
 	strangers := []struct {
 		name   string
 		config *tls.Config // nil: no TLS
@@ -62,10 +68,11 @@ func TestHostilePeers(t *testing.T) {
 		{"B72 an edge that speaks raft", own(pki.Edge, "e1", alpnRaft), "\x01\x00", "role"},
 		{"B72 an operator that speaks raft", own(pki.Operator, "op", alpnRaft), "\x01\x00", "role"},
 		{"B28 no protocol", own(pki.Edge, "e1"), "x", "protocol"},
-		{"B72 raft of an unknown shard", own(pki.Core, "c9", alpnRaft), "\xff\xff\x03", ""},
-		{"B72 raft for another node", own(pki.Core, "c9", alpnRaft), "\x01\x02c2", ""},
-		{"B72 raft that is none", own(pki.Core, "c9", alpnRaft), "\x01\x02c1" + random(), ""},
-		{"B72 HTTP inside raft", own(pki.Core, "c9", alpnRaft), "\x01\x02c1GET / HTTP/1.1\r\n\r\n", ""},
+		{"B72 raft that names no cluster", own(pki.Core, "c1", alpnRaft), "\x01\x02c1", "unnamed_cluster"},
+		{"B72 raft of an unknown shard", own(pki.Core, "c9", named), "\xff\xff\x03", ""},
+		{"B72 raft for another node", own(pki.Core, "c9", named), "\x01\x02c2", ""},
+		{"B72 raft that is none", own(pki.Core, "c9", named), "\x01\x02c1" + random(), ""},
+		{"B72 HTTP inside raft", own(pki.Core, "c9", named), "\x01\x02c1GET / HTTP/1.1\r\n\r\n", ""},
 		{"B72 noise inside HTTP/2", own(pki.Edge, "e1", "h2"), random(), ""},
 	}
 	refused := func(reason string) float64 {

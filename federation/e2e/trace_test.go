@@ -29,11 +29,14 @@ func collector(t *testing.T) *tracetest.Receiver {
 	return r
 }
 
-// atLevel waits until the cluster has reached a level.
+// atLevel waits until the cluster has reached a level, or a higher one.
 func (o operator) atLevel(t *testing.T, level int) {
 	t.Helper()
-	want := fmt.Sprintf("level %d", level)
-	await.True(t, "the cluster reaches "+want, func() bool { return strings.HasPrefix(o.run(t, "core", "level"), want) })
+	await.True(t, fmt.Sprint("the cluster reaches level ", level), func() bool {
+		var used int
+		_, err := fmt.Sscanf(o.run(t, "core", "level"), "level %d", &used)
+		return err == nil && used >= level
+	})
 }
 
 // named returns the parts of one kind.

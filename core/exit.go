@@ -1,0 +1,39 @@
+package core
+
+import (
+	"errors"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
+)
+
+// Fault means that the data directory is damaged. The process must end, and a restart does not help.
+type Fault struct{ Err error }
+
+func (f *Fault) Error() string { return f.Err.Error() }
+func (f *Fault) Unwrap() error { return f.Err }
+
+// ExitCode returns 3.
+func (f *Fault) ExitCode() int { return 3 }
+
+// Mismatch means that the data directory is whole, but belongs to another node, another cluster or a newer version.
+// The process must end, and a restart does not help.
+type Mismatch struct{ Err error }
+
+func (m *Mismatch) Error() string { return m.Err.Error() }
+func (m *Mismatch) Unwrap() error { return m.Err }
+
+// ExitCode returns 4.
+func (m *Mismatch) ExitCode() int { return 4 }
+
+// classify marks the errors that a restart cannot fix. A disk that stalls or fails is not among them: operators move a
+// directory away after exit code 3, and that one may be whole.
+func classify(err error) error {
+	switch {
+	case errors.Is(err, replica.ErrNewerSchema), errors.Is(err, machine.ErrNewer), errors.Is(err, replica.ErrOtherCluster):
+		return &Mismatch{err}
+	case errors.Is(err, replica.ErrCorrupt), errors.Is(err, machine.ErrCorrupt):
+		return &Fault{err}
+	}
+	return err
+}

@@ -1,0 +1,140 @@
+package core
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// The wait between two attempts to find the cluster doubles from probePauseMin to probePauseMax.
+	probePauseMin = 50 * time.Millisecond
+	probePauseMax = 500 * time.Millisecond
+	// logEvery is how often a warning is logged while no cluster is found.
+	logEvery = 10 * time.Second
+)
+
+// search returns the membership for an empty directory: in the cluster that the seeds belong to, or in a new one.
+// Meanwhile it tells other nodes on ln that this one is empty. It returns the listener to use from then on, also
+// after an error.
+func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, address string) (_ *membership, next net.Listener, _ error) {
+	if len(cfg.Join) == 0 && !cfg.bootstraps() {
+		return nil, ln, errors.New("this node has no data: set nodes of the cluster with --join, or create a new cluster with --bootstrap")
+	}
+	// Behind a load balancer, a node may not be able to reach its own address.
+	seeds := slices.DeleteFunc(slices.Clone(cfg.Join), func(seed string) bool { return seed == address })
+	if len(seeds) == 0 && cfg.bootstraps() {
+		return founder(cfg), ln, nil
+	}
+	var why atomic.Pointer[error]
+	why.Store(new(errors.New("this node has no data, and is looking for its cluster")))
+	stop := api.AnswerEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *why.Load() }, opts.Log)
+	defer func() { next = stop() }()
+	var logged time.Time
+	for pause := probePauseMin; ; pause = min(2*pause, probePauseMax) {
+		m, err := decide(cfg, api.Probe(ctx, seeds, opts.Credentials, opts.Dial))
+		if ctx.Err() != nil {
+			return nil, nil, fmt.Errorf("stopped before a cluster was found at %s", strings.Join(cfg.Join, ", "))
+		}
+		if err == nil {
+			return m, nil, nil
+		}
+		why.Store(&err)
+		if opts.waiting != nil {
+			opts.waiting(err)
+		}
+		if time.Since(logged) > logEvery {
+			logged = time.Now()
+			opts.Log.Warn("no cluster found to join; retrying", "error", err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// decide returns the membership of a node without data, or what the node must wait for. A seed that does not answer
+// may have the cluster's data, so a cluster is created only if every seed has said that it is empty.
+func decide(cfg Config, answers []api.Answer) (*membership, error) {
+	var states []*rpc.ControlState
+	var unknown []string
+	creator := "" // the lowest name of the seeds that would create a cluster
+	for _, a := range answers {
+		switch name := a.Empty.GetNode().GetId(); {
+		case a.State != nil:
+			states = append(states, a.State)
+		case a.Err != nil:
+			unknown = append(unknown, a.Err.Error())
+		case a.Empty.GetBootstraps() && (creator == "" || name < creator):
+			creator = name
+		}
+	}
+	switch {
+	case len(states) > 0:
+		state, err := currentCluster(states)
+		if err != nil {
+			return nil, err
+		}
+		return joiner(cfg, state), nil
+	case len(unknown) > 0 && cfg.bootstraps():
+		return nil, fmt.Errorf("this node has no data, and creates a cluster only when every node in join has said that it has none either: %s", strings.Join(unknown, "; "))
+	case len(unknown) > 0:
+		return nil, fmt.Errorf("this node has no data, and has found no cluster: %s", strings.Join(unknown, "; "))
+	case cfg.bootstraps() && (creator == "" || cfg.Node <= creator):
+		return founder(cfg), nil
+	case creator != "":
+		return nil, fmt.Errorf("this node has no data, and waits for %s to create the cluster", creator)
+	}
+	return nil, errors.New("no node in join has data: to create a new cluster, start one of them with --bootstrap")
+}
+
+// currentCluster returns the newest of the seeds' states. Clusters that another one was renewed from do not count.
+func currentCluster(states []*rpc.ControlState) (newest *rpc.ControlState, _ error) {
+	for _, s := range states {
+		replaces := func(other *rpc.ControlState) bool { return slices.Contains(other.GetRenewedFrom(), s.GetCluster()) }
+		switch {
+		case slices.ContainsFunc(states, replaces):
+		case newest != nil && newest.GetCluster() != s.GetCluster():
+			return nil, fmt.Errorf("the nodes in join belong to two clusters, %s and %s: stop the nodes of the wrong one", newest.GetCluster(), s.GetCluster())
+		case newest == nil || s.GetVersion() > newest.GetVersion():
+			newest = s
+		}
+	}
+	if newest == nil {
+		return nil, errors.New("the clusters of the nodes in join were renewed from each other: stop the nodes of the wrong one")
+	}
+	return newest, nil
+}
+
+// founder returns the membership of the first node of a new cluster.
+func founder(cfg Config) *membership {
+	m := &membership{Node: cfg.Node, Cluster: rand.Text(), Bootstrap: true, Members: []string{cfg.Node}}
+	for i := range cfg.Shards {
+		m.Shards = append(m.Shards, i+1)
+	}
+	return m
+}
+
+// joiner returns the membership of a new node of an existing cluster.
+func joiner(cfg Config, state *rpc.ControlState) *membership {
+	m := &membership{Node: api.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
+	for _, p := range state.GetPlacements() {
+		m.Shards = append(m.Shards, p.GetShards()...)
+	}
+	for _, n := range state.GetNodes() {
+		if !n.GetRemoved() {
+			m.Members = append(m.Members, api.BaseName(n.GetId()))
+		}
+	}
+	return m
+}
