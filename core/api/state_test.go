@@ -14,7 +14,7 @@ func TestEdgesGetTheWholeState(t *testing.T) {
 	full := &rpc.ControlState{
 		Cluster: "c", Version: 1, Placements: []*rpc.Placement{{Name: "default"}}, Nodes: []*rpc.Node{{Id: "n"}}, Policies: &rpc.Policies{Version: 2},
 		Edges:   []*rpc.Edge{{Incarnation: 3, Name: "e", Region: "eu", Endpoints: []string{"ws://e"}, TtlMs: 4, Draining: true, Sessions: 5}},
-		Filters: []*rpc.FilterSet{{Name: "f"}}, Regions: []*rpc.Region{{Name: "eu"}}, Drill: &rpc.Drill{Name: "eu"}, Level: 2,
+		Filters: []*rpc.FilterSet{{Name: "f"}}, Regions: []*rpc.Region{{Name: "eu"}}, Drill: &rpc.Drill{Name: "eu"}, Level: 2, RenewedFrom: []string{"old"},
 		Webhooks:  &rpc.Webhooks{Version: 1},
 		Sanctions: &rpc.PatternSanctions{Version: 3},
 	}
