@@ -228,7 +228,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 			}
 			return &freezable{Conn: conn, c: c, pair: id + ">" + c.idAt(addr)}, nil
 		},
-		Heartbeat: 300 * time.Millisecond, SegmentBytes: 1 << 20, CacheBytes: 1 << 20,
+		Heartbeat: 300 * time.Millisecond, SegmentBytes: 1 << 20, CacheBytes: 1 << 20, LogBytes: 1,
 		SnapshotInterval: time.Hour,
 		WriteTimeout:     time.Hour, // a stall of the machine must not count as a hanging disk
 		Fatal:            func(err error) { m.fatal <- err },
@@ -423,9 +423,13 @@ func (c *cluster) snapshot(m *member) {
 // addPeer adds a member to shard 1, or changes it.
 func (c *cluster) addPeer(leader *member, p Peer) {
 	c.t.Helper()
-	if err := leader.Shard(1).AddPeer(c.t.Context(), p); err != nil {
-		c.t.Fatal(err)
-	}
+	eventually(c.t, p.ID+" to be a member", func() bool {
+		err := leader.Shard(1).AddPeer(c.t.Context(), p)
+		if err != nil && !errors.Is(err, ErrNotCaughtUp) {
+			c.t.Fatal(err)
+		}
+		return err == nil
+	})
 }
 
 // equal waits until all nodes have the same machine and the same store.

@@ -75,11 +75,16 @@ func (s *Shard) sendCommitIndex(peer raft.Server) (took bool, err error) {
 	s.metrics.notified.Inc()
 	var answer raft.AppendEntriesResponse
 	err = s.trans.AppendEntries(peer.ID, peer.Address, &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.node.cfg.Node),
-			Addr: s.trans.EncodePeer(raft.ServerID(s.node.cfg.Node), raft.ServerAddress(s.node.cfg.Address)),
-		},
-		Term: at.term, PrevLogEntry: at.index, PrevLogTerm: at.term, LeaderCommitIndex: at.index,
+		RPCHeader: s.header(),
+		Term:      at.term, PrevLogEntry: at.index, PrevLogTerm: at.term, LeaderCommitIndex: at.index,
 	}, &answer)
 	return answer.Success, err
+}
+
+// header begins the requests that this package sends in Raft's name.
+func (s *Shard) header() raft.RPCHeader {
+	return raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.node.cfg.Node),
+		Addr: s.trans.EncodePeer(raft.ServerID(s.node.cfg.Node), raft.ServerAddress(s.node.cfg.Address)),
+	}
 }

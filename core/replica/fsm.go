@@ -59,6 +59,9 @@ func (s *Shard) applyBatch(logs []*raft.Log) []any {
 		s.node.fatal(err)
 		return out
 	}
+	if err := s.progress.applied(s.AppliedIndex()); err != nil {
+		s.node.fatal(fmt.Errorf("shard %d: %w", s.id, err))
+	}
 	s.metrics.apply.Observe(time.Since(start).Seconds())
 	if report := s.node.cfg.Applied; report != nil {
 		for _, a := range done {
@@ -77,7 +80,8 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 			s.broken, s.unstored.err = err, err // the writes may end within an entry
 		}
 	}()
-	pos := s.position
+	before := s.position
+	pos := before
 	for i, l := range logs {
 		if l.Index <= pos.index {
 			s.metrics.skipped.Inc()
@@ -86,17 +90,23 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 		if err := verifySeal(l); err != nil {
 			return nil, damaged(s.id, err)
 		}
-		if l.Type == raft.LogCommand {
+		pos.index, pos.term = l.Index, l.Term
+		switch {
+		case l.Type != raft.LogCommand:
+		case string(l.Data) == checksumEntry:
+			if err := s.calculateChecksum(pos); err != nil {
+				return nil, err
+			}
+		default:
 			effects, err := s.apply(l.Index, l.Data)
 			if err != nil {
-				return nil, fmt.Errorf("shard %d cannot apply entry %d: %w; if the entry is of a newer version, upgrade this node; otherwise remove its data directory and start it again, so that it joins under a new id", s.id, l.Index, err)
+				return nil, fmt.Errorf("shard %d cannot apply entry %d: %w; if the entry is of a newer version, upgrade this node; otherwise move its data directory away and start it again, so that it joins under a new id", s.id, l.Index, err)
 			}
 			out[i] = effects
 			done = append(done, applied{l.Index, effects})
 		}
-		pos.index, pos.term = l.Index, l.Term
 	}
-	if pos == s.position {
+	if pos == before {
 		return nil, nil
 	}
 	s.unstored.entries = true

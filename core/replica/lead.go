@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,8 @@ type leadership struct {
 	elected   atomic.Bool  // this node leads, according to Raft
 	transfers sync.Mutex   // held during a transfer that this node has started: one at a time
 	stuck     atomic.Int64 // steady.Nano since when Raft has refused entries because of a transfer; 0: it does not
+
+	nextHandOver time.Time // the earliest one of leaveIfUseless; owned by lead
 
 	mu      sync.Mutex // guards the field below
 	changed chan struct{}
@@ -76,6 +79,7 @@ func (s *Shard) lead(ctx context.Context) {
 		case <-tick.C:
 			s.updateMetrics()
 			if s.elected.Load() {
+				s.leaveIfUseless(time.Now())
 				s.tick()
 				s.checkStuck(ctx)
 			} else {
@@ -112,6 +116,7 @@ func (s *Shard) setLeading(lead bool) {
 		s.metrics.leader.Set(0)
 		s.proposer.follow(ErrNotLeader)
 	} else {
+		s.endAbstention() // no voter had a more complete log
 		s.metrics.leader.Set(1)
 		s.log.Info("leading", "shard", s.id, "term", s.raft.CurrentTerm())
 		s.startTerm(s.raft.CurrentTerm())
@@ -234,7 +239,11 @@ func (s *Shard) Verify(ctx context.Context) error {
 		return ErrNotLeader
 	}
 	defer s.beats.hurry()()
+	term, began := s.raft.CurrentTerm(), time.Now()
 	err := s.await(ctx, s.raft.VerifyLeader())
+	if err == nil && slices.ContainsFunc(s.Peers(), func(p Peer) bool { return !p.Voter }) {
+		err = s.awaitVoters(ctx, term, began) // Raft counts the answers of learners too
+	}
 	if err == nil || ctx.Err() != nil {
 		return err
 	}

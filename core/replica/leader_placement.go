@@ -61,12 +61,11 @@ func (s *Shard) transferToPreferred(ctx context.Context) bool {
 // successor returns the voter with the highest leader priority above this node's. The voter must respond and must
 // have all committed entries, so that it can lead at once.
 func (s *Shard) successor() (to Peer, ok bool) {
-	cfg, peers := &s.node.cfg, s.Peers()
-	best := cfg.LeaderPriority(s.id, cfg.Node)
+	peers, best := s.Peers(), s.priority(s.node.cfg.Node)
 	for i := range peers {
 		p := peers[(i+int(s.id))%len(peers)] // start at a different peer for each shard, to spread the leaders
-		priority := cfg.LeaderPriority(s.id, p.ID)
-		if !p.Voter || priority <= best || !s.layer.answers(p.Address) {
+		priority := s.priority(p.ID)
+		if !p.Voter || priority <= best || !s.layer.answers(p.Address) || s.followers.get(s.raft.CurrentTerm(), p.ID).unfit {
 			continue
 		}
 		if has, err := s.sendCommitIndex(p.server()); has && err == nil {
@@ -74,4 +73,12 @@ func (s *Shard) successor() (to Peer, ok bool) {
 		}
 	}
 	return to, ok
+}
+
+// priority returns the priority of a node as the leader of this shard.
+func (s *Shard) priority(node string) int {
+	if s.node.cfg.LeaderPriority == nil {
+		return 0
+	}
+	return s.node.cfg.LeaderPriority(s.id, node)
 }

@@ -104,7 +104,18 @@ const (
 	defaultSegmentBytes     = 8 << 20
 	defaultSegmentAge       = time.Hour
 	defaultSilentFor        = 20 * time.Second
+	defaultLogBytes         = 1 << 30
+	defaultLogAge           = time.Hour
 	defaultCacheBytes       = 64 << 20
+
+	// maxLogAge bounds how long the log is kept for a follower that needs it. The next truncation of a quiet shard
+	// may be another 12 h away, and erased text must be gone after 48 h.
+	maxLogAge = 12 * time.Hour
+	// behindAfter is the lag from which a replica is behind, in Node.unit. A follower may hear of a commit only after
+	// two commitTimeouts.
+	behindAfter = 3
+	// writeTimesLast is for how long slow writes count, if no other write follows.
+	writeTimesLast = 10 * time.Second
 
 	// scrubEvery is how often deleted records are removed from the store's files, which rewrites most of them.
 	// scrubFirst is the wait after a start, and after a failure.

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"runtime/debug"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -53,6 +55,7 @@ func verifySeal(l *raft.Log) error {
 type guardedLog struct {
 	*wal.WAL
 	shard   uint32
+	dir     string
 	of      *Shard
 	hook    func() error
 	fatal   func(error)
@@ -60,6 +63,10 @@ type guardedLog struct {
 
 	// steady.Nano when the current write of entries began, and the current other write; 0: none.
 	storing, writing atomic.Int64
+
+	// preceding is the entry just before the log, if a snapshot at that index was sent. Raft needs its term to send
+	// the entries after it, but forgets the term at its next snapshot.
+	preceding atomic.Pointer[logEnd]
 
 	overlapping atomic.Pointer[overlappingWrite] // the latest one; nil: there has been none
 }
@@ -70,12 +77,18 @@ var (
 	_ raft.MonotonicLogStore = (*guardedLog)(nil)
 )
 
-func openLog(dir string, segment int, age time.Duration, log hcLog) (*wal.WAL, error) {
-	w, err := wal.Open(dir, wal.WithSegmentSize(segment), wal.WithLogger(log), wal.WithSegmentFiler(newLogFiles(dir, age)))
-	if err != nil {
-		return nil, fmt.Errorf("open log %s: %w", dir, err)
-	}
-	return w, nil
+// openLog opens a log. Every failure that does not come from the system means that its files are damaged.
+func openLog(dir string, segment int, age time.Duration, tail tailCheck, log hcLog) (w *wal.WAL, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if r := recover(); r != nil { // bbolt, which has the list of files, panics at a damaged page
+			err = fmt.Errorf("%v", r)
+		}
+		if _, system := errors.AsType[syscall.Errno](err); err != nil && !system && !errors.Is(err, ErrCorrupt) {
+			err = fmt.Errorf("open log %s: %w: %w", dir, err, ErrCorrupt)
+		}
+	}()
+	return wal.Open(dir, wal.WithSegmentSize(segment), wal.WithLogger(log), wal.WithSegmentFiler(newLogFiles(dir, age, tail)))
 }
 
 // write runs one write. The node's watch sees how long it takes.
@@ -131,11 +144,15 @@ func (g *guardedLog) store(logs []*raft.Log) error {
 			}
 		}
 		err := g.WAL.StoreLogs(logs)
-		g.metrics.fsync.Observe(time.Since(start).Seconds())
-		if err == nil {
-			plantedStored(g.of, logs)
+		now := time.Now()
+		g.metrics.fsync.Observe(now.Sub(start).Seconds())
+		g.of.node.writes.add(now.Sub(start), now)
+		if err != nil {
+			return err
 		}
-		return err
+		plantedStored(g.of, logs)
+		last := logs[len(logs)-1]
+		return g.of.progress.stored(logEnd{last.Term, last.Index})
 	})
 }
 
@@ -145,6 +162,10 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 	}
 	// raft-wal still returns truncated records if they are in its last segment.
 	if first, err := g.FirstIndex(); err == nil && index < first {
+		if p := g.preceding.Load(); p != nil && p.Index == index && index+1 == first && index > 1 {
+			*l = raft.Log{Index: index, Term: p.Term, Type: raft.LogNoop} // Raft reads only the term, and never sends it
+			return nil
+		}
 		return raft.ErrLogNotFound
 	}
 	err := g.WAL.GetLog(index, l)
@@ -154,22 +175,49 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 	if err == nil {
 		err = verifySeal(l)
 	}
-	if err != nil {
-		err = damaged(g.shard, err)
-		g.fatal(err)
+	if err == nil {
+		return nil
 	}
+	if _, system := errors.AsType[syscall.Errno](err); !system && !errors.Is(err, ErrNewerSchema) && !errors.Is(err, ErrCorrupt) {
+		err = fmt.Errorf("log record %d: %w: %w", index, err, ErrCorrupt)
+	}
+	err = damaged(g.shard, err)
+	g.fatal(err)
 	return err
 }
 
+// damaged adds the shard to an error, and the remedy if it is ErrCorrupt.
 func damaged(shard uint32, err error) error {
-	return fmt.Errorf("shard %d: %w; to repair: stop this node, remove its data directory and start it again, so that it joins under a new id", shard, err)
+	if !errors.Is(err, ErrCorrupt) {
+		return fmt.Errorf("shard %d: %w", shard, err)
+	}
+	return fmt.Errorf("shard %d: %w; to repair: if the other nodes have a leader, move this data directory away and start the node again, so that it joins under a new id (runbook replica-damaged)", shard, err)
 }
 
+// DeleteRange removes the start of the log, its end, or after a peer's snapshot all of it.
 func (g *guardedLog) DeleteRange(lo, hi uint64) error {
 	if err := g.settle(); err != nil {
 		return err
 	}
-	return g.write("truncate log", &g.writing, func() error { return g.WAL.DeleteRange(lo, hi) })
+	return g.write("truncate log", &g.writing, func() error {
+		first, errFirst := g.FirstIndex()
+		last, err := g.LastIndex()
+		err = errors.Join(err, errFirst)
+		switch applied := g.of.AppliedIndex(); {
+		case err != nil:
+		case hi < last:
+			hi, err = g.of.truncatable(lo, hi)
+		case lo <= applied && lo > first && lo > g.of.restored.Load():
+			err = fmt.Errorf("the leader has other entries from index %d on, but this replica has applied up to %d: %w", lo, applied, ErrDiffers)
+			err = errors.Join(err, g.of.differs.set(err.Error()))
+		default:
+			err = g.of.progress.cutting()
+		}
+		if err != nil || hi < lo {
+			return err
+		}
+		return g.WAL.DeleteRange(lo, hi)
+	})
 }
 
 func (g *guardedLog) Set(key, val []byte) error {
@@ -177,5 +225,16 @@ func (g *guardedLog) Set(key, val []byte) error {
 }
 
 func (g *guardedLog) SetUint64(key []byte, val uint64) error {
-	return g.write("write term", &g.writing, func() error { return g.WAL.SetUint64(key, val) })
+	return g.write("write term", &g.writing, func() error {
+		if err := g.WAL.SetUint64(key, val); err != nil || string(key) != keyCurrentTerm {
+			return err
+		}
+		return g.of.progress.enteredTerm(val)
+	})
 }
+
+// keyCurrentTerm is the key under which Raft stores its term.
+const keyCurrentTerm = "CurrentTerm"
+
+// Close closes the log and the file of its progress.
+func (g *guardedLog) Close() error { return errors.Join(g.WAL.Close(), g.of.progress.close()) }

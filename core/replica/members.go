@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -35,22 +37,31 @@ func (s *Shard) hasPeers() bool {
 	return f.Error() == nil && len(f.Configuration().Servers) > 1
 }
 
-// AddPeer makes a node a member of the shard, or changes its vote or address.
-// Leader only.
+// AddPeer makes a node a member of the shard, or changes its vote or address. Leader only.
+//
+// A new voter raises the majority, so it is a learner until it has caught up. If that does not happen soon, AddPeer
+// returns ErrNotCaughtUp, and can be called again.
 func (s *Shard) AddPeer(ctx context.Context, p Peer) error {
-	add := s.raft.AddNonvoter
-	if p.Voter {
-		add = s.raft.AddVoter
-	} else {
-		for _, have := range s.Peers() {
-			if have.ID == p.ID && have.Voter { // AddNonvoter would not remove the vote
-				if err := s.change(ctx, s.raft.DemoteVoter(raft.ServerID(p.ID), 0, rpcTimeout)); err != nil {
-					return err
-				}
-			}
+	id, address := raft.ServerID(p.ID), raft.ServerAddress(p.Address)
+	peers := s.Peers()
+	votes := slices.ContainsFunc(peers, func(have Peer) bool { return have.ID == p.ID && have.Voter })
+	if votes && !p.Voter { // AddNonvoter would not remove the vote
+		if err := s.change(ctx, s.raft.DemoteVoter(id, 0, rpcTimeout)); err != nil {
+			return err
 		}
 	}
-	return s.change(ctx, add(raft.ServerID(p.ID), raft.ServerAddress(p.Address), 0, rpcTimeout))
+	if !slices.Contains(peers, Peer{ID: p.ID, Address: p.Address}) { // a voter only gets the address
+		if err := s.change(ctx, s.raft.AddNonvoter(id, address, 0, rpcTimeout)); err != nil {
+			return err
+		}
+	}
+	if votes || !p.Voter {
+		return nil
+	}
+	if _, err := s.awaitCaughtUp(ctx, func(have Peer, _ follower) bool { return have.ID == p.ID }); err != nil {
+		return err
+	}
+	return s.change(ctx, s.raft.AddVoter(id, address, 0, rpcTimeout))
 }
 
 // RemovePeer removes a node from the shard. Leader only.
@@ -58,8 +69,12 @@ func (s *Shard) RemovePeer(ctx context.Context, id string) error {
 	return s.change(ctx, s.raft.RemoveServer(raft.ServerID(id), 0, rpcTimeout))
 }
 
+// change waits for an entry that the proposer did not write.
 func (s *Shard) change(ctx context.Context, f raft.Future) error {
 	err := s.await(ctx, f)
+	if err == nil {
+		s.notifyCommit()
+	}
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
@@ -67,7 +82,8 @@ func (s *Shard) change(ctx context.Context, f raft.Future) error {
 }
 
 // Transfer transfers the shard's leadership to a voter; "" means any voter. Leader only. Only one transfer may run at
-// a time (ErrBusy).
+// a time (ErrBusy). The shard accepts no entries meanwhile, so the voter must answer and have caught up
+// (ErrNotCaughtUp).
 func (s *Shard) Transfer(ctx context.Context, id string) error {
 	if !s.leading.Load() {
 		return ErrNotLeader
@@ -75,22 +91,12 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	if !s.transfers.TryLock() {
 		return ErrBusy
 	}
-	var f raft.Future
-	if id == "" {
-		f = s.raft.LeadershipTransfer()
-	} else {
-		address := ""
-		for _, p := range s.Peers() {
-			if p.ID == id && p.Voter {
-				address = p.Address
-			}
-		}
-		if address == "" {
-			s.transfers.Unlock()
-			return fmt.Errorf("%q is not a voter of shard %d", id, s.id)
-		}
-		f = s.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(address))
+	to, err := s.transferTarget(ctx, id)
+	if err != nil {
+		s.transfers.Unlock()
+		return fmt.Errorf("transfer shard %d to %s: %w", s.id, cmp.Or(id, "another voter"), err)
 	}
+	f := s.raft.LeadershipTransferToServer(to.server().ID, to.server().Address)
 	// transfers is unlocked when Raft has finished, even if the caller has stopped waiting.
 	done := make(chan error, 1)
 	started := s.node.run(func(life context.Context) {
@@ -108,10 +114,19 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	select {
 	case err := <-done:
 		if err != nil {
-			return fmt.Errorf("transfer shard %d to %q: %w", s.id, id, err)
+			return fmt.Errorf("transfer shard %d to %s: %w", s.id, to.ID, err)
 		}
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// transferTarget returns the voter with an ID, or any one, if it can take over at once.
+func (s *Shard) transferTarget(ctx context.Context, id string) (Peer, error) {
+	named := func(p Peer) bool { return p.Voter && p.ID != s.node.cfg.Node && (id == "" || p.ID == id) }
+	if !slices.ContainsFunc(s.Peers(), named) {
+		return Peer{}, errors.New("the shard has no such voter")
+	}
+	return s.awaitCaughtUp(ctx, func(p Peer, f follower) bool { return named(p) && !f.unfit })
 }

@@ -15,6 +15,8 @@ type metrics struct {
 	snapshotBytes                               *prometheus.CounterVec // by direction
 	conns                                       *prometheus.CounterVec // refused, by reason
 	diskFree, diskTotal                         prometheus.Gauge
+	lag, problem                                *prometheus.GaugeVec
+	overruns                                    *prometheus.CounterVec
 }
 
 type shardMetrics struct {
@@ -22,6 +24,9 @@ type shardMetrics struct {
 	commit, apply, fsync                        prometheus.Observer
 	leader, known, unreachable, pending         prometheus.Gauge
 	refused, snapshotBytes                      *prometheus.CounterVec
+	lag                                         prometheus.Gauge
+	problem                                     *prometheus.GaugeVec // by reason
+	overruns                                    prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
@@ -56,15 +61,27 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		refused:       count("refused_total", "Sections that were not proposed or whose outcome is unknown, by reason.", "reason"),
 		snapshotBytes: count("snapshot_bytes_total", "Bytes of snapshots sent to and received from other nodes.", "direction"),
 		conns:         count("refused_connections_total", "Raft connections that were refused, by reason.", "reason"),
+		lag:           gauge("lag_seconds", "For how long this replica has lacked an entry that its leader has applied.", "shard"),
+		problem:       gauge("problem", "1 while this replica has a problem, by reason.", "shard", "reason"),
+		overruns:      count("log_overruns_total", "Truncations of the log that removed entries which a follower needed.", "shard"),
 		diskFree:      prometheus.NewGauge(prometheus.GaugeOpts(opts("disk_free_bytes", "Free bytes in the data directory's file system."))),
 		diskTotal:     prometheus.NewGauge(prometheus.GaugeOpts(opts("disk_total_bytes", "Size of the data directory's file system, in bytes."))),
+	}
+	for vec, values := range map[*prometheus.CounterVec][]string{ // a counter that appears with its first increase hides it
+		m.refused:       {"not_leader", "unknown", "overloaded", "too_large", "disk_full", "closed"},
+		m.snapshotBytes: {"sent", "received"},
+		m.conns:         {"no_header", "unknown_shard", "other_node", "too_many", "request_too_large", "stalled"},
+	} {
+		for _, v := range values {
+			vec.WithLabelValues(v)
+		}
 	}
 	if reg == nil {
 		return m, nil
 	}
 	for _, c := range []prometheus.Collector{
 		m.entries, m.sections, m.bytes, m.skipped, m.notified, m.commit, m.apply, m.fsync, m.leader, m.known, m.unreachable, m.pending,
-		m.refused, m.snapshotBytes, m.conns, m.diskFree, m.diskTotal,
+		m.refused, m.snapshotBytes, m.conns, m.diskFree, m.diskTotal, m.lag, m.problem, m.overruns,
 	} {
 		if err := reg.Register(c); err != nil {
 			return nil, err
@@ -82,5 +99,6 @@ func (m *metrics) shard(id uint32) *shardMetrics {
 		leader: m.leader.WithLabelValues(l), known: m.known.WithLabelValues(l),
 		unreachable: m.unreachable.WithLabelValues(l), pending: m.pending.WithLabelValues(l),
 		refused: m.refused, snapshotBytes: m.snapshotBytes,
+		lag: m.lag.WithLabelValues(l), problem: m.problem.MustCurryWith(prometheus.Labels{"shard": l}), overruns: m.overruns.WithLabelValues(l),
 	}
 }

@@ -36,6 +36,7 @@ type Node struct {
 	ctx     context.Context  //nolint:containedctx // the node's lifetime, for callbacks of Raft that have no context
 	cancel  context.CancelFunc
 
+	writes   writeTimes
 	running  sync.WaitGroup // goroutines of the node
 	writing  sync.WaitGroup // closeStore, which may be abandoned
 	dead     chan struct{}  // closed by the first fatal error
@@ -69,6 +70,7 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 		n.byID[id] = s
 	}
 	for _, s := range n.shards {
+		s.reportProblem(time.Now())
 		s.proposer.start()
 		n.run(s.lead)
 		n.run(s.placeLeader)
@@ -200,7 +202,12 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	return flock(f, dir, unix.LOCK_EX)
+}
+
+// flock locks the file of a directory, or closes it.
+func flock(f *os.File, dir string, how int) (*os.File, error) {
+	if err := unix.Flock(int(f.Fd()), how|unix.LOCK_NB); err != nil {
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			err = ErrLocked
 		}
@@ -267,6 +274,7 @@ func (n *Node) watch(ctx context.Context) {
 				if d := s.logs.hung(now); d > n.cfg.WriteTimeout {
 					n.fatal(fmt.Errorf("shard %d: a write to the log has been hanging for %s: check the disk", s.id, d.Round(time.Millisecond)))
 				}
+				s.reportProblem(now)
 			}
 			n.disk.check()
 		}

@@ -79,7 +79,7 @@ func TestAnAnswerThatWasHeldForLongCountsOnlyIfTheFollowerConfirmsIt(t *testing.
 	for term, want := range map[uint64]error{1: nil, 2: errSuperseded} {
 		write := &overlappingWrite{first: 7, done: make(chan struct{})}
 		// With a heartbeat of 0, every wait counts as long, whenever the leader begins it.
-		leader := transport{NetworkTransport: listenForRaft(t), logs: &guardedLog{}, beats: newBeats(time.Now(), 0, nil)}
+		leader := transport{NetworkTransport: listenForRaft(t), logs: &guardedLog{}, followers: &followers{}, beats: newBeats(time.Now(), 0, nil)}
 		leader.logs.overlapping.Store(write)
 		follower := listenForRaft(t)
 		ended := make(chan error, 1)

@@ -22,17 +22,20 @@ import (
 // entries, and the shard could not be closed.
 type transport struct {
 	*raft.NetworkTransport
-	node  *Node
-	far   func() bool // whether a commit takes farCommit or more
-	logs  *guardedLog
-	beats *beats
+	node      *Node
+	far       func() bool // whether a commit takes farCommit or more
+	logs      *guardedLog
+	beats     *beats
+	followers *followers
 }
 
 func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
 		t.beats.wait(id)
 	}
-	if err := t.NetworkTransport.AppendEntries(id, target, args, resp); err != nil || !resp.Success {
+	sent := time.Now()
+	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	if t.followers.record(id, args, resp, sent, err); err != nil || !resp.Success {
 		return err
 	}
 	return t.hold(id, target, args)
@@ -60,7 +63,10 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 	}
 	p := &pipeline{
 		AppendPipeline: inner, far: t.far, answers: make(chan raft.AppendFuture),
-		hold:     func(req *raft.AppendEntriesRequest) error { return t.hold(id, target, req) },
+		hold: func(answer raft.AppendFuture) error {
+			t.followers.record(id, answer.Request(), answer.Response(), answer.Start(), nil)
+			return t.hold(id, target, answer.Request())
+		},
 		answered: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	go p.carry()
@@ -71,7 +77,7 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 type pipeline struct {
 	raft.AppendPipeline
 	far      func() bool
-	hold     func(*raft.AppendEntriesRequest) error // see transport.hold
+	hold     func(raft.AppendFuture) error // called for each success: see transport.hold
 	answers  chan raft.AppendFuture
 	inFlight atomic.Int32  // requests without an answer
 	answered chan struct{} // capacity 1: inFlight has decreased
@@ -113,7 +119,7 @@ func (p *pipeline) carry() {
 			case p.answered <- struct{}{}:
 			default: // AppendEntries has not read the previous signal yet
 			}
-			if answer.Response().Success && p.hold(answer.Request()) != nil {
+			if answer.Response().Success && p.hold(answer) != nil {
 				_ = p.Close() // Raft continues without it
 				return
 			}

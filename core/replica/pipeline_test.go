@@ -86,7 +86,7 @@ func silentPipeline(t *testing.T, far bool) *pipeline {
 	if err := s.AddPeer(t.Context(), Peer{ID: "silent", Address: address}); err != nil {
 		t.Fatal(err)
 	}
-	p, err := transport{s.trans, m.Node, func() bool { return far }, s.logs, s.beats}.AppendEntriesPipeline("silent", raft.ServerAddress(address))
+	p, err := transport{s.trans, m.Node, func() bool { return far }, s.logs, s.beats, &s.followers}.AppendEntriesPipeline("silent", raft.ServerAddress(address))
 	if err != nil {
 		t.Fatal(err)
 	}

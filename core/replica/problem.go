@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -9,21 +10,58 @@ import (
 // Errors of Shard.Problem.
 var (
 	ErrStopped  = errors.New("this node has stopped voting because its disk was full: free some space, then restart it")
-	ErrNoLeader = errors.New("no leader: too few core nodes reach each other")
-	ErrBehind   = errors.New("this replica is behind its leader")
 	ErrDiffers  = errors.New("this replica's state differs from that of the others: keep its data directory, and follow the runbook replica-differs")
+	ErrNoLeader = errors.New("no leader: too few core nodes reach each other")
+	ErrSlowDisk = errors.New("the disk is slow")
+	ErrBehind   = errors.New("this replica is behind its leader")
 )
 
-// Problem returns the reason why this replica cannot serve edges well, or nil if it can. It is cheap.
+// Problem returns the reason why this replica cannot serve edges well, or nil if it can. It is cheap, and its text
+// changes only when the reason does.
 func (s *Shard) Problem() error {
+	now := time.Now()
 	_, _, led := s.Leader()
 	switch {
 	case s.raft.State() == raft.Shutdown:
 		return ErrStopped
+	case s.differs.isSet():
+		return ErrDiffers
 	case !led:
 		return ErrNoLeader
-	case !s.CaughtUp():
+	case s.slowDisk(now):
+		return ErrSlowDisk
+	case s.behind(now):
 		return ErrBehind
 	}
 	return nil
+}
+
+func (s *Shard) behind(now time.Time) bool {
+	lag, starting := s.lag.at(s.AppliedIndex(), now)
+	return starting || lag > behindAfter*s.node.unit() || !s.CaughtUp()
+}
+
+// reportProblem sets the metrics, and logs the problems that nothing else does. Node.watch calls it.
+func (s *Shard) reportProblem(now time.Time) {
+	lag, _ := s.lag.at(s.AppliedIndex(), now)
+	s.metrics.lag.Set(lag.Seconds())
+	problem := s.Problem()
+	for reason, holds := range map[string]bool{
+		"stopped": errors.Is(problem, ErrStopped), "no_leader": errors.Is(problem, ErrNoLeader), "slow_disk": s.slowDisk(now),
+		"behind": s.behind(now), "no_vote": s.abstention.isSet(), "differs": s.differs.isSet() || s.Disputed(),
+	} {
+		value := 0.0
+		if holds {
+			value = 1
+		}
+		s.metrics.problem.WithLabelValues(reason).Set(value)
+	}
+	slow := errors.Is(problem, ErrSlowDisk) || lag > behindAfter*s.node.unit()
+	switch {
+	case slow && !s.reportedSlow:
+		s.log.Warn("this replica does not keep up", "shard", s.id, "problem", problem, "lag", lag, "write", s.node.WriteTime())
+	case !slow && s.reportedSlow:
+		s.log.Info("this replica keeps up again", "shard", s.id)
+	}
+	s.reportedSlow = slow
 }

@@ -28,6 +28,8 @@ var (
 	ErrDiskFull = errors.New("disk nearly full")
 	// ErrBusy: a leadership transfer of this shard is already running.
 	ErrBusy = errors.New("a leadership transfer is already running")
+	// ErrNotCaughtUp: a member was not made a voter or the leader.
+	ErrNotCaughtUp = errors.New("the node does not answer, or has not caught up")
 	// ErrClosed: the node is shutting down.
 	ErrClosed = errors.New("the replica is closed")
 	// ErrCorrupt: stored bytes differ from those that were written.
@@ -116,6 +118,10 @@ type Config struct {
 	SegmentAge time.Duration // default 1 h
 	SilentFor  time.Duration // default 20 s
 
+	// Older entries than TrailingEntries are kept too, so that a follower that was away needs no snapshot.
+	LogBytes int64         // for all shards together, and at most a tenth of the disk; default 1 GiB
+	LogAge   time.Duration // unless a follower needs them; default 1 h
+
 	Disk DiskLimits
 
 	// Fatal is called once, from any goroutine, when the process must end because it can no longer work correctly: a
@@ -123,7 +129,8 @@ type Config struct {
 	// does, the shards stay stopped.
 	Fatal func(error)
 
-	hooks hooks // inject faults, for tests
+	salvage bool  // open a damaged log as far as it can be read; only for the copy that Renew makes
+	hooks   hooks // inject faults, for tests
 }
 
 // DiskLimits define when a disk is too full. A limit is reached when the free space is below both the fraction and
@@ -183,6 +190,8 @@ func (c *Config) defaults() error {
 	setDefault(&c.SegmentBytes, defaultSegmentBytes)
 	setDefault(&c.SegmentAge, defaultSegmentAge)
 	setDefault(&c.SilentFor, defaultSilentFor)
+	setDefault(&c.LogBytes, defaultLogBytes)
+	setDefault(&c.LogAge, defaultLogAge)
 	setDefault(&c.CacheBytes, defaultCacheBytes)
 	setDefault(&c.Disk.RefuseFraction, 0.10)
 	setDefault(&c.Disk.RefuseBytes, 4<<30)

@@ -16,16 +16,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
-// logFiles are the files of a log, in raft-wal's format, with two changes. A file is sealed when it is old, even if it
-// is not full, because only whole files are deleted. And a log survives a crash between two files.
+// logFiles are the files of a log, in raft-wal's format, with three changes. A file is sealed when it is old, even if it
+// is not full, because only whole files are deleted. A log survives a crash between two files. And damage is
+// told from a torn end.
 type logFiles struct {
 	*segment.Filer
-	dir string
-	age time.Duration
+	dir  string
+	age  time.Duration
+	tail tailCheck
 }
 
-func newLogFiles(dir string, age time.Duration) logFiles {
-	return logFiles{segment.NewFiler(dir, fs.New()), dir, age}
+func newLogFiles(dir string, age time.Duration, tail tailCheck) logFiles {
+	return logFiles{segment.NewFiler(dir, fs.New()), dir, age, tail}
 }
 
 func (s logFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
@@ -39,6 +41,9 @@ func (s logFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 // RecoverTail opens the last file. raft-wal seals a file with its last entry, and begins the next one a moment later.
 // After a crash in between, it would refuse every entry for ever. So such a file is written again without its seal.
 func (s logFiles) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
+	if err := s.tail.run(filepath.Join(s.dir, segment.FileName(info)), info.BaseIndex); err != nil {
+		return nil, err
+	}
 	w, err := s.Filer.RecoverTail(info)
 	if err != nil {
 		return nil, err

@@ -38,9 +38,15 @@ type Shard struct {
 	halted  chan struct{}      // closed when Raft is asked to stop
 	halt    func() raft.Future // stops Raft; its future is done when Raft has stopped
 
-	proposer *proposer
-	notifier commitNotifier
-	beats    *beats
+	proposer   *proposer
+	notifier   commitNotifier
+	beats      *beats
+	followers  followers
+	progress   *progress
+	abstention abstention
+	lag        lag
+
+	reportedSlow bool // owned by reportProblem
 
 	// view guards the machine, position and broken. The apply goroutine holds it to write, and View holds it to read.
 	view     sync.RWMutex
@@ -48,12 +54,14 @@ type Shard struct {
 	broken   error // the reason why no more entries are applied
 	unstored unstored
 
-	clock   shardClock
-	applied atomic.Uint64 // position.index, for readers without the lock
-	due     atomic.Int64  // machine.Due, for readers without the lock
-	level   atomic.Uint32 // the machine's level, for readers without the lock
+	clock    shardClock
+	applied  atomic.Uint64 // position.index, for readers without the lock
+	restored atomic.Uint64 // position.restored, for readers without the lock
+	due      atomic.Int64  // machine.Due, for readers without the lock
+	level    atomic.Uint32 // the machine's level, for readers without the lock
 
 	leadership
+	checksums
 }
 
 // openShard loads a shard and starts Raft.
@@ -61,6 +69,9 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	s, err := loadShard(n, id)
 	if err != nil {
 		return nil, err
+	}
+	if err := s.replay(s.progress.get().Applied); err != nil {
+		return nil, errors.Join(err, s.logs.Close())
 	}
 	s.proposer, s.beats = newProposer(s), newBeats(n.opened, n.cfg.Heartbeat, s.halted)
 	s.notifier.busy = map[raft.ServerID]bool{}
@@ -70,123 +81,10 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	return s, nil
 }
 
-// loadShard opens the log and loads the state.
-func loadShard(n *Node, id uint32) (_ *Shard, err error) {
-	dir := filepath.Join(n.cfg.Dir, fmt.Sprintf("shard-%d", id))
-	walDir := filepath.Join(dir, "log")
-	if err := makeDir(n.cfg.Dir, walDir); err != nil {
-		return nil, err
-	}
-	s := &Shard{
-		id: id, node: n, log: n.log, codec: n.cfg.Codec(id), machine: n.cfg.Machine(id),
-		metrics: n.metrics.shard(id), notify: make(chan bool, 16), halted: make(chan struct{}),
-	}
-	s.clock.clock = n.cfg.Clock
-	s.leadership.changed = make(chan struct{})
-	if s.codec.Frame == nil {
-		return nil, fmt.Errorf("shard %d has no codec", id)
-	}
-	w, err := openLog(walDir, n.cfg.SegmentBytes, n.cfg.SegmentAge, hcLog{log: n.log, name: "log"})
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, w.Close())
-		}
-	}()
-	s.logs = &guardedLog{WAL: w, shard: id, of: s, hook: n.cfg.hooks.store, fatal: n.fatal, metrics: s.metrics}
-	if s.snaps, err = openSnapshots(filepath.Join(dir, "snapshots"), s); err != nil {
-		return nil, err
-	}
-	if len(n.cfg.Bootstrap) > 0 {
-		if err := s.bootstrap(n.cfg.Bootstrap); err != nil {
-			return nil, fmt.Errorf("bootstrap shard %d: %w", id, err)
-		}
-	}
-	if err := s.loadState(); err != nil {
-		return nil, err
-	}
-	return s, nil
-}
-
-// loadState checks the log, the snapshot mark and the state against each other, and loads the state. After a crash,
-// one of them may be behind the others, within the bounds that follow from the order of writes. Beyond these bounds,
-// data was lost or damaged.
-func (s *Shard) loadState() error {
-	store := s.node.store
-	pos, err := store.position(s.id)
-	if err != nil {
-		return err
-	}
-	floor, err := store.truncatableIndex(s.id)
-	if err != nil {
-		return err
-	}
-	first, err := s.logs.FirstIndex()
-	if err != nil {
-		return err
-	}
-	last, err := s.logs.LastIndex()
-	if err != nil {
-		return err
-	}
-	mark := s.snaps.index()
-	switch {
-	case mark > floor:
-		return damaged(s.id, fmt.Errorf("the state store ends at %d, the log was truncated up to %d: %w", max(pos.index, floor), mark, ErrCorrupt))
-	case pos.index > last && pos.index > pos.restored && pos.index > mark:
-		// Entries are durable in the log before they are applied.
-		return damaged(s.id, fmt.Errorf("the log ends at %d, but %d was applied: %w", last, pos.index, ErrCorrupt))
-	}
-	if last > 0 && mark > last {
-		// The process has crashed after it marked a peer's snapshot and before it cleared the log.
-		if err := s.logs.DeleteRange(first, last); err != nil {
-			return err
-		}
-		last = 0
-	}
-	if err := store.purge(s.id, pos.generation); err != nil {
-		return err
-	}
-	if err := s.machine.Load(reader{store.db, prefix(s.id, pos.generation)}); err != nil {
-		return fmt.Errorf("load state of shard %d: %w", s.id, err)
-	}
-	s.setPosition(pos)
-	s.noteTime()
-	if err := s.readTime(last); err != nil {
-		return err
-	}
-	if zero, ok := s.node.counted[s.id]; ok {
-		s.clock.resume(zero)
-	}
-	return nil
-}
-
 // noteTime updates the shard's clock from the machine.
 func (s *Shard) noteTime() {
 	s.due.Store(s.machine.Due())
 	s.clock.observe(s.machine.Time())
-}
-
-// readTime sets the clock to the time of the last entry in the log. The state may be far behind it, and this node may
-// become the leader before it has applied the rest.
-func (s *Shard) readTime(last uint64) error {
-	first, err := s.logs.FirstIndex()
-	if err != nil || last == 0 || s.codec.Time == nil {
-		return err
-	}
-	for i, n := last, 0; i >= first && n < timeEntries; i, n = i-1, n+1 {
-		var l raft.Log
-		if err := s.logs.GetLog(i, &l); err != nil {
-			return fmt.Errorf("shard %d: read the time of entry %d: %w", s.id, i, err)
-		}
-		if l.Type == raft.LogCommand {
-			s.clock.observe(s.codec.Time(l.Data))
-			return nil
-		}
-	}
-	return nil
 }
 
 // LastIndex returns the index of this node's last log entry. On a leader, no replica has applied a later entry.
@@ -197,6 +95,7 @@ func (s *Shard) LastIndex() uint64 { return s.raft.LastIndex() }
 func (s *Shard) setPosition(p position) {
 	s.position = p
 	s.applied.Store(p.index)
+	s.restored.Store(p.restored)
 	s.level.Store(levelOf(s.machine))
 }
 
@@ -239,7 +138,13 @@ func (s *Shard) startRaft() (err error) {
 	cfg.NoLegacyTelemetry = true
 	cfg.NotifyCh = s.notify
 	cfg.Logger = logger
-	trans := transport{NetworkTransport: s.trans, node: n, far: s.proposer.far, logs: s.logs, beats: s.beats}
+	trans := shardTransport{
+		transport: transport{NetworkTransport: s.trans, node: n, far: s.proposer.far, logs: s.logs, beats: s.beats, followers: &s.followers},
+		shard:     s,
+	}
+	if s.abstention.isSet() {
+		trans.screened = make(chan raft.RPC)
+	}
 	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, trans); err != nil {
 		return err
 	}
@@ -249,6 +154,9 @@ func (s *Shard) startRaft() (err error) {
 		return s.raft.Shutdown()
 	})
 	s.start = s.raft.LastIndex()
+	if trans.screened != nil {
+		n.run(func(ctx context.Context) { s.screen(ctx, trans.screened) })
+	}
 	return nil
 }
 
@@ -351,8 +259,16 @@ func (s *Shard) Status() *rpc.ShardStatus {
 	id, _, _ := s.Leader()
 	st := &rpc.ShardStatus{
 		Shard: s.id, Leader: id, Term: s.raft.CurrentTerm(), LastIndex: s.raft.LastIndex(),
-		CommitIndex: s.raft.CommitIndex(), AppliedIndex: s.AppliedIndex(), SnapshotIndex: s.snaps.index(),
+		CommitIndex: max(s.raft.CommitIndex(), s.AppliedIndex()), AppliedIndex: s.AppliedIndex(), SnapshotIndex: s.snaps.index(),
 		Bytes: s.bytes(), Level: s.Level(),
+	}
+	lag, _ := s.lag.at(st.AppliedIndex, time.Now())
+	st.LagMs = uint64(lag.Milliseconds())
+	if err := s.Problem(); err != nil {
+		st.Problem = err.Error()
+	}
+	if sum := s.Checksum(); sum.Index != 0 {
+		st.ChecksumIndex, st.Checksum = sum.Index, sum.Sum[:]
 	}
 	for _, p := range s.Peers() {
 		if p.Voter {

@@ -90,6 +90,9 @@ func openStore(dir string, cacheBytes int64, log *slog.Logger, work chan<- struc
 	opts.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	opts.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 	db, err := pebble.Open(filepath.Join(dir, "state"), opts)
+	if pebble.IsCorruptionError(err) {
+		err = fmt.Errorf("%w: %w", err, ErrCorrupt)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open state store: %w", err)
 	}

@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// A replica whose log may have lost confirmed entries abstains: its vote could elect a leader that lacks them
+// (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). That ends when a leader has
+// refilled the log.
+//
+// After a loss of power, a majority may abstain. But whatever was committed is still in some voter's log, unless a
+// majority of disks is damaged. So a replica that has heard where the logs of all other voters end votes for the most
+// complete one. Voters without a leader say that in every request for a pre-vote.
+
+const abstainFile = "no-vote"
+
+var errAbstains = errors.New("this node does not stand for election, because its log may have lost entries")
+
+type abstention struct {
+	flagFile
+
+	heard sync.Mutex // guards the field below
+	ends  map[string]logEnd
+}
+
+// Abstains returns the reason why this replica gives no vote, or "".
+func (s *Shard) Abstains() string {
+	if why := s.abstention.why.Load(); why != nil {
+		return "it gives no vote until a leader has refilled its log, or all voters are up: " + *why
+	}
+	return ""
+}
+
+// abstain is called before Raft starts.
+func (s *Shard) abstain(why string) error {
+	s.log.Warn("the log may have lost entries; giving no vote until a leader has refilled it, or all voters are up", "shard", s.id, "reason", why)
+	return s.abstention.set(why)
+}
+
+// endAbstention is called when the log has all committed entries.
+func (s *Shard) endAbstention() {
+	if was, err := s.abstention.clear(); err != nil {
+		s.node.fatal(err)
+	} else if was {
+		s.log.Info("the log is complete; voting again", "shard", s.id)
+	}
+}
+
+// mayElect reports whether this replica may help to elect a candidate, which may be itself.
+func (s *Shard) mayElect(candidate []byte, end logEnd) bool {
+	a := &s.abstention
+	if !a.isSet() {
+		return true
+	}
+	a.heard.Lock()
+	defer a.heard.Unlock()
+	complete := true
+	for _, p := range s.Peers() {
+		if p.ID == string(candidate) {
+			a.ends[p.ID] = end
+		}
+		if other, heard := a.ends[p.ID]; p.Voter && p.ID != s.node.cfg.Node && (!heard || end.before(other)) {
+			complete = false
+		}
+	}
+	return complete
+}
+
+// screen is the goroutine that passes requests on to Raft, for a replica that has started with an abstention.
+func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+	for {
+		var call raft.RPC
+		select {
+		case call = <-s.trans.Consumer():
+		case <-ctx.Done():
+			return
+		}
+		switch req := call.Command.(type) {
+		case *raft.RequestPreVoteRequest:
+			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
+				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
+				continue
+			}
+		case *raft.RequestVoteRequest:
+			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
+				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
+				continue
+			}
+		case *raft.AppendEntriesRequest:
+			if s.abstention.isSet() && reachesEnd(req) {
+				call.RespChan = s.watchRefill(call.RespChan)
+			}
+		}
+		select {
+		case to <- call:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// reachesEnd reports whether a request goes up to the end of the leader's log. Raft fills a request if there are more
+// entries. The requests of notifyCommit may name any entry; they have no Leader.
+func reachesEnd(req *raft.AppendEntriesRequest) bool {
+	return len(req.Leader) > 0 && req.PrevLogEntry > 0 && len(req.Entries) < appendEntries //nolint:staticcheck // Raft still sets Leader
+}
+
+// watchRefill passes Raft's answer on, and ends the abstention if it is a success.
+func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
+	answer := make(chan raft.RPCResponse, 1)
+	s.node.run(func(ctx context.Context) {
+		select {
+		case a := <-answer:
+			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
+				s.endAbstention()
+			}
+			to <- a // it has room for one answer
+		case <-ctx.Done():
+		}
+	})
+	return answer
+}
+
+// RequestPreVote is sent even by a replica that abstains, because it tells the others where its log ends.
+func (t shardTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	err := t.transport.RequestPreVote(id, target, args, resp)
+	resp.Granted = resp.Granted && t.shard.mayElect(args.ID, logEnd{args.LastLogTerm, args.LastLogIndex})
+	return err
+}
+
+func (t shardTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if !t.shard.mayElect(args.ID, logEnd{args.LastLogTerm, args.LastLogIndex}) {
+		return errAbstains
+	}
+	return t.transport.RequestVote(id, target, args, resp)
+}

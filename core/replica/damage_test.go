@@ -1,0 +1,232 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+)
+
+// crash stops a node and leaves its files as a killed process would: the state store has nothing that was in memory.
+func (c *cluster) crash(m *member) {
+	c.t.Helper()
+	state, saved := filepath.Join(m.cfg.Dir, "state"), filepath.Join(c.t.TempDir(), "state")
+	if err := os.CopyFS(saved, os.DirFS(state)); err != nil {
+		c.t.Fatal(err)
+	}
+	c.stop(m.cfg.Node)
+	if err := errors.Join(os.RemoveAll(state), os.Rename(saved, state)); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// losePower is crash, and also loses the file of progress, which is not synced.
+func (c *cluster) losePower(m *member) {
+	c.t.Helper()
+	c.crash(m)
+	removeAll(c.t, filepath.Join(m.cfg.Dir, "shard-1", progressFile))
+}
+
+// written returns the length of a log file without its unused end.
+func written(b []byte) int { return (len(bytes.TrimRight(b, "\x00")) + 7) &^ 7 }
+
+// damageLastWrite changes the checksum of the log's last write.
+func damageLastWrite(t *testing.T, m *member) {
+	t.Helper()
+	edit(t, segments(t, m)[0], "", func(b []byte, _ int) []byte { b[written(b)-1] ^= 1; return b })
+}
+
+func has(m *member, text string) bool { return bytes.Contains(dump(m, 1), []byte(text)) }
+
+func TestNoChangedByteInTheLastFileGoesUnnoticed(t *testing.T) {
+	t.Parallel()
+	const entries = 4
+	dir, lastWrite := t.TempDir(), 0
+	for i := range uint64(entries) {
+		withLog(t, dir, func(w *wal.WAL) error { return w.StoreLog(&raft.Log{Index: i + 1, Data: []byte("some text")}) })
+	}
+	files, err := filepath.Glob(filepath.Join(dir, "*.wal"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	whole, err := os.ReadFile(files[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range entries - 1 {
+		lastWrite, _, _ = readWrite(whole, lastWrite)
+	}
+	errTorn := errors.New("torn")
+	for at := range written(whole) {
+		changed := bytes.Clone(whole)
+		changed[at] ^= 1 << (at % 8)
+		if err := os.WriteFile(files[0], changed, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, synced := range []uint64{0, entries} {
+			want := ErrCorrupt
+			if synced == 0 && at >= lastWrite {
+				want = errTorn // nothing says that the last write was complete
+			}
+			check := tailCheck{synced: synced, cutting: func(string) error { return errTorn }}
+			if err := check.run(files[0], 1); !errors.Is(err, want) {
+				t.Fatalf("byte %d, synced %d: got %v, want %v", at, synced, err, want)
+			}
+		}
+	}
+}
+
+func TestALogThatHasLostItsEndIsDamaged(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]func(t *testing.T, m *member){
+		"zeroes from the start of a write": func(t *testing.T, m *member) {
+			edit(t, segments(t, m)[0], "", func(b []byte, _ int) []byte {
+				second, _, _ := readWrite(b, 0)
+				clear(b[second:])
+				return b
+			})
+		},
+		"a changed last write": damageLastWrite,
+		"no last file":         func(t *testing.T, m *member) { removeAll(t, segments(t, m)[0]) },
+		"no list of files":     func(t *testing.T, m *member) { removeAll(t, filepath.Join(m.cfg.Dir, "shard-1", "log", "wal-meta.db")) },
+		"a zeroed list of files": func(t *testing.T, m *member) {
+			edit(t, filepath.Join(m.cfg.Dir, "shard-1", "log", "wal-meta.db"), "", func(b []byte, _ int) []byte {
+				clear(b[2*os.Getpagesize():])
+				return b
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, m := one(t, nil)
+			c.put(1, "acknowledged")
+			c.crash(m)
+			damage(t, m)
+			if _, err := c.restart(m, nil); !errors.Is(err, ErrCorrupt) {
+				t.Fatalf("got %v, want %v", err, ErrCorrupt)
+			}
+		})
+	}
+}
+
+// Two of three nodes have an entry, and one of them forgets it in a way that it cannot be sure of. With the third
+// node, it must not elect a leader.
+func TestANodeThatMayHaveLostAnEntryGivesNoVote(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"damaged last write", "older copy"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			c := three(t, steadyLeader)
+			c.put(1, "early")
+			c.equal(1)
+			leader, followers := c.leader(1), c.followers(1)
+			forgets, away := followers[0], followers[1]
+			c.stop(away.cfg.Node)
+			older := filepath.Join(t.TempDir(), "older")
+			if err := os.CopyFS(older, os.DirFS(forgets.cfg.Dir)); err != nil {
+				t.Fatal(err)
+			}
+			c.put(1, "acknowledged")
+			c.stop(leader.cfg.Node)
+			c.losePower(forgets)
+			if how == "older copy" {
+				forgets.cfg.Dir = older
+			} else {
+				damageLastWrite(t, forgets)
+			}
+			for range 2 { // a restart must not end the abstention
+				c.stop(forgets.cfg.Node)
+				forgets = c.must(c.restart(forgets, func(cfg *Config) { cfg.Heartbeat = minHeartbeat }))
+			}
+			away = c.must(c.restart(away, func(cfg *Config) { cfg.Heartbeat = minHeartbeat }))
+			for end := time.Now().Add(20 * minHeartbeat); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+				if id, _, ok := away.Shard(1).Leader(); ok {
+					t.Fatalf("%s was elected without the entry", id)
+				}
+			}
+			if why := forgets.Shard(1).Abstains(); why == "" {
+				t.Error("the node does not say that it abstains")
+			}
+			for _, m := range []*member{forgets, away, leader} {
+				c.stop(m.cfg.Node)
+				c.must(c.restart(m, nil))
+			}
+			c.put(1, "later")
+			c.equal(1)
+			forgets = c.nodes[forgets.cfg.Node]
+			if !has(forgets, "acknowledged") {
+				t.Error("the acknowledged entry is lost")
+			}
+			eventually(t, "the node to vote again", func() bool { return forgets.Shard(1).Abstains() == "" })
+		})
+	}
+}
+
+func TestNodesThatAllHaveATornEndStartByThemselves(t *testing.T) {
+	t.Parallel()
+	c := three(t, nil)
+	c.put(1, "acknowledged")
+	c.equal(1)
+	all := []*member{c.nodes["a"], c.nodes["b"], c.nodes["c"]}
+	for _, m := range all {
+		c.losePower(m)
+		edit(t, segments(t, m)[0], "", func(b []byte, _ int) []byte {
+			copy(b[written(b):], []byte{1, 0, 0, 0, 200, 0, 0, 0, 'h', 'a', 'l', 'f'})
+			return b
+		})
+	}
+	for i, m := range all {
+		if m = c.must(c.restart(m, nil)); i == 0 && m.Shard(1).Abstains() == "" {
+			t.Error("the node does not abstain")
+		}
+	}
+	c.put(1, "later")
+	c.equal(1)
+	if !has(c.nodes["a"], "acknowledged") {
+		t.Error("the acknowledged entry is lost")
+	}
+}
+
+func TestALoneSurvivorHasWhatWasCommitted(t *testing.T) {
+	t.Parallel()
+	c := three(t, steadyLeader)
+	for i := range 10 {
+		c.put(1, fmt.Sprint("entry-", i))
+	}
+	c.equal(1)
+	leader := c.leader(1)
+	for _, m := range c.followers(1) {
+		c.stop(m.cfg.Node)
+	}
+	if a := submit(leader, 1, "not committed"); a.err == nil {
+		t.Fatal("an entry was committed without a majority")
+	}
+	c.crash(leader)
+	leader = c.must(c.restart(leader, nil))
+	if !has(leader, "entry-9") || has(leader, "not committed") {
+		t.Errorf("the state is %s", dump(leader, 1))
+	}
+	if st := leader.Shard(1).Status(); st.GetCommitIndex() != st.GetAppliedIndex() || st.GetLastIndex() < st.GetAppliedIndex() {
+		t.Errorf("the status is %v", st)
+	}
+}
+
+func TestAppliedEntriesAreNeverReplaced(t *testing.T) {
+	t.Parallel()
+	c, m := one(t, nil)
+	c.put(1, "x")
+	s := m.Shard(1)
+	if err := s.logs.DeleteRange(s.AppliedIndex(), s.LastIndex()); !errors.Is(err, ErrDiffers) {
+		t.Fatalf("got %v, want %v", err, ErrDiffers)
+	}
+	if err := <-m.fatal; !strings.Contains(err.Error(), "keep its data directory") {
+		t.Error(err)
+	}
+}

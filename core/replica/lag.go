@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"sync"
+	"time"
+)
+
+// maxLagSamples bounds the leader's positions that a follower remembers: a minute of heartbeats.
+const maxLagSamples = 256
+
+// lag measures for how long a replica has lacked an entry that its leader has applied. It needs no common clock.
+type lag struct {
+	mu      sync.Mutex // guards the fields below
+	waiting []lagSample
+	once    bool // whether the replica has reached a position of its leader since it started
+}
+
+type lagSample struct {
+	index uint64
+	heard time.Time
+}
+
+// hear notes the last index that the leader has applied.
+func (l *lag) hear(index, applied uint64, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n := len(l.waiting); n == 0 || n < maxLagSamples && index > l.waiting[n-1].index {
+		l.waiting = append(l.waiting, lagSample{index, now})
+	}
+	l.drop(applied)
+}
+
+// drop is called with mu held.
+func (l *lag) drop(applied uint64) {
+	for len(l.waiting) > 0 && l.waiting[0].index <= applied {
+		l.waiting, l.once = l.waiting[1:], true
+	}
+}
+
+// at returns the lag. If starting is true, it is only a lower bound: the entries may be from before the start.
+func (l *lag) at(applied uint64, now time.Time) (d time.Duration, starting bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.drop(applied); len(l.waiting) == 0 {
+		return 0, false
+	}
+	return max(now.Sub(l.waiting[0].heard), 0), !l.once
+}

@@ -1,0 +1,140 @@
+package replica
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+	"os"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	progressFile   = "progress"
+	progressSchema = 1
+)
+
+// progress is a second record of how far a shard has come, outside of the log. With it, a log that has lost its end
+// does not pass for a shorter one, and a node can apply committed entries without a leader.
+//
+// It is written after the log, and not synced. So it is exact after a crash of the process, and a lower bound after a
+// loss of power. Releases before level 3 leave the file alone, which also makes it a lower bound.
+type progress struct {
+	f *os.File
+
+	mu  sync.Mutex // guards the fields below
+	now reached
+	buf []byte
+}
+
+// reached is the content of the file. It is followed by a CRC-32C.
+type reached struct {
+	Schema  uint8
+	File    fileID // of the progress file itself; a copy has another one
+	Synced  logEnd // the last entry that was on the disk
+	Applied uint64 // the last entry that was applied, and so is committed
+	Term    uint64 // Raft's current term
+}
+
+// A logEnd identifies the last entry of a log.
+type logEnd struct{ Term, Index uint64 }
+
+// before reports whether a log is less complete than another one, by the rule of Raft's elections.
+func (e logEnd) before(other logEnd) bool {
+	return e.Term < other.Term || e.Term == other.Term && e.Index < other.Index
+}
+
+// openProgress opens or creates the file. doubt is the reason why the log may have lost entries that the file does not
+// know of, or "".
+func openProgress(path string) (_ *progress, doubt string, err error) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, "", err
+	}
+	p := &progress{f: f}
+	size := binary.Size(p.now)
+	b, err := io.ReadAll(io.LimitReader(f, int64(size+4)))
+	id, idErr := identify(f)
+	if err := errors.Join(err, idErr); err != nil {
+		return nil, "", errors.Join(err, f.Close())
+	}
+	switch {
+	case len(b) == 0:
+	case len(b) != size+4 || b[0] != progressSchema || binary.BigEndian.Uint32(b[size:]) != crc32.Checksum(b[:size], castagnoli):
+		doubt = path + " cannot be read"
+	default:
+		_, _ = binary.Decode(b, binary.BigEndian, &p.now) // b is long enough
+		if p.now.File != id {
+			doubt = "the data directory is a copy, which may be older than what this node has confirmed"
+		}
+	}
+	p.now.Schema, p.now.File = progressSchema, id
+	return p, doubt, nil
+}
+
+func (p *progress) get() reached {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.now
+}
+
+// stored records the last entry on the disk.
+func (p *progress) stored(end logEnd) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.now.Synced = end
+	return p.write()
+}
+
+// applied records the last applied entry. If there are later entries, the write is left to them.
+func (p *progress) applied(index uint64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.now.Applied = index; index < p.now.Synced.Index {
+		return nil
+	}
+	return p.write()
+}
+
+// enteredTerm records Raft's current term, after it is on the disk.
+func (p *progress) enteredTerm(term uint64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.now.Term = term
+	return p.write()
+}
+
+// cutting durably forgets the last entry, before Raft removes the end of the log.
+func (p *progress) cutting() error { return errors.Join(p.stored(logEnd{}), p.f.Sync()) }
+
+// write is called with mu held.
+func (p *progress) write() error {
+	r := &p.now
+	b := append(p.buf[:0], r.Schema)
+	for _, v := range [...]uint64{r.File.Inode, r.File.Born, r.Synced.Term, r.Synced.Index, r.Applied, r.Term} {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	p.buf = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	_, err := p.f.WriteAt(p.buf, 0)
+	return err
+}
+
+func (p *progress) close() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return errors.Join(p.write(), p.f.Close())
+}
+
+// A fileID stays the same when a file is renamed, but not when it is copied.
+type fileID struct {
+	Inode uint64
+	Born  uint64 // Unix nanoseconds; 0: the system does not say
+}
+
+func identify(f *os.File) (fileID, error) {
+	var st unix.Stat_t
+	err := unix.Fstat(int(f.Fd()), &st)
+	return fileID{Inode: st.Ino, Born: birthOf(f)}, err
+}

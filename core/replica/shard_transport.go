@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"encoding/binary"
+	"io"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// shardTransport adds to transport what depends on the state of the shard: abstentions (abstain.go), waiting for a
+// follower that is away, and two values in heartbeats.
+//
+// These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
+// Leader has a zero byte and the last index that the leader has applied, from which a follower knows its lag. The
+// answer's NoRetryBackoff says that the follower would be a bad leader.
+type shardTransport struct {
+	transport
+	shard    *Shard
+	screened chan raft.RPC // nil: Raft gets the requests directly
+}
+
+func (t shardTransport) Consumer() <-chan raft.RPC {
+	if t.screened != nil {
+		return t.screened
+	}
+	return t.transport.Consumer()
+}
+
+func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if isHeartbeat(args) {
+		beat := *args
+		beat.Leader = binary.BigEndian.AppendUint64([]byte{0}, t.shard.AppliedIndex()) //nolint:staticcheck // see shardTransport
+		return t.transport.AppendEntries(id, target, &beat, resp)
+	}
+	// After each failure Raft pauses longer, up to 10 s, even if the follower has returned meanwhile.
+	if err := t.shard.awaitReturn(t.node.ctx, args.Term, string(id)); err != nil {
+		return err
+	}
+	return t.transport.AppendEntries(id, target, args, resp)
+}
+
+func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.transport.SetHeartbeatHandler(func(call raft.RPC) {
+		answer := make(chan raft.RPCResponse, 1)
+		handle(raft.RPC{Command: call.Command, RespChan: answer})
+		select {
+		case a := <-answer:
+			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
+				now := time.Now()
+				if says := call.Command.(*raft.AppendEntriesRequest).Leader; len(says) == 9 && says[0] == 0 { //nolint:staticcheck // see shardTransport
+					t.shard.lag.hear(binary.BigEndian.Uint64(says[1:]), t.shard.AppliedIndex(), now)
+				}
+				resp.NoRetryBackoff = t.shard.unfitToLead(now)
+			}
+			call.RespChan <- a
+		default: // Raft has stopped, and does not answer
+		}
+	})
+}
+
+func saysUnfit(heartbeat *raft.AppendEntriesResponse) bool { return heartbeat.NoRetryBackoff }
+
+// InstallSnapshot keeps the entries that the follower needs after the snapshot: see retention.go.
+func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	t.followers.change(args.Term, id, func(f *follower) { f.copying = args.LastLogIndex })
+	if first, err := t.logs.FirstIndex(); err == nil && (first == 0 || args.LastLogIndex < first) {
+		t.logs.preceding.Store(&logEnd{args.LastLogTerm, args.LastLogIndex})
+	}
+	err := t.transport.InstallSnapshot(id, target, args, resp, data)
+	t.followers.change(args.Term, id, func(f *follower) {
+		if f.copying = 0; err == nil && resp.Success {
+			f.has = max(f.has, args.LastLogIndex)
+		}
+	})
+	return err
+}

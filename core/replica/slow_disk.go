@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// writeTimes are the durations of a node's latest writes to its logs.
+type writeTimes struct {
+	mu     sync.Mutex // guards the fields below
+	latest [3]time.Duration
+	ended  time.Time // of latest[0]
+}
+
+func (w *writeTimes) add(took time.Duration, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.latest, w.ended = [...]time.Duration{took, w.latest[0], w.latest[1]}, now
+}
+
+// slow reports whether one write takes twice the unit of time, or each of the latest three has taken 0.4 of it.
+func (w *writeTimes) slow(running, unit time.Duration, now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if now.Sub(w.ended) > writeTimesLast {
+		return running > 2*unit
+	}
+	return max(running, w.latest[0]) > 2*unit || slices.Min(w.latest[:]) > unit*2/5
+}
+
+// WriteTime returns how long the latest write to a log has taken.
+func (n *Node) WriteTime() time.Duration {
+	n.writes.mu.Lock()
+	defer n.writes.mu.Unlock()
+	return n.writes.latest[0]
+}
+
+// unit is the time by which a replica is judged to be slow. Who sets a longer heartbeat expects longer delays.
+func (n *Node) unit() time.Duration { return max(n.cfg.Heartbeat, time.Second) }
+
+func (s *Shard) slowDisk(now time.Time) bool {
+	return s.node.writes.slow(s.logs.hung(now), s.node.unit(), now)
+}
+
+// unfitToLead is stricter than slowDisk, so that nodes whose disks are about equally slow keep their leader.
+func (s *Shard) unfitToLead(now time.Time) bool {
+	return s.node.writes.slow(s.logs.hung(now), s.node.unit()/2, now) || s.differs.isSet() || s.abstention.isSet()
+}
+
+// leaveIfUseless hands the leadership over if this node's disk is slow or its state differs. Every commit waits for
+// the leader's disk, and the leader's state decides what is acknowledged.
+func (s *Shard) leaveIfUseless(now time.Time) {
+	if now.Before(s.nextHandOver) {
+		return
+	}
+	switch {
+	case s.slowDisk(now):
+		to, ok := s.fasterVoter()
+		if !ok {
+			return
+		}
+		s.log.Warn("the disk is slow; handing over the leadership", "shard", s.id, "to", to.ID)
+		// Raft's own transfer would wait for the disk at each step. If this election fails, an ordinary one follows.
+		s.node.run(func(context.Context) {
+			request := &raft.TimeoutNowRequest{RPCHeader: s.header()}
+			if err := s.trans.TimeoutNow(to.server().ID, to.server().Address, request, &raft.TimeoutNowResponse{}); err != nil {
+				s.log.Warn("could not hand over the leadership", "shard", s.id, "to", to.ID, "error", err)
+			}
+		})
+	case s.differs.isSet():
+		s.node.run(func(ctx context.Context) {
+			if err := s.Transfer(ctx, ""); err != nil {
+				s.log.Warn("the state differs, but the leadership could not be transferred", "shard", s.id, "error", err)
+			}
+		})
+	default:
+		return
+	}
+	s.nextHandOver = now.Add(3 * s.node.unit())
+}
+
+// fasterVoter returns the voter that should lead, if a majority is fit and has all entries without this node.
+func (s *Shard) fasterVoter() (best Peer, ok bool) {
+	term, last := s.raft.CurrentTerm(), s.raft.LastIndex()
+	if w := s.logs.overlapping.Load(); w != nil {
+		last = min(last, w.first) // answers to later entries are held behind this one
+	}
+	voters, fit := 0, 0
+	for _, p := range s.Peers() {
+		if !p.Voter {
+			continue
+		}
+		voters++
+		if f := s.followers.get(term, p.ID); f.has >= last && !f.unfit && s.layer.answers(p.Address) {
+			if fit++; fit == 1 || s.priority(p.ID) > s.priority(best.ID) {
+				best = p
+			}
+		}
+	}
+	return best, fit > voters/2
+}

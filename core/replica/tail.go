@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+
+	"github.com/hashicorp/raft-wal/segment"
+)
+
+// raft-wal takes the first bytes that it cannot read in its last file for the end of the log, even if thousands of
+// entries follow. So that file is checked here first. It is a header and then frames, each aligned to 8 bytes. Every
+// write ends with a commit frame that has its CRC-32C, and is synced before the next one begins.
+const (
+	fileHeaderLen  = 32
+	frameHeaderLen = 8
+	// maxTailSearch bounds the places at which a complete write is sought behind an unreadable one.
+	maxTailSearch = 4096
+)
+
+// tailCheck tells damage in a log's last file from a write that a crash has torn.
+type tailCheck struct {
+	synced  uint64             // an entry that is known to have been on the disk; 0: none is
+	salvage bool               // keep what precedes the damage, in a copy of the log
+	cutting func(string) error // called with the reason, before unreadable bytes are removed
+}
+
+// run checks a file whose first entry has the index base, and removes a torn end. A torn end looks the same as damage
+// in the last write, so the removed entries may have been confirmed to a leader.
+func (c tailCheck) run(path string, base uint64) error {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	end, next := 0, base
+	for {
+		after, entries, ok := readWrite(b, end)
+		if !ok {
+			break
+		}
+		end, next = after, next+entries
+	}
+	rest := len(bytes.TrimRight(b[end:], "\x00"))
+	if rest == 0 {
+		return nil
+	}
+	why := fmt.Sprintf("%s cannot be read from entry %d on", path, next)
+	switch {
+	case c.salvage:
+	case c.synced >= next:
+		return fmt.Errorf("%s, but entry %d was on the disk: %w", why, c.synced, ErrCorrupt)
+	case hasLaterWrite(b[:min(len(b), end+rest+frameHeaderLen)], end):
+		return fmt.Errorf("%s, but later entries are complete: %w", why, ErrCorrupt)
+	}
+	if err := c.cutting(why); err != nil {
+		return err
+	}
+	// raft-wal would leave the bytes, and the next start would find them behind newer entries.
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(make([]byte, rest), int64(end))
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// readWrite checks the write that begins at from. It returns where the next one begins, and its number of entries.
+func readWrite(b []byte, from int) (end int, entries uint64, ok bool) {
+	for at := max(from, fileHeaderLen); at+frameHeaderLen <= len(b); {
+		value := binary.LittleEndian.Uint32(b[at+4:]) // a length, or the checksum
+		switch binary.LittleEndian.Uint32(b[at:]) {
+		case uint32(segment.FrameCommit):
+			return at + frameHeaderLen, entries, at > from && value == crc32.Checksum(b[from:at], castagnoli)
+		case uint32(segment.FrameEntry):
+			entries++
+		case uint32(segment.FrameIndex):
+		default:
+			return 0, 0, false
+		}
+		at += frameHeaderLen + (int(value)+frameHeaderLen-1)&^(frameHeaderLen-1)
+	}
+	return 0, 0, false
+}
+
+// hasLaterWrite reports whether a complete write follows the unreadable one at from. If so, that one had been synced.
+func hasLaterWrite(b []byte, from int) bool {
+	for at, tried := from+frameHeaderLen, 0; at+frameHeaderLen <= len(b) && tried < maxTailSearch; at += frameHeaderLen {
+		if binary.LittleEndian.Uint32(b[at:]) != uint32(segment.FrameEntry) {
+			continue
+		}
+		if _, _, ok := readWrite(b, at); ok {
+			return true
+		}
+		tried++
+	}
+	return false
+}
