@@ -45,6 +45,7 @@ type Storage struct {
 	Cache           ops.Bytes     `yaml:"cache" help:"memory for the block cache of the state store"`
 	WriteTimeout    time.Duration `yaml:"write_timeout" help:"exit if a disk write takes longer, so that another node can lead"`
 	Ballast         ops.Bytes     `yaml:"ballast" help:"size of a reserve file that is deleted when the disk is nearly full"`
+	LogBytes        ops.Bytes     `yaml:"log_bytes" help:"disk space for older log entries, so that a node that was away needs no snapshot; at most a tenth of the disk is used"`
 	SnapshotEntries uint64        `yaml:"snapshot_entries" help:"log entries after which the log is truncated"`
 }
 
@@ -69,7 +70,7 @@ func Default() Config {
 
 		LevelAfter: time.Hour,
 
-		Storage: Storage{Cache: 64 << 20, WriteTimeout: 10 * time.Second, SnapshotEntries: 2048},
+		Storage: Storage{Cache: 64 << 20, WriteTimeout: 10 * time.Second, LogBytes: 1 << 30, SnapshotEntries: 2048},
 		Ops:     ops.Config{Listen: "127.0.0.1:7070"},
 		Log:     ops.DefaultLog(),
 	}

@@ -13,7 +13,9 @@ import (
 func (s *Server) followShard(shard *replica.Shard) {
 	tick := time.NewTicker(dutyEvery)
 	defer tick.Stop()
+	compared := comparison{began: time.Now(), cancel: func() {}}
 	for {
+		s.compare(shard, &compared)
 		moved := shard.LeaderChanges()
 		_, changed := s.state.get()
 		if shard.ID() == ControlShard {

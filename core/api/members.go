@@ -83,6 +83,9 @@ func (s *Server) join(ctx context.Context, node *rpc.Node, actor string) error {
 		return errors.New("another node is being added or removed; try again")
 	}
 	defer s.nodeChanges.Unlock()
+	if err := s.reach(ctx, node); err != nil {
+		return err
+	}
 	res, err := s.proposeHere(ctx, s.node.Shard(ControlShard), putNode(actor, node))
 	if err != nil {
 		return err
@@ -111,6 +114,29 @@ func (s *Server) join(ctx context.Context, node *rpc.Node, actor string) error {
 		if err != nil || res.GetCode() != 0 {
 			s.log.Warn("could not remove the node's previous ID", "node", old, "message", res.GetMessage(), "error", err)
 		}
+	}
+	return nil
+}
+
+// reach returns an error unless a node answers at its address. With a wrong address, a voter that restarts would
+// take itself out of the majority, and perhaps leave too few voters to correct that.
+func (s *Server) reach(ctx context.Context, node *rpc.Node) error {
+	if node.GetId() == s.cfg.Self.GetId() || nodeOf(s.state.now(), node.GetId()).GetAddress() == node.GetAddress() {
+		return nil
+	}
+	conn, err := Dial(node.GetAddress(), s.cfg.Credentials, s.cfg.Dial)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	st, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
+	switch {
+	case err != nil:
+		return fmt.Errorf("the cluster cannot reach %s at %s; check its --advertise and the firewall: %s", node.GetId(), node.GetAddress(), rpc.Detail(err))
+	case st.GetNode().GetId() != node.GetId():
+		return fmt.Errorf("%s is the address of %s, not of %s; check --advertise", node.GetAddress(), st.GetNode().GetId(), node.GetId())
 	}
 	return nil
 }

@@ -46,13 +46,37 @@ func (s *Server) status() *rpc.NodeStatus {
 	if err := s.Ready(); err != nil {
 		out.Problem = err.Error()
 	}
-	out.Warnings = s.warnings.current(time.Now())
+	out.Warnings, out.WriteMs = s.currentWarnings(time.Now()), uint64(s.node.WriteTime().Milliseconds())
 	for _, n := range s.state.now().GetNodes() {
 		if n.GetRemoved() {
 			out.Removed = append(out.Removed, n.GetId())
 		}
 	}
 	return out
+}
+
+// certificateNotice is how long before a certificate expires the status says so. Issuers that renew by themselves use
+// certificates of a day or an hour, so it is short; the alert gives more notice.
+const certificateNotice = 10 * time.Minute
+
+// currentWarnings returns what needs an operator, although this node may still serve.
+func (s *Server) currentWarnings(now time.Time) []string {
+	all := s.warnings.current(now)
+	switch end := s.cfg.Credentials.Expires(); {
+	case now.After(end):
+		all = append(all, "its certificate expired at "+end.UTC().Format(time.RFC3339)+", so new connections fail")
+	case now.Add(certificateNotice).After(end):
+		all = append(all, "its certificate expires at "+end.UTC().Format(time.RFC3339))
+	}
+	for _, shard := range s.node.Shards() {
+		if why := shard.Abstains(); why != "" {
+			all = append(all, fmt.Sprintf("shard %d: %s", shard.ID(), why))
+		}
+		if shard.Disputed() {
+			all = append(all, fmt.Sprintf("shard %d: the replicas differ, and none has a majority: follow the runbook replica-differs", shard.ID()))
+		}
+	}
+	return all
 }
 
 // Status describes this node to another one.

@@ -2,7 +2,6 @@
 package cmd
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -26,16 +24,13 @@ import (
 
 const usage = `Usage: barrage core [flags]           run a core node; see barrage core --help
        barrage core status [flags]    nodes and shards of the cluster
+       barrage core compare [flags]   check that all replicas have the same data
        barrage core join-info         how to add another node
        barrage core remove NODE       remove a node from the cluster
        barrage core transfer SHARD [NODE]  transfer the leadership of a shard
        barrage core renew --data DIR --to DIR  create a new cluster from a stopped node's data
        barrage core level [hold|release] [REASON]  show the level of data formats that the cluster uses; hold keeps it, so that you can go back to the previous version
 `
-
-// maxClockOff is how far a node's clock may differ from the others' before barrage core status reports it. Time
-// servers keep clocks within a few milliseconds.
-const maxClockOff = time.Second
 
 // maxWords bounds the arguments of a command that takes a reason.
 const maxWords = 64
@@ -68,6 +63,7 @@ type request struct {
 
 var requests = ops.Commands[request]{Of: "core", Unknown: unknown, List: []ops.Command[request]{
 	{Name: "status", Run: request{"core status [flags]", 0, 0, (*client).status}},
+	{Name: "compare", Run: request{"core compare [flags]", 0, 0, (*client).compare}},
 	{Name: "join-info", Run: request{"core join-info [flags]", 0, 0, (*client).joinInfo}},
 	{Name: "remove", Run: request{"core remove [flags] NODE", 1, 1, (*client).remove}},
 	{Name: "transfer", Run: request{"core transfer [flags] SHARD [NODE]", 1, 2, (*client).transfer}},
@@ -122,90 +118,6 @@ func command(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 	return core.Run(ctx, cfg, stdout)
 }
-
-func (c *client) status(ctx context.Context, _ []string) error {
-	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return err
-	}
-	if c.Output == "json" {
-		return c.json(st)
-	}
-	if st.GetState().GetCluster() == "" {
-		return fmt.Errorf("core node %s is not a member of a cluster yet; its log has the reason", c.Server)
-	}
-	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "cluster\t%s\n", st.GetState().GetCluster())
-	fmt.Fprintf(w, "edges\t%d\n", len(st.GetState().GetEdges()))
-	fmt.Fprintf(w, "level\t%s\n", describeLevel(st))
-	fmt.Fprintln(w, "\nNODE\tREGION\tADDRESS\tVOTES\tLEADS\tEDGES\tDISK FREE\tVERSION\tPROBLEM")
-	for _, n := range st.GetState().GetNodes() {
-		if n.GetRemoved() {
-			continue
-		}
-		row := nodeRow(n, find(st.GetNodes(), n.GetId()))
-		fmt.Fprintln(w, strings.Join(row, "\t"))
-	}
-	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tCOMMITTED\tVOTERS\tLEARNERS\tROOMS")
-	for _, s := range rpc.NewestShards(st.GetNodes()) {
-		name := fmt.Sprint(s.GetShard())
-		if s.GetShard() == api.ControlShard {
-			name = "control"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\t%d\n", name, orNone(s.GetLeader()), s.GetTerm(), s.GetCommitIndex(),
-			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms())
-	}
-	return w.Flush()
-}
-
-func nodeRow(n *rpc.Node, st *rpc.NodeStatus) []string {
-	votes := "yes"
-	if !n.GetVoter() {
-		votes = "no"
-	}
-	row := []string{n.GetId(), n.GetRegion(), n.GetAddress(), votes}
-	if st == nil {
-		return append(row, "-", "-", "-", n.GetVersion(), "not reachable")
-	}
-	leads := 0
-	for _, s := range st.GetShards() {
-		if s.GetState() == "leader" {
-			leads++
-		}
-	}
-	free := "-"
-	if st.GetDiskTotalBytes() > 0 {
-		free = fmt.Sprintf("%d%%", 100*st.GetDiskFreeBytes()/st.GetDiskTotalBytes())
-	}
-	return append(row, fmt.Sprint(leads), fmt.Sprint(st.GetEdges()), free, n.GetVersion(), orNone(problemOf(st)))
-}
-
-// problemOf returns the problems of a node. A wrong clock is included, although it does not stop anything yet.
-func problemOf(st *rpc.NodeStatus) string {
-	var all []string
-	if p := st.GetProblem(); p != "" {
-		all = append(all, p)
-	}
-	if off := time.Duration(st.GetClockAheadMs()) * time.Millisecond; off.Abs() > maxClockOff {
-		word := "ahead"
-		if off < 0 {
-			word = "behind"
-		}
-		all = append(all, fmt.Sprintf("its clock is %v %s", off.Abs().Round(time.Second/10), word))
-	}
-	return strings.Join(all, "; ")
-}
-
-func find(nodes []*rpc.NodeStatus, id string) *rpc.NodeStatus {
-	for _, n := range nodes {
-		if n.GetNode().GetId() == id {
-			return n
-		}
-	}
-	return nil
-}
-
-func orNone(s string) string { return cmp.Or(s, "-") }
 
 func (c *client) joinInfo(ctx context.Context, _ []string) error {
 	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})

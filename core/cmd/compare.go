@@ -1,0 +1,100 @@
+package cmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// comparePause is the wait between two requests for the checksums.
+const comparePause = 200 * time.Millisecond
+
+// A checksum is one line of "barrage core compare".
+type checksum struct {
+	Shard    uint32 `json:"shard"`
+	Index    uint64 `json:"index"`
+	Node     string `json:"node"`
+	Version  string `json:"version"`
+	Checksum string `json:"checksum"` // empty: the node has not reported one
+}
+
+// compare has all replicas calculate the checksum of their state, and prints them. It fails unless they are all there
+// and equal.
+func (c *client) compare(ctx context.Context, _ []string) error {
+	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	var sums []checksum
+	for _, shard := range rpc.NewestShards(st.GetNodes()) {
+		res, err := c.rpc.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})
+		if err := refused(&rpc.ControlResult{Code: res.GetCode(), Message: res.GetMessage()}, err); err != nil {
+			return err
+		}
+		for _, n := range st.GetState().GetNodes() {
+			if !n.GetRemoved() {
+				sums = append(sums, checksum{Shard: shard.GetShard(), Index: res.GetIndex(), Node: n.GetId(), Version: n.GetVersion()})
+			}
+		}
+	}
+	if len(sums) == 0 {
+		return fmt.Errorf("core node %s is not a member of a cluster yet; choose another node with --server", c.Server)
+	}
+	for waiting := true; waiting && ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-time.After(comparePause):
+		}
+		if st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{}); err == nil { // what is still missing is reported below
+			waiting = collect(sums, st)
+		}
+	}
+	return errors.Join(c.printChecksums(sums), outcome(sums))
+}
+
+// collect fills in checksums. It returns whether one is missing from a node that answers.
+func collect(sums []checksum, st *rpc.ClusterStatusResponse) (waiting bool) {
+	for i, want := range sums {
+		node := find(st.GetNodes(), want.Node)
+		for _, s := range node.GetShards() {
+			if s.GetShard() == want.Shard && s.GetChecksumIndex() == want.Index {
+				sums[i].Checksum = fmt.Sprintf("%x", s.GetChecksum())
+			}
+		}
+		waiting = waiting || node != nil && sums[i].Checksum == ""
+	}
+	return waiting
+}
+
+func (c *client) printChecksums(sums []checksum) error {
+	if c.Output == "json" {
+		return json.NewEncoder(c.stdout).Encode(sums)
+	}
+	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "SHARD\tINDEX\tNODE\tVERSION\tCHECKSUM")
+	for _, s := range sums {
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%.16s\n", shardName(s.Shard), s.Index, s.Node, s.Version, orNone(s.Checksum))
+	}
+	return w.Flush()
+}
+
+// outcome returns an error if replicas of the same version differ, or a checksum is missing.
+func outcome(sums []checksum) error {
+	for _, a := range sums {
+		if slices.ContainsFunc(sums, func(b checksum) bool {
+			return a.Shard == b.Shard && a.Version == b.Version && a.Checksum != "" && b.Checksum != "" && a.Checksum != b.Checksum
+		}) {
+			return fmt.Errorf("the replicas of shard %s differ: keep all data directories, and follow the runbook replica-differs", shardName(a.Shard))
+		}
+	}
+	if i := slices.IndexFunc(sums, func(s checksum) bool { return s.Checksum == "" }); i >= 0 {
+		return fmt.Errorf("node %s was not compared: it does not answer, is behind, or needs a longer --timeout for its data", sums[i].Node)
+	}
+	return nil
+}
