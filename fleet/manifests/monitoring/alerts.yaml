@@ -115,6 +115,13 @@ groups:
           summary: A core node answers but does not vote; one more failure and rooms may stop
           description: 'A replica on {{ $labels.instance }} has stopped, or waits to be refilled.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-cannot-vote.md
+      - alert: BarrageReplicaDiffers
+        expr: max by (region, instance, shard) (barrage_replica_problem{reason="differs"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A replica has other data than the rest, and has stopped serving
+          description: 'Shard {{ $labels.shard }} on {{ $labels.instance }}. Do not delete its directory: it may be the one that is right.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-differs.md
       - alert: BarrageDiskSlow
         expr: max by (region, instance) (avg_over_time(barrage_replica_problem{reason="slow_disk"}[5m]) > 0.5)
         for: 3m

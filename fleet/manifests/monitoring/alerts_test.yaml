@@ -312,3 +312,12 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="BarrageTwoClusters"}', value: 1}]
+
+  - name: a replica differs from the others
+    interval: 1m
+    input_series:
+      - {series: 'barrage_replica_problem{instance="core-0", shard="1", reason="differs"}', values: '0x4 1x5'}
+    promql_expr_test:
+      - expr: count by (alertname, shard) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="BarrageReplicaDiffers", shard="1"}', value: 1}]

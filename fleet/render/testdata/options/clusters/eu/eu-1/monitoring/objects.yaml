@@ -319,6 +319,16 @@ spec:
       for: 10m
       labels:
         severity: warning
+    - alert: BarrageReplicaDiffers
+      annotations:
+        description: 'Shard {{ $labels.shard }} on {{ $labels.instance }}. Do not
+          delete its directory: it may be the one that is right.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-differs.md
+        summary: A replica has other data than the rest, and has stopped serving
+      expr: max by (region, instance, shard) (barrage_replica_problem{reason="differs"})
+        == 1
+      labels:
+        severity: critical
     - alert: BarrageDiskSlow
       annotations:
         description: '{{ $labels.instance }} takes too long to write its log.'
