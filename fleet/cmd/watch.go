@@ -35,6 +35,7 @@ func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, stdout io.W
 	defer func() { _ = status.Close() }() // a scrape may be running
 	w := &watcher{o: o, repo: repo, say: say(stdout), metrics: &metrics{}}
 	status.Registry().MustRegister(w.metrics)
+	status.SetReady("rollout", nil)
 	defer w.closeObserver()
 	for ctx.Err() == nil {
 		err := w.step(ctx)
