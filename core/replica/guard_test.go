@@ -281,6 +281,9 @@ func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
 
 	free.Store(100 << 20)
 	eventually(t, "the node to stop voting", func() bool { return old.Shard(1).Status().State == "stopped" })
+	if err := old.Shard(1).Problem(); !errors.Is(err, ErrStopped) {
+		t.Errorf("its problem is %v", err)
+	}
 	c.put(1, "on the other nodes")
 	if c.leader(1) == old {
 		t.Fatal("a node with a full disk leads")
