@@ -222,7 +222,7 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 		Machine: api.NewMachine, Codec: api.NewCodec, Applied: server.Applied, Restored: server.Restored, Dial: server.DialRaft,
 		LeaderPriority: server.LeaderPriority, Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
-		CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast)},
+		LogBytes: int64(c.cfg.Storage.LogBytes), CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast)},
 		Fatal: func(err error) { c.fail(classify(err)) },
 	}
 }

@@ -124,7 +124,7 @@ func (s *Server) reach(ctx context.Context, node *rpc.Node) error {
 	if node.GetId() == s.cfg.Self.GetId() || nodeOf(s.state.now(), node.GetId()).GetAddress() == node.GetAddress() {
 		return nil
 	}
-	conn, err := Dial(node.GetAddress(), s.cfg.Credentials, s.cfg.Dial)
+	conn, err := Dial(node.GetAddress(), s.cfg.Credentials, s.cfg.Dial, s.peers.opts...) // without a fallback address
 	if err != nil {
 		return err
 	}
