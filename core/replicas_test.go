@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/barrage-im/barrage/core/cmd"
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -46,8 +47,8 @@ func (c *cluster) compare() (string, error) {
 	return out.String(), err
 }
 
-// dropFromStore deletes the record with a text from the store of a stopped node.
-func dropFromStore(t *testing.T, n *node, text string) {
+// changeInStore replaces a text in the store of a stopped node, as a bug would: the record's checksum is right.
+func changeInStore(t *testing.T, n *node, text string) {
 	t.Helper()
 	db, err := pebble.Open(filepath.Join(n.cfg.Data, "state"), &pebble.Options{})
 	if err != nil {
@@ -61,7 +62,13 @@ func dropFromStore(t *testing.T, n *node, text string) {
 	defer it.Close()
 	for it.First(); it.Valid(); it.Next() {
 		if bytes.Contains(it.Value(), []byte(text)) {
-			if err := db.Delete(it.Key(), pebble.Sync); err != nil {
+			key := it.Key()[6:] // after the shard and its generation
+			content, err := machine.OpenValue(key, it.Value())
+			if err != nil {
+				t.Fatal(err)
+			}
+			changed := append(machine.BeginValue(nil), bytes.ReplaceAll(content, []byte(text), []byte(strings.ToUpper(text)))...)
+			if err := db.Set(it.Key(), machine.EndValue(key, changed), pebble.Sync); err != nil {
 				t.Fatal(err)
 			}
 			if err := db.Flush(); err != nil {
@@ -81,7 +88,7 @@ func TestAReplicaThatDiffersStopsServing(t *testing.T) {
 
 	odd := c.nodes[2]
 	odd.kill(t)
-	dropFromStore(t, odd, "message-0")
+	changeInStore(t, odd, "message-0")
 	c.start(odd)
 	c.ready(odd)
 	eventually(t, "the command to fail", func() bool {
