@@ -73,7 +73,7 @@ test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real 
 		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && federation/dev/web/build.sh --check; \
 	fi
 	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /federation/e2e) && \
-		$(TEST) -skip '^Test(Long|Full|Upgrade)' -count=1 -parallel 3 -timeout 20m ./federation/e2e; } | $(REPORT)
+		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults)' -count=1 -parallel 3 -timeout 20m ./federation/e2e; } | $(REPORT)
 	@command -v npm >/dev/null || { echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$${NO_SKIPS:-}" ]; }
 
 .PHONY: test-all
@@ -82,6 +82,20 @@ test-all: test lint .race .long test-upgrade ## what CI runs: also the linters, 
 .PHONY: test-upgrade
 test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back, and upgraded again
 	$(TEST) -run '^TestUpgrade' -count=1 -timeout 20m ./federation/e2e | $(REPORT)
+
+# Which seeds make test-faults runs, and where it keeps their results. FAULTS replaces their schedules.
+SEEDS   ?= 1-200
+RESULTS ?= bin/faults
+FAULTS  ?=
+
+.PHONY: test-faults
+test-faults: ## real processes under random faults, 40 s for each of SEEDS (default 1-200); skips those that have passed (root)
+	@[ "$$(uname) $$EUID" = "Linux 0" ] || { echo "make test-faults needs Linux and root, to create network namespaces"; exit 2; }
+	@for p in ip nft iptables strace setpriv prlimit; do command -v $$p >/dev/null || \
+		{ echo "$$p is missing; run: apt-get install iproute2 nftables iptables strace util-linux"; exit 2; }; done
+	@mkdir -p "$(RESULTS)"
+	BARRAGE_SEEDS="$(SEEDS)" BARRAGE_FAULTS="$(FAULTS)" BARRAGE_RESULTS="$$(cd "$(RESULTS)" && pwd)" \
+		go test -vet=off -run '^TestSearchForFaults$$' -count=1 -v -timeout 0 ./federation/e2e
 
 .PHONY: test-series
 test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/predictor-results.md

@@ -1,0 +1,293 @@
+package e2e
+
+import (
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+)
+
+// A faultClass says which process a fault hits. A round has at most one fault of a class, and they begin in this order.
+// Only one core node and one edge are victims in a round, so a majority and an edge always remain.
+type faultClass int
+
+const (
+	onBystander   faultClass = iota // another core node, which must go on working
+	onCore                          // the victim's process or disk
+	onCoreNetwork                   // the victim's links
+	onEdge
+)
+
+type fault struct {
+	name  string
+	class faultClass
+	begin func(t *testing.T, s *search, p *process) (heal func())
+
+	useless bool // the process cannot serve, so it must stop saying that it is ready
+	shows   bool // status or /readyz must show that something is wrong with the process
+	ends    bool // the process may end; it is started again after the round
+	spoils  bool // the data directory may have to be replaced, in this round or a later one
+
+	sign string // with shows: a word that status must have; empty: any problem counts
+}
+
+// searchFaults are all faults of the search. A change of this table changes the schedules of all seeds.
+var searchFaults = []fault{
+	{name: "loss", class: onBystander, begin: linksToAll(packetsLossy)},
+	{name: "delay", class: onBystander, begin: linksToAll(packetsDelayed)},
+	{name: "core-clock", class: onBystander, begin: shiftClock, shows: true, sign: "clock"},
+
+	{name: "core-killed", class: onCore, begin: killProcess, shows: true, ends: true},
+	{name: "core-paused", class: onCore, begin: pauseProcess, shows: true},
+	{name: "disk-slow", class: onCore, begin: delaySyncs(3 * time.Second), shows: true, ends: true},
+	{name: "disk-stalled", class: onCore, begin: delaySyncs(time.Minute), shows: true, useless: true, ends: true},
+	{name: "core-no-descriptors", class: onCore, begin: takeDescriptors, ends: true},
+	{name: "byte-changed", class: onCore, begin: damageFile(1, func(b byte) byte { return b ^ 0x10 }), spoils: true},
+	{name: "sector-zeroed", class: onCore, begin: damageFile(512, func(byte) byte { return 0 }), spoils: true},
+	{name: "disk-lost", class: onCore, begin: loseDisk},
+	{name: "empty-directory", class: onCore, begin: startWithEmptyDirectory, spoils: true},
+	{name: "old-directory", class: onCore, begin: restoreOldDirectory, spoils: true},
+	{name: "wrong-address", class: onCore, begin: advertiseWrongAddress, ends: true},
+	{name: "removed-returns", class: onCore, begin: removeAndRestart, useless: true, ends: true, spoils: true},
+
+	{name: "core-cut-off", class: onCoreNetwork, begin: linksToAll(packetsDropped), shows: true, useless: true},
+	{name: "core-cut-from-cores", class: onCoreNetwork, begin: cutFromCores, shows: true, useless: true},
+	{name: "core-deaf", class: onCoreNetwork, begin: hearNoCore, shows: true, useless: true},
+	{name: "core-mute", class: onCoreNetwork, begin: reachNoCore, shows: true, useless: true},
+	{name: "bridge", class: onCoreNetwork, begin: cutFromOneCore, shows: true},
+	{name: "core-cut-from-edges", class: onCoreNetwork, begin: cutFromEdges},
+
+	{name: "edge-killed", class: onEdge, begin: killProcess, shows: true, ends: true},
+	{name: "edge-paused", class: onEdge, begin: pauseProcess, shows: true},
+	{name: "edge-no-descriptors", class: onEdge, begin: takeDescriptors},
+	{name: "edge-clock", class: onEdge, begin: shiftClock},
+	{name: "edge-cut-off", class: onEdge, begin: cutFromCores, shows: true, useless: true},
+	{name: "edge-deaf", class: onEdge, begin: hearNoCore, shows: true, useless: true},
+	{name: "edge-mute", class: onEdge, begin: reachNoCore, shows: true, useless: true},
+}
+
+// A faultRound is one fault or a pair.
+type faultRound struct {
+	faults []fault
+	lasts  time.Duration
+	leader bool // the victim is the node that leads most shards, or else one of the others
+}
+
+func (r faultRound) String() string {
+	var names []string
+	for _, f := range r.faults {
+		names = append(names, f.name)
+	}
+	return fmt.Sprintf("%s for %v (leader: %t)", strings.Join(names, " + "), r.lasts, r.leader)
+}
+
+// longRound is long enough for a fault to break the rules that allow 10 s.
+const longRound = faultLimit + 2*time.Second
+
+// scheduleOf returns two long rounds, or a long one and two short ones in any order.
+func scheduleOf(source *rand.Rand) []faultRound {
+	short := func() time.Duration {
+		return between(source, 500*time.Millisecond, 5*time.Second).Round(time.Millisecond)
+	}
+	rounds := []faultRound{{lasts: longRound}, {lasts: longRound}}
+	if source.IntN(2) == 0 {
+		rounds = []faultRound{{lasts: longRound}, {lasts: short()}, {lasts: short()}}
+		source.Shuffle(len(rounds), func(i, j int) { rounds[i], rounds[j] = rounds[j], rounds[i] })
+	}
+	for i := range rounds {
+		r := &rounds[i]
+		r.leader = source.IntN(3) > 0
+		for count := 1 + source.IntN(2); len(r.faults) < count; {
+			f := searchFaults[source.IntN(len(searchFaults))]
+			if len(r.faults) == 0 || r.faults[0].class != f.class {
+				r.faults = append(r.faults, f)
+			}
+		}
+		slices.SortFunc(r.faults, func(a, b fault) int { return int(a.class - b.class) })
+	}
+	return rounds
+}
+
+// namedSchedule returns a long round against the leader for each word, such as "bridge+edge-paused".
+func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
+	t.Helper()
+	for word := range strings.FieldsSeq(text) {
+		r := faultRound{lasts: longRound, leader: true}
+		for name := range strings.SplitSeq(word, "+") {
+			i := slices.IndexFunc(searchFaults, func(f fault) bool { return f.name == name })
+			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == searchFaults[i].class }) {
+				t.Fatalf("%s: want one fault, or faults of different classes; docs/fault-search.md lists them", word)
+			}
+			r.faults = append(r.faults, searchFaults[i])
+		}
+		slices.SortFunc(r.faults, func(a, b fault) int { return int(a.class - b.class) })
+		rounds = append(rounds, r)
+	}
+	return rounds
+}
+
+func linksToAll(action string) func(*testing.T, *search, *process) func() {
+	return func(t *testing.T, s *search, p *process) func() {
+		return s.net.impose(t, s.net.bothWays(p, s.all(), action))
+	}
+}
+
+func cutFromCores(t *testing.T, s *search, p *process) func() {
+	return s.net.impose(t, s.net.bothWays(p, s.cores, packetsDropped))
+}
+
+func cutFromEdges(t *testing.T, s *search, p *process) func() {
+	return s.net.impose(t, s.net.bothWays(p, s.edges, packetsDropped))
+}
+
+func cutFromOneCore(t *testing.T, s *search, p *process) func() {
+	return s.net.impose(t, s.net.bothWays(p, []*process{s.otherCore(p)}, packetsDropped))
+}
+
+func hearNoCore(t *testing.T, s *search, p *process) func() {
+	return s.net.impose(t, s.net.oneWay(s.cores, []*process{p}, packetsDropped))
+}
+
+func reachNoCore(t *testing.T, s *search, p *process) func() {
+	return s.net.impose(t, s.net.oneWay([]*process{p}, s.cores, packetsDropped))
+}
+
+func killProcess(_ *testing.T, _ *search, p *process) func() {
+	p.kill()
+	return func() {}
+}
+
+func pauseProcess(_ *testing.T, _ *search, p *process) func() {
+	p.signal(syscall.SIGSTOP)
+	return func() { p.signal(syscall.SIGCONT) }
+}
+
+func shiftClock(t *testing.T, s *search, p *process) func() {
+	ahead := []time.Duration{-24 * time.Hour, -time.Minute, time.Minute, 24 * time.Hour}[s.source.IntN(4)]
+	t.Logf("the clock of %s is %v ahead", p.name, ahead)
+	succeed(t, p.setClock(ahead))
+	return func() { succeed(t, p.setClock(0)) }
+}
+
+func delaySyncs(by time.Duration) func(*testing.T, *search, *process) func() {
+	return func(t *testing.T, _ *search, p *process) func() {
+		cmd := exec.CommandContext(t.Context(), "strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
+			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", by.Microseconds()), "-p", fmt.Sprint(p.pid()))
+		cmd.Stderr, cmd.SysProcAttr = t.Output(), proc.Child(syscall.SIGKILL)
+		succeed(t, cmd.Start())
+		return func() { _, _ = cmd.Process.Kill(), cmd.Wait() } // the kernel lets the process go on
+	}
+}
+
+// takeDescriptors lets a process keep its files and connections, and open no others.
+func takeDescriptors(t *testing.T, s *search, p *process) func() {
+	var own syscall.Rlimit // the process has inherited the hard limit, and uses all of it
+	succeed(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &own))
+	limit := func(n uint64) {
+		// A process may change the limits of another one with the same user and group.
+		runTool(t, "", "setpriv", s.inGroup(p, "prlimit", "--pid", fmt.Sprint(p.pid()), fmt.Sprintf("--nofile=%d:", n))...)
+	}
+	limit(3)
+	return func() {
+		if p.running() {
+			limit(own.Max)
+		}
+	}
+}
+
+// damageFile kills a node, changes an aligned block of one of its files, and starts it again.
+func damageFile(size int, change func(byte) byte) func(*testing.T, *search, *process) func() {
+	return func(t *testing.T, s *search, p *process) func() {
+		p.kill()
+		var files []string
+		succeed(t, filepath.WalkDir(s.data(p), func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.Type().IsRegular() {
+				files = append(files, path)
+			}
+			return err
+		}))
+		s.source.Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
+		for _, path := range files {
+			b, err := os.ReadFile(path)
+			succeed(t, err)
+			used := len(strings.TrimRight(string(b), "\x00")) // most of a log's file is reserved space
+			if used == 0 {
+				continue
+			}
+			at := s.source.IntN(used) / size * size
+			for i := at; i < min(at+size, len(b)); i++ {
+				b[i] = change(b[i])
+			}
+			succeed(t, os.WriteFile(path, b, 0o600))
+			t.Logf("damaged %d bytes at %d of %d in %s", size, at, used, strings.TrimPrefix(path, s.dir))
+			break
+		}
+		s.start(t, p)
+		return func() {}
+	}
+}
+
+func loseDisk(t *testing.T, s *search, p *process) func() {
+	s.replace(t, p)
+	return func() {}
+}
+
+// startWithEmptyDirectory is a volume that was not mounted at first.
+func startWithEmptyDirectory(t *testing.T, s *search, p *process) func() {
+	p.kill()
+	succeed(t, os.Rename(s.data(p), s.data(p)+".unmounted"))
+	s.start(t, p)
+	return func() {
+		p.kill()
+		succeed(t, os.RemoveAll(s.data(p)))
+		succeed(t, os.Rename(s.data(p)+".unmounted", s.data(p)))
+		s.start(t, p)
+	}
+}
+
+// restoreOldDirectory is a volume that was restored from a backup.
+func restoreOldDirectory(t *testing.T, s *search, p *process) func() {
+	p.kill()
+	succeed(t, os.RemoveAll(s.data(p)))
+	runTool(t, "", "cp", "-a", s.data(p)+".old", s.data(p))
+	s.start(t, p)
+	return func() {}
+}
+
+func advertiseWrongAddress(t *testing.T, s *search, p *process) func() {
+	p.kill()
+	s.start(t, p, "--advertise", freeAddress(t))
+	return p.kill
+}
+
+func removeAndRestart(t *testing.T, s *search, p *process) func() {
+	id := s.idOf(t, p)
+	p.kill()
+	remove := s.command(t, slices.Index(s.cores, s.otherCore(p)))
+	s.until(t, "remove "+id, func() error { return commandError(remove.try(t, "core", "remove", id)) })
+	s.start(t, p)
+	return func() { s.replace(t, p) }
+}
+
+func commandError(out string, err error) error {
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, out)
+	}
+	return nil
+}
+
+func succeed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,175 @@
+package e2e
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A network is the loopback interface of a network namespace that belongs to one seed. All processes have the same
+// address, so each runs with a group id of its own, and the kernel marks a connection with the group that opened it.
+// The test's clients and commands have no mark, and no fault touches their connections.
+type network struct {
+	cluster *cluster
+	rules   []string // of the faults that are in force
+}
+
+// What happens to the packets of a link.
+const (
+	packetsDropped = "drop"
+	packetsLossy   = "numgen random mod 100 < 5 drop"
+	packetsDelayed = "meta mark set 1"
+
+	packetDelay = 100 * time.Millisecond // in each direction
+	firstGroup  = 61000
+)
+
+func newNetwork(t *testing.T) *network {
+	t.Helper()
+	if all, err := net.Interfaces(); err != nil || slices.ContainsFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagUp != 0 }) {
+		t.Fatalf("a seed must run in a new network namespace; this one has %v (%v)", all, err)
+	}
+	runTool(t, "", "ip", "link", "set", "lo", "up")
+	delayPackets(t)
+	runTool(t, "", "iptables", "-A", "INPUT", "-m", "mark", "--mark", "1", "-j", "NFQUEUE", "--queue-num", "0")
+	n := &network{}
+	n.apply(t)
+	return n
+}
+
+func (n *network) group(p *process) int { return firstGroup + slices.Index(n.cluster.all(), p) }
+
+// link returns the rules for all packets from one process to another, whichever of them opened the connection.
+func (n *network) link(from, to *process, action string) (rules []string) {
+	if i := slices.Index(n.cluster.cores, to); i >= 0 {
+		rules = append(rules, fmt.Sprintf("ct mark %d tcp dport %s %s", n.group(from), portOf(n.cluster.addresses[i]), action))
+	}
+	if i := slices.Index(n.cluster.cores, from); i >= 0 {
+		rules = append(rules, fmt.Sprintf("ct mark %d tcp sport %s %s", n.group(to), portOf(n.cluster.addresses[i]), action))
+	}
+	return rules
+}
+
+// oneWay returns the rules for the packets from each of some processes to each of others.
+func (n *network) oneWay(from, to []*process, action string) (rules []string) {
+	for _, a := range from {
+		for _, b := range to {
+			if a != b {
+				rules = append(rules, n.link(a, b, action)...)
+			}
+		}
+	}
+	return rules
+}
+
+func (n *network) bothWays(p *process, others []*process, action string) []string {
+	return slices.Concat(n.oneWay([]*process{p}, others, action), n.oneWay(others, []*process{p}, action))
+}
+
+// impose puts rules in force until heal is called.
+func (n *network) impose(t *testing.T, rules []string) (heal func()) {
+	t.Helper()
+	before := n.rules
+	n.rules = slices.Concat(before, rules)
+	n.apply(t)
+	return func() { n.rules = before; n.apply(t) } // faults are healed in reverse order
+}
+
+// apply replaces all rules in one step. Packets are dropped when they arrive, so their sender gets no error.
+func (n *network) apply(t *testing.T) {
+	t.Helper()
+	var marks []string
+	for i := range coreCount + edgeCount {
+		marks = append(marks, fmt.Sprintf("ct state new meta skgid %d ct mark set %[1]d", firstGroup+i))
+	}
+	runTool(t, fmt.Sprintf(`table ip faults
+delete table ip faults
+table ip faults {
+  chain sent {
+    type filter hook output priority 0
+    %s
+  }
+  chain arrived {
+    type filter hook prerouting priority 0
+    %s
+  }
+}
+`, strings.Join(marks, "\n    "), strings.Join(n.rules, "\n    ")), "nft", "-f", "-")
+}
+
+func runTool(t *testing.T, input, name string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Stdin = strings.NewReader(input)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s %s: %v\n%s%s", name, strings.Join(args, " "), err, out, input)
+	}
+}
+
+// delayPackets lets each packet of netfilter's queue 0 pass after packetDelay. Unlike netem, which many kernels of
+// virtual machines lack, that needs no queueing discipline. The numbers are from linux/netfilter/nfnetlink_queue.h.
+func delayPackets(t *testing.T) {
+	t.Helper()
+	const (
+		packet, verdict, config = unix.NFNL_SUBSYS_QUEUE << 8, unix.NFNL_SUBSYS_QUEUE<<8 | 1, unix.NFNL_SUBSYS_QUEUE<<8 | 2
+		attribute               = unix.NLMSG_HDRLEN + 4 // where the first one begins
+	)
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_NETFILTER)
+	if err == nil {
+		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 8<<20)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	queue := os.NewFile(uintptr(fd), "netfilter queue")
+	request := func(kind, name uint16, value ...byte) error {
+		b := make([]byte, attribute+4)
+		binary.NativeEndian.PutUint32(b, uint32(len(b)+len(value)))
+		binary.NativeEndian.PutUint16(b[4:], kind)
+		binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_REQUEST)
+		binary.NativeEndian.PutUint16(b[attribute:], uint16(4+len(value)))
+		binary.NativeEndian.PutUint16(b[attribute+2:], name)
+		_, err := queue.Write(append(b, value...))
+		return err
+	}
+	if err := request(config, 1, 1, 0, 0, 0); err != nil { // bind
+		t.Fatal(err)
+	}
+	if err := request(config, 2, 0, 0, 0, 0, 1, 0, 0, 0); err != nil { // send only the ids of packets
+		t.Fatal(err)
+	}
+	type held struct {
+		id  []byte
+		due time.Time
+	}
+	waiting := make(chan held, 1024) // the kernel's queue has as many
+	var running sync.WaitGroup
+	running.Go(func() {
+		defer close(waiting)
+		for b := make([]byte, 4096); ; {
+			n, err := queue.Read(b)
+			if err != nil {
+				return
+			}
+			if n >= attribute+8 && binary.NativeEndian.Uint16(b[4:]) == packet {
+				waiting <- held{slices.Clone(b[attribute+4 : attribute+8]), time.Now().Add(packetDelay)}
+			}
+		}
+	})
+	running.Go(func() {
+		for p := range waiting {
+			time.Sleep(time.Until(p.due))
+			_ = request(verdict, 2, append([]byte{0, 0, 0, 1}, p.id...)...) // accept; fails only after Close
+		}
+	})
+	t.Cleanup(func() { _ = queue.Close(); running.Wait() })
+}

@@ -1,0 +1,221 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// faultLimit is for how long a client may be without service, and a fault may be hidden.
+const faultLimit = 10 * time.Second
+
+// A stallWatch records when the test itself did not run. That time counts against no rule.
+type stallWatch struct {
+	mu     sync.Mutex
+	last   time.Time // when it last ran
+	stalls [][2]time.Time
+}
+
+func watchStalls(t *testing.T) *stallWatch {
+	w := &stallWatch{last: time.Now()}
+	t.Cleanup(repeatEvery(t.Context(), 20*time.Millisecond, func(context.Context) { w.note() }))
+	return w
+}
+
+func (w *stallWatch) note() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	if now.Sub(w.last) > 200*time.Millisecond {
+		w.stalls = append(w.stalls, [2]time.Time{w.last, now})
+	}
+	w.last = now
+}
+
+// awake is the time between two moments, without stalls.
+func (w *stallWatch) awake(from, to time.Time) time.Duration {
+	w.note()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	whole := to.Sub(from)
+	d := whole
+	for _, s := range w.stalls {
+		d -= max(0, min(s[1].Sub(from), whole)-max(s[0].Sub(from), 0))
+	}
+	return d
+}
+
+// repeatEvery calls f until stop, which waits for the last call.
+func repeatEvery(ctx context.Context, every time.Duration, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for tick := time.Tick(every); ctx.Err() == nil; {
+			select {
+			case <-tick:
+				f(ctx)
+			case <-ctx.Done():
+			}
+		}
+	})
+	return func() { cancel(); running.Wait() }
+}
+
+// addSteadyClients adds a client for each endpoint that publishes once a second. The other clients of the load publish
+// more often, and may therefore notice a fault sooner.
+func (s *search) addSteadyClients(t *testing.T) (stop func()) {
+	t.Helper()
+	l := s.load
+	var steady []*member
+	for i := range s.endpoints {
+		m, err := l.enter(t.Context(), fmt.Sprint("steady-", i), l.rooms[i%len(l.rooms)], i)
+		succeed(t, err)
+		steady = append(steady, m)
+	}
+	l.members = append(l.members, steady...)
+	return repeatEvery(t.Context(), time.Second, func(context.Context) {
+		for _, m := range steady {
+			msg := l.next(m)
+			l.publishers.Add(1)
+			answered := func(ack client.Ack, err error) { l.settle(m, msg.Key, ack, err); l.publishers.Done() }
+			if err := m.in.PublishAsync(msg, answered); err != nil {
+				answered(client.Ack{}, err)
+			}
+		}
+	})
+}
+
+// judgeService finds the longest time in which a client got no acknowledgement, or no message.
+func (s *search) judgeService(t *testing.T, events []history.Event, from, to time.Time) {
+	t.Helper()
+	var longest time.Duration
+	var what string
+	for _, m := range s.load.members {
+		for kind, name := range map[history.Kind]string{history.Ack: "acknowledgement", history.Deliver: "message"} {
+			times := []time.Time{from, to}
+			for _, e := range events {
+				if at := s.load.begin.Add(time.Duration(e.At)); e.Kind == kind && e.Client == m.name && at.After(from) && at.Before(to) {
+					times = append(times, at)
+				}
+			}
+			slices.SortFunc(times, time.Time.Compare)
+			for i, at := range times[1:] {
+				if d := s.stalls.awake(times[i], at); d > longest {
+					longest, what = d, fmt.Sprintf("%s in %s got no %s after %s", m.name, m.room, name, times[i].Format(time.StampMilli))
+				}
+			}
+		}
+	}
+	t.Logf("longest time without service: %.1f s (%s); stalls of the test: %.1f s", longest.Seconds(), what, (to.Sub(from) - s.stalls.awake(from, to)).Seconds())
+	if longest > faultLimit {
+		t.Errorf("BROKEN service: %s, for %.1f s", what, longest.Seconds())
+	}
+}
+
+// A faultWatch records what an operator can see of one fault.
+type faultWatch struct {
+	fault   fault
+	process *process
+	since   time.Time
+
+	mu        sync.Mutex
+	sign      string        // the last one
+	shown     time.Duration // when it was seen
+	lastReady time.Duration // when the last request began to which the process said that it is ready
+}
+
+// watch asks the process whether it is ready, and every core node for the cluster's status, until stop.
+func (s *search) watch(ctx context.Context, f fault, p *process) (w *faultWatch, stop func()) {
+	w = &faultWatch{fault: f, process: p, since: time.Now()}
+	saw := func(ctx context.Context, sign string) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if sign != "" && strings.Contains(sign, f.sign) && ctx.Err() == nil {
+			w.sign, w.shown = sign, s.stalls.awake(w.since, time.Now())
+		}
+	}
+	stops := []func(){repeatEvery(ctx, 250*time.Millisecond, func(ctx context.Context) {
+		asked := s.stalls.awake(w.since, time.Now())
+		if err := readyNow(ctx, p); err != nil {
+			saw(ctx, "/readyz: "+err.Error())
+			return
+		}
+		w.lastReady = asked
+	})}
+	for _, address := range s.addresses {
+		if f.class == onEdge {
+			break
+		}
+		stops = append(stops, repeatEvery(ctx, time.Second, func(ctx context.Context) {
+			if st, err := s.statusAt(ctx, address); err == nil {
+				saw(ctx, signOf(st, p))
+			}
+		}))
+	}
+	return w, func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
+}
+
+func (w *faultWatch) judge(t *testing.T, lasted time.Duration) {
+	t.Helper()
+	what := w.fault.name + " of " + w.process.name
+	t.Logf("%s: last ready after %.1f s; last sign after %.1f s: %q", what, w.lastReady.Seconds(), w.shown.Seconds(), w.sign)
+	if w.fault.useless && w.lastReady > faultLimit {
+		t.Errorf("BROKEN readiness: %s: it still said that it is ready after %.1f s", what, w.lastReady.Seconds())
+	}
+	// An early sign does not count, because any election causes one.
+	if w.fault.shows && lasted >= longRound && w.shown < lasted/2 {
+		t.Errorf("BROKEN status: %s: in the second half of the round, neither status nor /readyz showed it", what)
+	}
+}
+
+// readyNow asks as a load balancer does: on a new connection, and not for long.
+func readyNow(ctx context.Context, p *process) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	_, err := fetch(ctx, "http://"+p.ops+"/readyz", "Connection", "close")
+	return err
+}
+
+func (s *search) statusAt(ctx context.Context, address string) (*rpc.ClusterStatusResponse, error) {
+	conn, err := dialCore(address, s.operator.ClientConfig(pki.Core, "h2"))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	return rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
+}
+
+// isNode reports whether an id is that of a core process. A node that was replaced has an id such as c2.2.
+func isNode(id string, p *process) bool { return id == p.name || strings.HasPrefix(id, p.name+".") }
+
+// signOf returns what "barrage core status" shows as the problem of a node.
+func signOf(st *rpc.ClusterStatusResponse, p *process) string {
+	if slices.ContainsFunc(st.GetUnreachable(), func(id string) bool { return isNode(id, p) }) {
+		return "status: not reachable"
+	}
+	for _, n := range st.GetNodes() {
+		switch off := time.Duration(n.GetClockAheadMs()) * time.Millisecond; {
+		case !isNode(n.GetNode().GetId(), p):
+		case off.Abs() > time.Second:
+			return fmt.Sprint("status: its clock is ahead by ", off)
+		case n.GetProblem() != "" || len(n.GetWarnings()) > 0:
+			return fmt.Sprint("status: ", n.GetProblem(), n.GetWarnings())
+		}
+	}
+	return ""
+}
