@@ -23,9 +23,17 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 		return protocol.Errorf(protocol.BadArgument, "a drill must last from %v to %v, not %v", rpc.MinDrill, rpc.MaxDrill, d)
 	}
 	if c.drill != nil && c.time < rpc.DrillEnd(c.drill) {
-		return protocol.Errorf(protocol.EpochChanged, "a drill is still isolating %s %s from the network, for another %v; wait until it has ended", c.drill.Part, c.drill.Name, ms(rpc.DrillEnd(c.drill)-c.time))
+		doing := fmt.Sprintf("isolating %s %s from the network", c.drill.Part, c.drill.Name)
+		if rpc.IsLinkDrill(c.drill) {
+			doing = fmt.Sprintf("disturbing the link between %s and %s", c.drill.Name, c.drill.Other)
+		}
+		return protocol.Errorf(protocol.EpochChanged, "a drill is still %s, for another %v; wait until it has ended", doing, ms(rpc.DrillEnd(c.drill)-c.time))
 	}
 	next := &rpc.Drill{Part: in.Part, Name: in.Name, ForMs: in.ForMs, Reason: in.Reason, BeginsMs: c.time + drillLead}
+	if rpc.IsLinkDrill(in) {
+		next.Other, next.DelayMs = in.Other, in.DelayMs
+		return c.putLinkDrill(actor, next)
+	}
 	found, votes, left := false, 0, 0
 	for _, n := range c.nodes {
 		if n.Removed {
@@ -58,14 +66,59 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	case next.Part != rpc.PartCore && edges == 0:
 		return protocol.Errorf(protocol.Forbidden, "without %s %s, no edge would remain, so its clients could not reconnect anywhere", next.Part, next.Name)
 	}
-	c.drill = next
-	c.putMessage([]byte{keyDrill}, next)
-	detail := fmt.Sprintf("%s %s is off the network for %v", next.Part, next.Name, ms(int64(next.ForMs)))
-	if next.Reason != "" {
-		detail += ": " + next.Reason
+	c.beginDrill(actor, next, fmt.Sprintf("%s %s is off the network", next.Part, next.Name))
+	return nil
+}
+
+// putLinkDrill starts a drill of the link between two regions.
+func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
+	for _, region := range []string{d.Name, d.Other} {
+		if !slices.ContainsFunc(c.nodes, func(n *rpc.Node) bool { return !n.Removed && n.Region == region }) &&
+			!slices.ContainsFunc(c.edges, func(e *edge) bool { return e.Region == region }) {
+			return protocol.Errorf(protocol.NotFound, "unknown region %.80q", region)
+		}
+	}
+	delay := ms(int64(d.DelayMs))
+	switch {
+	case c.Level() < rpc.LevelLinkDrills: // older releases refuse it too, because they do not know the part
+		return protocol.Errorf(protocol.Forbidden, "the drill %s needs level %d, and the cluster uses level %d: see barrage core level", d.Part, rpc.LevelLinkDrills, c.Level())
+	case d.Name == d.Other:
+		return protocol.Errorf(protocol.BadArgument, "name two different regions")
+	case (delay > 0) != (d.Part == rpc.PartSlow) || delay > rpc.MaxDrillDelay:
+		return protocol.Errorf(protocol.BadArgument, "a slow link needs a delay from 1ms to %v, and a partition has none", rpc.MaxDrillDelay)
+	case !c.servesWithout(d.Name) && !c.servesWithout(d.Other): // a long delay works like a partition
+		return protocol.Errorf(protocol.Forbidden, "neither without %s nor without %s would a majority of the voting core nodes and an edge remain, so every room could stop", d.Name, d.Other)
+	}
+	what := "is cut"
+	if delay > 0 {
+		what = fmt.Sprintf("is %v slower", delay)
+	}
+	c.beginDrill(actor, d, fmt.Sprintf("the link between %s and %s %s", d.Name, d.Other, what))
+	return nil
+}
+
+// servesWithout reports whether the other regions have a majority of the voters, and an edge.
+func (c *Control) servesWithout(region string) bool {
+	votes, left := 0, 0
+	for _, n := range c.nodes {
+		if n.Voter && !n.Removed {
+			votes++
+			if i, ok := c.findRegion(n.Region); n.Region != region && (!ok || c.regions[i].State != rpc.RegionLost) {
+				left++
+			}
+		}
+	}
+	return left > votes/2 && slices.ContainsFunc(c.edges, func(e *edge) bool { return e.Region != region && !e.Draining })
+}
+
+func (c *Control) beginDrill(actor string, d *rpc.Drill, what string) {
+	c.drill = d
+	c.putMessage([]byte{keyDrill}, d)
+	detail := fmt.Sprintf("%s for %v", what, ms(int64(d.ForMs)))
+	if d.Reason != "" {
+		detail += ": " + d.Reason
 	}
 	c.record(actor, "put_drill", detail)
-	return nil
 }
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

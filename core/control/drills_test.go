@@ -81,3 +81,28 @@ func TestADrillLeavesAMajorityAndAnEdge(t *testing.T) {
 		t.Error(r.State().Drill)
 	}
 }
+
+func TestADrillOfALinkHasItsBounds(t *testing.T) {
+	r := threeRegions(t)
+	refused := func(says string, d *rpc.Drill) {
+		t.Helper()
+		d.ForMs = 5000
+		if e := r.must(t, 1000, putDrill(d)); !strings.Contains(e.Results[0].Message, says) || e.Changed {
+			t.Errorf("%v: %v, want %q", d, e.Results, says)
+		}
+	}
+	refused("needs level 3", &rpc.Drill{Part: "partition", Name: "eu", Other: "us"})
+	for _, name := range []string{"eu", "us", "ap"} {
+		r.must(t, 1000, putNode(&rpc.Node{Id: "core-" + name, Address: "127.0.0.1:1", Region: name, Voter: name != "ap", Level: 3}))
+	}
+	r.must(t, 1000, &rpc.ControlCommand{Op: &rpc.ControlCommand_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: 3}}})
+	refused(`unknown region "mars"`, &rpc.Drill{Part: "partition", Name: "eu", Other: "mars"})
+	refused("two different regions", &rpc.Drill{Part: "partition", Name: "eu", Other: "eu"})
+	refused("needs a delay", &rpc.Drill{Part: "slow", Name: "eu", Other: "ap"})
+	refused("needs a delay", &rpc.Drill{Part: "slow", Name: "eu", Other: "ap", DelayMs: 2001})
+	refused("every room could stop", &rpc.Drill{Part: "partition", Name: "eu", Other: "us"})
+	if e := r.must(t, 1000, putDrill(&rpc.Drill{Part: "slow", Name: "eu", Other: "ap", ForMs: 5000, DelayMs: 200})); !e.Changed {
+		t.Fatalf("a link to a region without a vote: %v", e.Results)
+	}
+	refused("still disturbing the link between eu and ap", &rpc.Drill{Part: "region", Name: "ap"})
+}

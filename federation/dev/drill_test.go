@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,4 +65,32 @@ func TestADrillTakesARegionAway(t *testing.T) {
 		t.Error("the clients of eu stayed where they were: its edge did not go off the network")
 	}
 	t.Logf("without eu, where all leaders were, the longest wait was %.1f s; %d messages, none lost or doubled", r.Recovery/1000, r.Account.Sent)
+}
+
+// The clients of us send their messages to the leaders in eu. With a slow link they wait
+// longer; with a cut one their edge goes to the core node of ap.
+func TestDrillsDisturbTheLinkBetweenTwoRegions(t *testing.T) {
+	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
+	operator := dev.shell(t)
+	for _, region := range []string{"eu", "us", "ap"} {
+		await.True(t, "core knows the edge of "+region, func() bool { return len(operator.show(region).Edges) > 0 })
+	}
+	for _, k := range []struct {
+		args      []string
+		leastWait float64 // in milliseconds
+	}{
+		{[]string{"slow", "eu", "us", "--delay", "400ms", "--for", "2s"}, 400},
+		{[]string{"partition", "us", "eu", "--for", "5s"}, 1000},
+	} {
+		await.True(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
+		var out bytes.Buffer
+		err := drill.Run(t.Context(), slices.Concat(k.args, operator.flags, []string{"--recovery", "1m", "--json"}), &out, io.Discard)
+		var r struct {
+			Recovery float64 `json:"recovery_ms"`
+		}
+		if err := errors.Join(err, json.Unmarshal(out.Bytes(), &r)); err != nil || r.Recovery < k.leastWait {
+			t.Errorf("%v: %v; the longest wait should be %.0f ms or more\n%s", k.args, err, k.leastWait, &out)
+		}
+		t.Logf("%v: the longest wait was %.0f ms", k.args, r.Recovery)
+	}
 }

@@ -1624,11 +1624,13 @@ func (x *PutRegion) GetExpect() string {
 // would. Every process counts the time by itself: nobody has to end it.
 type Drill struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Part          string                 `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"` // region, core (a node) or edge
+	Part          string                 `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"` // region, core (a node) or edge; from level 3 on, partition or slow (a link)
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	ForMs         uint32                 `protobuf:"varint,3,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                      // for people
 	BeginsMs      int64                  `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // set by core: a moment after everybody has heard of it
+	Other         string                 `protobuf:"bytes,6,opt,name=other,proto3" json:"other,omitempty"`                        // for a link: the region at its other end; name is the first
+	DelayMs       uint32                 `protobuf:"varint,7,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`    // for slow: added to each round trip
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1694,6 +1696,20 @@ func (x *Drill) GetReason() string {
 func (x *Drill) GetBeginsMs() int64 {
 	if x != nil {
 		return x.BeginsMs
+	}
+	return 0
+}
+
+func (x *Drill) GetOther() string {
+	if x != nil {
+		return x.Other
+	}
+	return ""
+}
+
+func (x *Drill) GetDelayMs() uint32 {
+	if x != nil {
+		return x.DelayMs
 	}
 	return 0
 }
@@ -2502,13 +2518,15 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\"S\n" +
 	"\tPutRegion\x12.\n" +
 	"\x06region\x18\x01 \x01(\v2\x16.barrage.rpc.v1.RegionR\x06region\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\tR\x06expect\"{\n" +
+	"\x06expect\x18\x02 \x01(\tR\x06expect\"\xac\x01\n" +
 	"\x05Drill\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\tR\x04part\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x15\n" +
 	"\x06for_ms\x18\x03 \x01(\rR\x05forMs\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1b\n" +
-	"\tbegins_ms\x18\x05 \x01(\x03R\bbeginsMs\"7\n" +
+	"\tbegins_ms\x18\x05 \x01(\x03R\bbeginsMs\x12\x14\n" +
+	"\x05other\x18\x06 \x01(\tR\x05other\x12\x19\n" +
+	"\bdelay_ms\x18\a \x01(\rR\adelayMs\"7\n" +
 	"\bPutDrill\x12+\n" +
 	"\x05drill\x18\x01 \x01(\v2\x15.barrage.rpc.v1.DrillR\x05drill\"?\n" +
 	"\n" +

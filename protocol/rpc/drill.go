@@ -17,6 +17,30 @@ const (
 	PartEdge   = "edge"
 )
 
+// Drills of the link between two regions. They need LevelLinkDrills.
+const (
+	PartPartition = "partition"
+	PartSlow      = "slow"
+)
+
+// MaxDrillDelay bounds the delay of a slow link. Handshakes fail with a longer one, and
+// that is a partition.
+const MaxDrillDelay = 2 * time.Second
+
+// IsLinkDrill reports whether a drill is about the link between two regions.
+func IsLinkDrill(d *Drill) bool { return d.GetPart() == PartPartition || d.GetPart() == PartSlow }
+
+// DrillFarEnd returns the region to which a drill cuts or delays the link from a region.
+func DrillFarEnd(d *Drill, region string) (far string, ok bool) {
+	switch {
+	case !IsLinkDrill(d):
+		return "", false
+	case region == d.GetName():
+		return d.GetOther(), true
+	}
+	return d.GetName(), region == d.GetOther()
+}
+
 // DrillEnd returns when a drill ends, in Unix milliseconds.
 func DrillEnd(d *Drill) int64 { return d.GetBeginsMs() + int64(d.GetForMs()) }
 

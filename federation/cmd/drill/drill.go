@@ -28,6 +28,8 @@ import (
 const usage = `Usage: barrage drill region REGION [flags]   like a power failure of a region
        barrage drill core NODE [flags]       a core node, as "barrage core status" names it
        barrage drill edge EDGE [flags]       an edge
+       barrage drill partition REGION REGION [flags]   cut the link between two regions
+       barrage drill slow REGION REGION [flags]        delay it, by --delay
 
 This is a real outage: the processes leave the network for --for, and return by
 themselves. Clients in every region exchange messages in a separate room and check
@@ -44,18 +46,20 @@ credentials in --tls (or BARRAGE_OPERATOR_TLS). See barrage drill region --help.
 var ErrMissed = errors.New("the drill failed")
 
 const (
-	beforeOutage  = 3 * time.Second  // clients run this long first, to have something to compare with
-	afterOutage   = 10 * time.Second // clients continue this long, while the part returns
-	returnTimeout = time.Minute      // after that, every node must answer again within this time
-	checkEvery    = time.Second      // time between two checks whether they do
-	rate          = 5                // messages per second of each client
-	maxRate       = 200              // messages per second of all clients
+	beforeOutage  = 3 * time.Second        // clients run this long first, to have something to compare with
+	afterOutage   = 10 * time.Second       // clients continue this long, while the part returns
+	returnTimeout = time.Minute            // after that, every node must answer again within this time
+	checkEvery    = time.Second            // time between two checks whether they do
+	defaultDelay  = 300 * time.Millisecond // a little more than half way around the world
+	rate          = 5                      // messages per second of each client
+	maxRate       = 200                    // messages per second of all clients
 )
 
 type options struct {
 	operator.Options `yaml:",inline"`
 
 	For      time.Duration `yaml:"for" help:"length of the outage: 1s to 2m"`
+	Delay    time.Duration `yaml:"delay" help:"for slow: what each round trip takes longer, up to 2s; 0: 300ms"`
 	Recovery time.Duration `yaml:"recovery" help:"the objective: the longest time that a client may wait for an acknowledgement"`
 	Reason   string        `yaml:"reason" help:"why, for the audit log"`
 	Clients  int           `yaml:"clients" help:"number of clients in each region"`
@@ -73,6 +77,8 @@ func (o *options) Validate() error {
 		return errors.New("timeout and recovery must be more than 0")
 	case o.For < rpc.MinDrill || o.For > rpc.MaxDrill:
 		return fmt.Errorf("for: use %v to %v", rpc.MinDrill, rpc.MaxDrill)
+	case o.Delay != 0 && o.Delay < time.Millisecond || o.Delay > rpc.MaxDrillDelay:
+		return fmt.Errorf("delay: use 1ms to %v", rpc.MaxDrillDelay)
 	case o.Clients < 1 || o.Clients > 100:
 		return errors.New("clients: use 1 to 100")
 	}
@@ -84,6 +90,8 @@ func (o *options) Validate() error {
 type report struct {
 	Part      string       `json:"part"`
 	Name      string       `json:"name"`
+	Other     string       `json:"other,omitempty"` // for a link: its second region
+	Delay     int64        `json:"delay_ms,omitempty"`
 	For       int64        `json:"for_ms"`
 	Recovery  float64      `json:"recovery_ms"` // the longest wait for an acknowledgement
 	Objective int64        `json:"objective_ms"`
@@ -99,9 +107,10 @@ type drill struct {
 	rpc     rpc.OperatorClient
 	part    string
 	name    string
+	other   string     // for a link: its second region
 	regions []string   // of the clients
 	urls    [][]string // endpoints of their edges
-	votes   bool       // the part includes a core node that votes
+	votes   bool       // the part includes a core node that votes, or the link carries a room's log
 	stdout  io.Writer
 	began   time.Time
 }
@@ -111,19 +120,30 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if len(args) == 0 || args[0] == "-h" || args[0] == "--help" {
 		return &ops.HelpRequested{Text: usage}
 	}
-	if !slices.Contains([]string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge}, args[0]) {
-		return ops.Usagef("drill %s: use region, core or edge", args[0])
+	if !slices.Contains([]string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge, rpc.PartPartition, rpc.PartSlow}, args[0]) {
+		return ops.Usagef("drill %s: use region, core or edge, or partition or slow", args[0])
 	}
 	d := &drill{part: args[0], stdout: stdout, began: time.Now()}
 	d.options = options{Options: operator.Defaults(), For: 10 * time.Second, Recovery: 10 * time.Second, Clients: 2}
-	rest, err := ops.Flags("drill "+d.part+" NAME [flags]", &d.options, args[1:])
-	if err != nil {
+	names := []string{"NAME"}
+	if d.ofLink() {
+		names = []string{"REGION", "REGION"}
+	}
+	form := fmt.Sprintf("drill %s %s [flags]", d.part, strings.Join(names, " "))
+	rest, err := ops.Flags(form, &d.options, args[1:])
+	switch {
+	case err != nil:
 		return err
+	case len(rest) != len(names):
+		return ops.Usagef("usage: barrage %s", form)
+	case d.part == rpc.PartSlow:
+		d.Delay = cmp.Or(d.Delay, defaultDelay)
+	case d.Delay != 0:
+		return ops.Usagef("--delay is only for barrage drill slow")
 	}
-	if len(rest) != 1 {
-		return ops.Usagef("usage: barrage drill %s NAME [flags]", d.part)
+	if d.name = rest[0]; d.ofLink() {
+		d.other = rest[1]
 	}
-	d.name = rest[0]
 	conn, err := d.Dial(stderr)
 	if err != nil {
 		return err
@@ -132,6 +152,8 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	d.rpc = rpc.NewOperatorClient(conn)
 	return d.run(ctx)
 }
+
+func (d *drill) ofLink() bool { return rpc.IsLinkDrill(&rpc.Drill{Part: d.part}) }
 
 func (d *drill) run(ctx context.Context) error {
 	if err := d.prepare(ctx); err != nil {
@@ -189,7 +211,7 @@ func (d *drill) prepare(ctx context.Context) error {
 	if err := d.known(st.GetState()); err != nil {
 		return err
 	}
-	d.votes = d.hitsVoter(st)
+	d.votes = d.hitsVoter(st) || d.hitsReplication(st)
 	found := map[string][]string{}
 	for _, e := range d.Edges {
 		region, url, ok := strings.Cut(e, "=")
@@ -241,7 +263,7 @@ func (d *drill) known(state *rpc.ControlState) error {
 	var names []string
 	add := func(part, region, name string) {
 		switch d.part {
-		case rpc.PartRegion:
+		case rpc.PartRegion, rpc.PartPartition, rpc.PartSlow:
 			names = append(names, region)
 		case part:
 			names = append(names, name)
@@ -257,8 +279,14 @@ func (d *drill) known(state *rpc.ControlState) error {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	if !slices.Contains(names, d.name) {
-		return ops.Usagef("there is no %s %q; there are: %s", d.part, d.name, operator.Printable(strings.Join(names, ", ")))
+	kind, wanted := d.part, []string{d.name}
+	if d.ofLink() {
+		kind, wanted = rpc.PartRegion, append(wanted, d.other)
+	}
+	for _, name := range wanted {
+		if !slices.Contains(names, name) {
+			return ops.Usagef("there is no %s %q; there are: %s", kind, name, operator.Printable(strings.Join(names, ", ")))
+		}
 	}
 	return nil
 }
@@ -271,14 +299,23 @@ func (d *drill) cut(ctx context.Context) error {
 	}
 	asking, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	res, err := d.rpc.StartDrill(asking, &rpc.PutDrill{Drill: &rpc.Drill{Part: d.part, Name: d.name, ForMs: uint32(d.For.Milliseconds()), Reason: d.Reason}})
+	res, err := d.rpc.StartDrill(asking, &rpc.PutDrill{Drill: &rpc.Drill{
+		Part: d.part, Name: d.name, Other: d.other, ForMs: uint32(d.For.Milliseconds()), DelayMs: uint32(d.Delay.Milliseconds()), Reason: d.Reason,
+	}})
 	if err != nil {
 		return fmt.Errorf("begin the drill: %w", err)
 	}
 	if err := res.Err(); err != nil {
 		return err
 	}
-	d.say("%s %s leaves the network for %v, and returns by itself", d.part, operator.Printable(d.name), d.For)
+	switch name, other := operator.Printable(d.name), operator.Printable(d.other); d.part {
+	case rpc.PartPartition:
+		d.say("the link between %s and %s is cut for %v, and returns by itself", name, other, d.For)
+	case rpc.PartSlow:
+		d.say("round trips between %s and %s take %v longer for %v", name, other, d.Delay, d.For)
+	default:
+		d.say("%s %s leaves the network for %v, and returns by itself", d.part, name, d.For)
+	}
 	return nil
 }
 
@@ -306,7 +343,7 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 
 func (d *drill) judge(account *soak.Report) error {
 	r := report{
-		Part: d.part, Name: d.name, For: d.For.Milliseconds(), Recovery: account.Max, Objective: d.Recovery.Milliseconds(),
+		Part: d.part, Name: d.name, Other: d.other, Delay: d.Delay.Milliseconds(), For: d.For.Milliseconds(), Recovery: account.Max, Objective: d.Recovery.Milliseconds(),
 		Touched: d.touched(account), Regions: d.regions, Account: account,
 	}
 	r.Held = r.Touched && r.Recovery <= float64(r.Objective) && len(account.Errors)+len(account.Broken) == 0

@@ -23,6 +23,23 @@ func (d *drill) hitsVoter(st *rpc.ClusterStatusResponse) bool {
 	})
 }
 
+// hitsReplication reports whether the drill's link is between a leader of rooms and one
+// of its voters, or a replica that edges use.
+func (d *drill) hitsReplication(st *rpc.ClusterStatusResponse) bool {
+	link := &rpc.Drill{Part: d.part, Name: d.name, Other: d.other}
+	for _, leader := range st.GetNodes() {
+		far, onLink := rpc.DrillFarEnd(link, leader.GetNode().GetRegion())
+		for _, s := range leader.GetShards() {
+			if onLink && s.GetShard() != 0 && s.GetState() == "leader" && slices.ContainsFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool {
+				return n.GetNode().GetRegion() == far && (n.GetEdges() > 0 || slices.Contains(s.GetVoters(), n.GetNode().GetId()))
+			}) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // aimsAtEdges reports whether clients should be on an edge that is cut off.
 func (d *drill) aimsAtEdges() bool {
 	return d.part == rpc.PartEdge || d.part == rpc.PartRegion && slices.Contains(d.regions, d.name)
@@ -41,6 +58,9 @@ func (d *drill) touched(account *soak.Report) bool {
 
 // untouched says why the drill proved nothing, and what to change.
 func (d *drill) untouched() string {
+	if d.ofLink() {
+		return fmt.Sprintf("no message crossed the link between %q and %q, so the drill proved nothing; name a region that leads rooms: see barrage core status", d.name, d.other)
+	}
 	if d.aimsAtEdges() {
 		return fmt.Sprintf("no client was connected to %s %q, so the drill proved nothing; use more --clients, or name its URLs with --edges", d.part, d.name)
 	}

@@ -32,6 +32,9 @@ func TCP(ctx context.Context, address string) (net.Conn, error) {
 // order: the next one after AttemptDelay, or as soon as an earlier attempt fails.
 func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, address string) (Conn, error), addresses ...string) (Conn, error) {
 	var none Conn
+	if len(addresses) > 0 {
+		ctx = context.WithValue(ctx, firstAddress{}, addresses[0])
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the slower attempts
 	type outcome struct {
@@ -71,4 +74,15 @@ func Race[Conn io.Closer](ctx context.Context, dial func(ctx context.Context, ad
 		}
 	}
 	return none, errs
+}
+
+type firstAddress struct{}
+
+// Wanted returns the address for which a Dial is called. Within Race that is the first
+// one, of which the others are substitutes.
+func Wanted(ctx context.Context, address string) string {
+	if first, ok := ctx.Value(firstAddress{}).(string); ok {
+		return first
+	}
+	return address
 }

@@ -1,6 +1,7 @@
 // Package outage cuts a process off from the network for a while, as a loss of power
 // would. Drills use it. Open connections stay open but carry nothing, new connections
 // wait, and at the end of the outage every connection that was open during it is closed.
+// It can also cut or delay only the link to one other region.
 package outage
 
 import (
@@ -18,7 +19,8 @@ import (
 // A Switch is between a process and the network. In its zero value there is no outage.
 type Switch struct {
 	active  atomic.Bool
-	outages atomic.Uint64 // begun so far
+	outages atomic.Uint64             // begun so far
+	link    atomic.Pointer[linkFault] // nil: all links are sound
 
 	mu    sync.Mutex // guards the fields below
 	conns map[*conn]struct{}
@@ -90,7 +92,8 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 	for ctx.Err() == nil {
 		state, changed := watch()
 		d, now := state.GetDrill(), now()
-		if d.GetBeginsMs() == done || now >= rpc.DrillEnd(d) || !rpc.DrillHits(d, region, part, name) {
+		link := newLinkFault(state, region)
+		if d.GetBeginsMs() == done || now >= rpc.DrillEnd(d) || link == nil && !rpc.DrillHits(d, region, part, name) {
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -100,17 +103,23 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 		done = d.GetBeginsMs()
 		lead := min(ms(done-now), maxLead)
 		rest := min(ms(rpc.DrillEnd(d)-max(now, done)), ms(int64(d.GetForMs()))) // a slow clock must not make the outage longer
-		log.Warn("a drill cuts this process off from the network", "in", max(lead, 0), "for", rest, "reason", d.GetReason())
+		begin, end := s.off, s.on
+		if link != nil {
+			begin, end = func() { s.link.Store(link) }, func() { s.mendLink(link) }
+			log.Warn("a drill disturbs the link between two regions", "drill", d.GetPart(), "regions", d.GetName()+" "+d.GetOther(), "in", max(lead, 0), "for", rest, "reason", d.GetReason())
+		} else {
+			log.Warn("a drill cuts this process off from the network", "in", max(lead, 0), "for", rest, "reason", d.GetReason())
+		}
 		if !pause(ctx, lead) {
 			return
 		}
-		s.off()
+		begin()
 		back := pause(ctx, rest)
-		s.on()
+		end()
 		if !back {
 			return
 		}
-		log.Warn("this process is back on the network")
+		log.Warn("the drill is over: this process is back on the network")
 	}
 }
 
@@ -138,7 +147,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.s.conn(c), nil
+	return l.s.conn(c, ""), nil
 }
 
 // Dial returns dial with an outage applied to its connections; nil means TCP.
@@ -150,6 +159,10 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 		s.mu.Lock()
 		active, back := s.active.Load(), s.back
 		s.mu.Unlock()
+		to := dialer.Wanted(ctx, address)
+		if f := s.faultOf(to); f != nil && f.delay == 0 {
+			active, back = true, f.over
+		}
 		if active {
 			select {
 			case <-ctx.Done():
@@ -161,14 +174,14 @@ func (s *Switch) Dial(dial dialer.Dial) dialer.Dial {
 		if err != nil {
 			return nil, err
 		}
-		return s.conn(c), nil
+		return s.conn(c, to), nil
 	}
 }
 
-func (s *Switch) conn(c net.Conn) net.Conn {
+func (s *Switch) conn(c net.Conn, to string) net.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	made := &conn{Conn: c, s: s, earlier: s.outages.Load()}
+	made := &conn{Conn: c, s: s, to: to, earlier: s.outages.Load()}
 	if s.active.Load() {
 		made.earlier-- // so that this outage applies to it too
 	}
@@ -184,10 +197,20 @@ func (s *Switch) conn(c net.Conn) net.Conn {
 type conn struct {
 	net.Conn
 	s       *Switch
-	earlier uint64 // number of outages before it was opened
+	earlier uint64      // number of outages before it was opened
+	to      string      // the address that was dialled; "": it was accepted
+	severed atomic.Bool // its link was cut while it was open
+
+	delayed  atomic.Int32  // writes of writeLater that have not ended
+	delaying sync.Mutex    // guards the fields below
+	slots    chan struct{} // has a value for each of those writes
+	written  chan struct{} // closed when the latest one has ended
 }
 
-func (c *conn) cut() bool { return c.s.outages.Load() != c.earlier }
+func (c *conn) cut() bool {
+	f := c.s.faultOf(c.to)
+	return f != nil && f.delay == 0 || c.severed.Load() || c.s.outages.Load() != c.earlier
+}
 
 func (c *conn) Read(p []byte) (int, error) {
 	for {
@@ -202,13 +225,20 @@ func (c *conn) Write(p []byte) (int, error) {
 	if c.cut() {
 		return len(p), nil
 	}
-	return c.Conn.Write(p)
+	if f := c.s.faultOf(c.to); f != nil {
+		c.writeLater(p, f.delay)
+	} else if c.delayed.Load() > 0 {
+		c.writeLater(p, 0)
+	} else {
+		return c.Conn.Write(p)
+	}
+	return len(p), nil
 }
 
 // Close during an outage hides the end from the peer, as a loss of power would.
 func (c *conn) Close() error {
 	c.s.mu.Lock()
-	if c.cut() && c.s.active.Load() {
+	if c.cut() && (c.s.active.Load() || c.s.faultOf(c.to) != nil) {
 		defer c.s.mu.Unlock()
 		return c.SetDeadline(time.Unix(1, 0)) // wakes a pending Read
 	}

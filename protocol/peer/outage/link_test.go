@@ -1,0 +1,80 @@
+package outage
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A process in eu has a connection to each other region when a drill between eu and us
+// begins. It has reached us by a remembered IP address.
+func TestADrillOfALinkAffectsOnlyThatLink(t *testing.T) {
+	const length, delay = 10 * time.Second, 300 * time.Millisecond
+	for part, delayMS := range map[string]uint32{rpc.PartPartition: 0, rpc.PartSlow: uint32(delay.Milliseconds())} {
+		synctest.Test(t, func(t *testing.T) {
+			state := &rpc.ControlState{
+				Nodes: []*rpc.Node{{Region: "us", Address: "us:1"}, {Region: "ap", Address: "ap:1"}},
+				Drill: &rpc.Drill{Part: part, Name: "us", Other: "eu", BeginsMs: 1, ForMs: uint32(length.Milliseconds()), DelayMs: delayMS},
+			}
+			var s Switch
+			arrived := make(chan byte, 10)
+			dial := s.Dial(func(_ context.Context, address string) (net.Conn, error) {
+				if address == "us:1" {
+					return nil, io.ErrUnexpectedEOF
+				}
+				near, far := net.Pipe()
+				go func() {
+					for b := make([]byte, 1); ; arrived <- b[0] {
+						if _, err := far.Read(b); err != nil {
+							return
+						}
+					}
+				}()
+				return near, nil
+			})
+			connect := func(addresses ...string) net.Conn {
+				c, err := dialer.Race(t.Context(), dial, addresses...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { _ = c.Close() })
+				return c
+			}
+			us, ap := connect("us:1", "10.0.0.1:1"), connect("ap:1")
+			watch := func() (*rpc.ControlState, <-chan struct{}) { return state, nil }
+			go s.Follow(t.Context(), "eu", rpc.PartCore, "c1", watch, func() int64 { return 1 }, slog.New(slog.DiscardHandler))
+			synctest.Wait()
+
+			began := time.Now()
+			expect := func(want string, after time.Duration) {
+				t.Helper()
+				for i := range want {
+					if got := <-arrived; got != want[i] || time.Since(began) != after {
+						t.Errorf("%s: %c after %v, want %c after %v", part, got, time.Since(began), want[i], after)
+					}
+				}
+			}
+			for _, b := range "123" {
+				_, _ = us.Write([]byte{byte(b)})
+			}
+			_, _ = ap.Write([]byte("a"))
+			expect("a", 0)
+			if part == rpc.PartSlow {
+				expect("123", delay)
+				time.Sleep(length - delay)
+				synctest.Wait()
+			} else {
+				us = connect("us:1", "10.0.0.1:1") // waits for the end of the drill
+			}
+			_, _ = us.Write([]byte("4"))
+			expect("4", length)
+		})
+	}
+}
