@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -64,10 +63,10 @@ func describeLevel(st *rpc.ClusterStatusResponse) string {
 	}
 	var oldEdges []string
 	for _, e := range state.GetEdges() {
-		if control.EdgeLevel(e) <= used {
+		if rpc.EdgeLevel(e) <= used {
 			oldEdges = append(oldEdges, operator.Printable(e.GetName()))
 		} else {
-			lowest = min(lowest, control.EdgeLevel(e))
+			lowest = min(lowest, rpc.EdgeLevel(e))
 		}
 	}
 	held := slices.IndexFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool { return n.GetHoldsLevel() != "" })

@@ -34,16 +34,12 @@ func (c *Control) raiseLevel(actor string, in *rpc.RaiseLevel) *protocol.Error {
 	return nil
 }
 
-// EdgeLevel returns the highest level that an edge understands. Edges report it from level 3 on; the levels before
-// that ask nothing of them.
-func EdgeLevel(e *rpc.Edge) uint32 { return max(e.GetLevel(), rpc.LevelClusterID-1) }
-
 // LevelAllowed returns the highest level that all nodes and edges understand and that no operator holds back. Only
 // the leader looks at the edges, before it proposes a level: replicas apply the command as earlier releases did.
 func LevelAllowed(state *rpc.ControlState) uint32 {
 	allowed := rpc.LevelAllowed(state.GetNodes())
 	for _, e := range state.GetEdges() {
-		allowed = min(allowed, EdgeLevel(e))
+		allowed = min(allowed, rpc.EdgeLevel(e))
 	}
 	return allowed
 }
