@@ -72,5 +72,8 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	for _, reason := range []string{"identity", "role"} {
 		m.denied.WithLabelValues(reason)
 	}
+	for _, reason := range []string{"age", "bytes"} {
+		m.eventsLost.WithLabelValues(reason)
+	}
 	return m, errors.Join(errs...)
 }
