@@ -146,6 +146,29 @@ func TestASecondClusterIsRefusedByBothSides(t *testing.T) {
 	}
 }
 
+// With only its membership left, the first node must not create its cluster a second time under the same id.
+func TestAClusterIsCreatedOnce(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2)
+	first := c.nodes[0]
+	var member []byte
+	eventually(t, "the node records that the cluster exists", func() bool {
+		member, _ = os.ReadFile(filepath.Join(first.cfg.Data, "MEMBER"))
+		return strings.Contains(string(member), `"bootstrap":false`)
+	})
+	for _, n := range c.nodes {
+		n.kill(t)
+	}
+	first.cfg.Data = t.TempDir()
+	if err := os.WriteFile(filepath.Join(first.cfg.Data, "MEMBER"), member, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.start(first)
+	if voters := first.Shard(1).Status().GetVoters(); len(voters) > 0 {
+		t.Errorf("the node has created a shard with the voters %v", voters)
+	}
+}
+
 func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0)

@@ -127,6 +127,25 @@ func start(t *testing.T, nodes ...*node) *cluster.Nodes {
 	return all
 }
 
+func TestTheWatcherStaysWithItsCluster(t *testing.T) {
+	a, b := &node{state: &rpc.ControlState{Cluster: "A"}}, &node{state: &rpc.ControlState{Cluster: "A", Version: 2}}
+	w := cluster.NewWatcher(start(t, a, b), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	if s := w.Refresh(t.Context()); s.Err != nil {
+		t.Fatal(s.Err)
+	}
+	a.set(func() { a.state = &rpc.ControlState{Cluster: "B"} })
+	if s := w.Refresh(t.Context()); s.Err == nil || s.State.GetCluster() != "A" {
+		t.Errorf("after an answer of another cluster: %v, %v", s.State, s.Err)
+	}
+	if s := w.Refresh(t.Context()); s.Err != nil || s.State.GetVersion() != 2 {
+		t.Errorf("the next node was not asked: %v, %v", s.State, s.Err)
+	}
+	b.set(func() { b.state = &rpc.ControlState{Cluster: "C", RenewedFrom: []string{"A"}} })
+	if s := w.Refresh(t.Context()); s.Err != nil || s.State.GetCluster() != "C" {
+		t.Errorf("after a renewal: %v, %v", s.State, s.Err)
+	}
+}
+
 func TestTheNextNodeIsAsked(t *testing.T) {
 	a, b := &node{}, &node{}
 	core := rpc.NewOperatorClient(start(t, a, b))
