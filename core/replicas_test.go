@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2" //nolint:depguard // the test changes a store from outside
 
 	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/core/machine"

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 )
 
@@ -27,9 +26,8 @@ type checksums struct {
 	differs  flagFile    // a majority had another checksum
 	disputed atomic.Bool // another replica had another checksum, and there was no majority
 
-	mu     sync.Mutex // guards the fields below
-	newest Checksum
-	cancel context.CancelFunc // ends the running calculation
+	wanted atomic.Uint64 // index of the newest checksumEntry; an earlier calculation ends
+	newest atomic.Pointer[Checksum]
 }
 
 // BeginChecksum has all replicas calculate a Checksum, and returns its index. Leader only. The caller checks the level.
@@ -43,9 +41,10 @@ func (s *Shard) BeginChecksum(ctx context.Context) (uint64, error) {
 
 // Checksum returns the newest checksum. Its index is 0 if there has been none since the node started.
 func (s *Shard) Checksum() Checksum {
-	s.checksums.mu.Lock()
-	defer s.checksums.mu.Unlock()
-	return s.newest
+	if sum := s.newest.Load(); sum != nil {
+		return *sum
+	}
+	return Checksum{}
 }
 
 // calculateChecksum begins to read the state as it is now, and ends an earlier calculation. view is held to write.
@@ -56,26 +55,17 @@ func (s *Shard) calculateChecksum(at position) error {
 		return err
 	}
 	snap := s.node.store.db.NewSnapshot()
-	ctx, cancel := context.WithCancel(s.node.ctx)
-	s.checksums.mu.Lock()
-	defer s.checksums.mu.Unlock()
-	if s.cancel != nil {
-		s.cancel()
-	}
-	s.cancel = cancel
-	started := s.node.run(func(context.Context) {
-		defer cancel()
+	s.wanted.Store(at.index)
+	started := s.node.run(func(ctx context.Context) {
+		wanted := func() bool { return ctx.Err() == nil && s.wanted.Load() == at.index }
 		hash := sha256.New()
-		_, err := writeStream(untilDone{ctx.Err, hash}, streamHeader{shard: s.id}, snap, prefix(s.id, at.generation))
-		err = errors.Join(err, snap.Close())
-		s.checksums.mu.Lock()
-		defer s.checksums.mu.Unlock()
-		switch {
-		case ctx.Err() != nil:
+		_, err := writeStream(writerWhile{wanted, hash}, streamHeader{shard: s.id}, snap, prefix(s.id, at.generation))
+		switch err = errors.Join(err, snap.Close()); {
+		case !wanted():
 		case err != nil:
 			s.log.Error("could not calculate the checksum of the state", "shard", s.id, "error", err)
 		default:
-			s.newest = Checksum{at.index, [sha256.Size]byte(hash.Sum(nil))}
+			s.newest.Store(&Checksum{at.index, [sha256.Size]byte(hash.Sum(nil))})
 		}
 	})
 	if !started {
@@ -84,17 +74,17 @@ func (s *Shard) calculateChecksum(at position) error {
 	return nil
 }
 
-// untilDone is a writer that fails when done returns an error.
-type untilDone struct {
-	done func() error
-	w    io.Writer
+// writerWhile is a writer that fails when its bytes are no longer wanted.
+type writerWhile struct {
+	wanted func() bool
+	to     io.Writer
 }
 
-func (u untilDone) Write(p []byte) (int, error) {
-	if err := u.done(); err != nil {
-		return 0, err
+func (w writerWhile) Write(p []byte) (int, error) {
+	if !w.wanted() {
+		return 0, context.Canceled
 	}
-	return u.w.Write(p)
+	return w.to.Write(p)
 }
 
 // A Verdict is the result of comparing a replica's checksum with those of the others.

@@ -86,7 +86,7 @@ func TestEntriesWaitForAFollowerThatIsAway(t *testing.T) {
 	case <-time.After(patient / 4):
 	}
 	c.setCut(away.cfg.Node, false)
-	<-ended // it may meet a connection that was closed meanwhile
+	t.Log(<-ended) // it may meet a connection that was closed meanwhile
 	c.put(1, "back")
 	c.equal(1)
 }
