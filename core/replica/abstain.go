@@ -105,7 +105,7 @@ func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
 }
 
 // reachesEnd reports whether a request goes up to the end of the leader's log. Raft fills a request if there are more
-// entries. The requests of notifyCommit may name any entry; they have no Leader.
+// entries. Shortened requests, and those of notifyCommit, may end anywhere; they have no Leader.
 func reachesEnd(req *raft.AppendEntriesRequest) bool {
 	return len(req.Leader) > 0 && req.PrevLogEntry > 0 && len(req.Entries) < appendEntries //nolint:staticcheck // Raft still sets Leader
 }

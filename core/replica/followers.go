@@ -21,6 +21,7 @@ type follower struct {
 	has       uint64    // its log is the same as the leader's up to this index
 	copying   uint64    // the index of the snapshot that it is being sent; 0: none
 	confirmed time.Time // when the latest request was sent that it has accepted
+	request   int       // bytes of entries that one request may have while it catches up
 	silent    bool      // the latest heartbeat got no answer
 	unfit     bool      // it asks not to be made the leader
 }

@@ -178,6 +178,21 @@ func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
 	}
 }
 
+// A request that cannot arrive within rpcTimeout would be repeated for ever. Here the follower refuses it by its size.
+func TestAFollowerCatchesUpInSmallRequestsIfLargeOnesFail(t *testing.T) {
+	t.Parallel()
+	c, a := one(t, nil)
+	b := c.must(c.open("b", "", nil))
+	c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+	c.equal(1)
+	c.stop("b")
+	for i := range 40 {
+		c.put(1, fmt.Sprint(i, strings.Repeat("x", 60<<10)))
+	}
+	b = c.must(c.restart(b, func(cfg *Config) { cfg.hooks.request = 3 * minRequest }))
+	eventually(t, "b to catch up", func() bool { return count(b, 1) == count(a, 1) })
+}
+
 func TestLagIsTheAgeOfTheOldestMissingEntry(t *testing.T) {
 	t.Parallel()
 	var l lag

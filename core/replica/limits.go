@@ -67,6 +67,9 @@ const (
 
 	// appendEntries bounds the entries of one Raft message: 8 MiB with 64 KiB each.
 	appendEntries = 128
+	// minRequest is the size of the first requests to a follower that catches up, in bytes. It is enough for a link of
+	// 26 KB/s, as Raft allows for snapshots. Requests grow while their answers come soon.
+	minRequest = 256 << 10
 	// logCache is the number of recent entries that a shard keeps in memory for followers.
 	logCache = 64
 	// maxRequest bounds one Raft request, in bytes: appendEntries entries, each of entryBytes plus one MaxSection.

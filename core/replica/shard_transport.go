@@ -9,7 +9,7 @@ import (
 )
 
 // shardTransport adds to transport what depends on the state of the shard: abstentions (abstain.go), waiting for a
-// follower that is away, and two values in heartbeats.
+// follower that is away, the size of requests, and two values in heartbeats.
 //
 // These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
 // Leader has a zero byte and the last index that the leader has applied, from which a follower knows its lag. The
@@ -37,7 +37,31 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	if err := t.shard.awaitReturn(t.node.ctx, args.Term, string(id)); err != nil {
 		return err
 	}
-	return t.transport.AppendEntries(id, target, args, resp)
+	// Raft limits only the number of entries. Over a slow link, a full request would time out again and again.
+	limit := max(t.followers.get(args.Term, string(id)).request, minRequest)
+	shortened, began := shorten(args, limit), time.Now()
+	err := t.transport.AppendEntries(id, target, args, resp)
+	switch took := time.Since(began); {
+	case err != nil || took > rpcTimeout/2:
+		limit /= 4
+	case shortened && resp.Success && took < rpcTimeout/8:
+		limit *= 2
+	}
+	t.followers.change(args.Term, id, func(f *follower) { f.request = limit })
+	return err
+}
+
+// shorten removes the entries beyond a number of bytes from a request, and reports whether there were any. Raft reads
+// from the request how far it has come.
+func shorten(req *raft.AppendEntriesRequest, limit int) bool {
+	for i, l := range req.Entries {
+		if limit -= len(l.Data); limit < 0 && i > 0 {
+			req.Entries, req.LeaderCommitIndex = req.Entries[:i], min(req.LeaderCommitIndex, l.Index-1)
+			req.Leader = nil //nolint:staticcheck // see reachesEnd
+			return true
+		}
+	}
+	return false
 }
 
 func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {

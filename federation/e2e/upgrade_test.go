@@ -257,6 +257,9 @@ func (u *upgrade) release(t *testing.T, l *load) {
 	says(t, u.as(u.new, 2).run(t, "core", "level"), fmt.Sprintf("level %d, held by", u.from.level), "we try it")
 	u.as(u.new, 2).run(t, "core", "level", "release")
 	u.awaitLevel(t, rpc.Level)
+	// The nodes have changed their versions at different entries. A replica that differs stops serving, so both
+	// versions must have stored the same bytes.
+	u.as(u.new, 0).run(t, "core", "compare", "--timeout", settle.String())
 	if u.from.level == rpc.Level {
 		return
 	}
