@@ -22,8 +22,8 @@ type faultClass int
 
 const (
 	onBystander   faultClass = iota // another core node, which must go on working
+	onCoreNetwork                   // the victim's links: before onCore, so that a node that starts again is already cut off
 	onCore                          // the victim's process or disk
-	onCoreNetwork                   // the victim's links
 	onEdge
 )
 
