@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -114,6 +116,9 @@ func runSeed(t *testing.T) {
 
 	s.cluster = startCluster(t, clusterOptions{shards: 4, anyDay: true})
 	s.net.cluster = s.cluster
+	var err error
+	s.operator, err = pki.Load(s.operatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
+	succeed(t, err)
 	// Start everything again, each process in its group. Meanwhile, make the backups that old-directory restores.
 	for _, p := range s.all() {
 		p.kill()
