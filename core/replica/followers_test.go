@@ -267,6 +267,20 @@ func TestALeaderWithASlowDiskHandsOver(t *testing.T) {
 	}
 }
 
+func TestALeaderWithAStalledDiskHandsOverAcrossABridge(t *testing.T) {
+	t.Parallel()
+	c, stop := stuckDisks(t)
+	slow, others := c.leader(1), c.followers(1)
+	c.equal(1)
+	c.freeze(slow.cfg.Node, others[0].cfg.Node, true)
+	defer c.freeze(slow.cfg.Node, others[0].cfg.Node, false)
+	stop(slow.cfg.Node)
+	slow.Shard(1).Submit(tallySection("waits for the disk"), func(int, any, error) {})
+	eventually(t, "another node to acknowledge", func() bool {
+		return submit(others[0], 1, "x").err == nil || submit(others[1], 1, "x").err == nil
+	})
+}
+
 // An election needs several syncs, so it would only make things worse.
 func TestALeaderStaysIfAllDisksAreSlow(t *testing.T) {
 	t.Parallel()
@@ -276,7 +290,7 @@ func TestALeaderStaysIfAllDisksAreSlow(t *testing.T) {
 	stop("a", "b", "c")
 	s.Submit(tallySection("waits for the disks"), func(int, any, error) {})
 	eventually(t, "the disk to count as slow", func() bool { return s.slowDisk(time.Now()) })
-	if to, ok := s.fasterVoter(); ok {
+	if to, ok := s.fasterVoter(time.Now()); ok {
 		t.Errorf("the leadership would go to %s", to.ID)
 	}
 }

@@ -59,7 +59,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 	}
 	switch {
 	case s.slowDisk(now):
-		to, ok := s.fasterVoter()
+		to, ok := s.fasterVoter(now)
 		if !ok {
 			return
 		}
@@ -83,8 +83,9 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 	s.nextHandOver = now.Add(3 * s.node.unit())
 }
 
-// fasterVoter returns the voter that should lead, if a majority is fit and has all entries without this node.
-func (s *Shard) fasterVoter() (best Peer, ok bool) {
+// fasterVoter returns the voter that should lead, if a majority is fit and has all entries without this node. If a write
+// hangs, nothing is lost by trying with fewer: the others may reach a voter that this node does not.
+func (s *Shard) fasterVoter(now time.Time) (best Peer, ok bool) {
 	term, last := s.raft.CurrentTerm(), s.raft.LastIndex()
 	if w := s.logs.overlapping.Load(); w != nil {
 		last = min(last, w.first) // answers to later entries are held behind this one
@@ -101,5 +102,5 @@ func (s *Shard) fasterVoter() (best Peer, ok bool) {
 			}
 		}
 	}
-	return best, fit > voters/2
+	return best, fit > voters/2 || fit > 0 && voters > 2 && s.logs.hung(now) > 2*s.node.unit()
 }
