@@ -18,7 +18,7 @@ type Config struct {
 	Listen    string   `yaml:"listen" help:"address for edges, other core nodes and operators"`
 	Advertise string   `yaml:"advertise" help:"host:port at which the other nodes reach this node; empty: the listen address"`
 	Join      []string `yaml:"join" help:"addresses of core nodes of the cluster; not needed once this node is a member"`
-	Bootstrap bool     `yaml:"bootstrap" help:"create a new cluster if this node has no data and no node in join belongs to a cluster"`
+	Bootstrap bool     `yaml:"bootstrap" help:"create a new cluster if this node has no data and every node in join says that it has none either"`
 
 	BootstrapNode string `yaml:"bootstrap_node" help:"bootstrap only on the node with this name, so that all nodes can share one configuration"`
 

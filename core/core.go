@@ -182,18 +182,22 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	power := &outage.Switch{}
 	ln, opts.Dial = power.Listener(ln), power.Dial(opts.Dial)
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
-	server, err := api.New(api.Config{Self: self, Cluster: c.member.cluster(), Shards: c.member.all(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock, LevelAfter: cfg.LevelAfter, HoldsLevel: func() string { return heldBy(cfg.LevelHold) }}, opts.Log, opts.Registry)
+	server, err := api.New(api.Config{
+		Self: self, Cluster: c.member.cluster(), Shards: c.member.all(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock,
+		LevelAfter: cfg.LevelAfter, HoldsLevel: func() string { return heldBy(cfg.LevelHold) },
+		Replaced: func(err error) { c.fail(&Mismatch{err}) },
+	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err
 	}
 	c.node, err = replica.Open(c.replicaConfig(self, server, opts.Clock), opts.Log, opts.Registry)
 	if err != nil {
 		server.Close()
-		return nil, classify(err)
+		return nil, classifyOpen(err)
 	}
 	c.server = server
 	if err := c.node.SetClusterID(c.member.Cluster); err != nil {
-		return nil, classify(err)
+		return nil, classifyOpen(err)
 	}
 	server.Start(c.node)
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -241,6 +245,7 @@ func (c *Core) Failed() <-chan error { return c.fatal }
 // becomeMember initialises the cluster if this node is the first one. Then it joins the cluster, or updates this
 // node's record there.
 func (c *Core) becomeMember(ctx context.Context) {
+	var logged time.Time
 	led := time.Now() // when control last had a leader
 	for !c.server.Member() {
 		err := c.makeCluster(ctx)
@@ -258,7 +263,8 @@ func (c *Core) becomeMember(ctx context.Context) {
 		case stray, errors.Is(err, &protocol.Error{Code: protocol.Forbidden}):
 			c.fail(classify(err))
 			return
-		case err != nil:
+		case err != nil && time.Since(logged) > logEvery:
+			logged = time.Now()
 			c.log.Info("this node could not join its cluster yet; retrying", "error", err)
 		}
 		if !c.pause(ctx, joinPause) {
@@ -336,8 +342,8 @@ func (c *Core) Ready() error {
 	if err := c.server.Ready(); err != nil {
 		return err
 	}
-	if !c.server.Member() {
-		return errors.New("this node is not a member of all shards yet")
+	if err := c.server.NotJoined(); err != nil {
+		return err
 	}
 	if c.server.Starting() {
 		return errors.New("the new cluster has not reached its first level yet")

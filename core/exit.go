@@ -2,6 +2,7 @@ package core
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
@@ -10,7 +11,10 @@ import (
 // Fault means that the data directory is damaged. The process must end, and a restart does not help.
 type Fault struct{ Err error }
 
-func (f *Fault) Error() string { return f.Err.Error() }
+func (f *Fault) Error() string {
+	return f.Err.Error() + "; to repair: if the other nodes have a leader, move this data directory away and start the node again, so that it joins under a new id (runbook replica-damaged)"
+}
+
 func (f *Fault) Unwrap() error { return f.Err }
 
 // ExitCode returns 3.
@@ -36,4 +40,13 @@ func classify(err error) error {
 		return &Fault{err}
 	}
 	return err
+}
+
+// classifyOpen is classify for opening the replicas. Their node and cluster come from memberFile, so another one means
+// that the files of the directory contradict each other.
+func classifyOpen(err error) error {
+	if errors.Is(err, replica.ErrOtherNode) || errors.Is(err, replica.ErrOtherCluster) {
+		return &Fault{fmt.Errorf("%s contradicts the other files: %w", memberFile, err)}
+	}
+	return classify(err)
 }

@@ -132,23 +132,3 @@ func TestANodeThatCannotConnectToTheLeaderIsNotReady(t *testing.T) {
 	block(false)
 	c.ready(n)
 }
-
-func TestANodeWhoseStateDiffersSendsItsEdgesAway(t *testing.T) {
-	t.Parallel()
-	c := startSteadyCluster(t, 3)
-	c.talk()
-	await.True(t, "equal checksums", func() bool { _, err := c.compare(); return err == nil })
-	n := c.nodes[2]
-	n.kill(t)
-	changeInStore(t, n, "message-0")
-	c.start(n)
-	c.ready(n)
-	e, f := c.attach(n, 77, 1), c.feed(n, 77)
-	await.True(t, "the edge's streams end", func() bool {
-		_, _ = c.compare() // fails, because the replicas differ
-		return len(e.ended) > 0 && len(f.ended) > 0
-	})
-	if _, _, err := c.attachIf(n, 78, nil); err == nil || !strings.Contains(err.Error(), "differs") {
-		t.Errorf("a new attach: %v", err)
-	}
-}

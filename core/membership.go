@@ -36,12 +36,11 @@ var errNoData = errors.New("no data")
 
 // identify reads the membership of this node. It returns errNoData if the node has none yet.
 func identify(cfg Config) (*membership, error) {
-	const advice = "move the data directory away, so that this node joins under a new id"
 	path := filepath.Join(cfg.Data, memberFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(cfg.Data, stateDir)); err == nil {
-			return nil, &Fault{fmt.Errorf("%s is missing, although the directory has data: %s", path, advice)}
+			return nil, &Fault{fmt.Errorf("%s is missing, although the directory has data", path)}
 		}
 		return nil, errNoData
 	}
@@ -50,7 +49,7 @@ func identify(cfg Config) (*membership, error) {
 	}
 	m := &membership{}
 	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 {
-		return nil, &Fault{fmt.Errorf("%s is damaged: %s", path, advice)}
+		return nil, &Fault{fmt.Errorf("%s is damaged", path)}
 	}
 	if api.BaseName(m.Node) != cfg.Node {
 		return nil, &Mismatch{fmt.Errorf("data directory %s belongs to node %s, not %s", cfg.Data, m.Node, cfg.Node)}

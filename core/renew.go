@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/control"
@@ -28,6 +29,11 @@ func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) 
 	}
 	if _, err := os.Lstat(to); !errors.Is(err, os.ErrNotExist) {
 		return "", "", errors.Join(err, fmt.Errorf("%s already exists: choose a directory that does not", to))
+	}
+	source, errSource := filepath.Abs(from)
+	target, errTarget := filepath.Abs(to)
+	if err := errors.Join(errSource, errTarget); err != nil || strings.HasPrefix(target, source+string(filepath.Separator)) {
+		return "", "", errors.Join(err, fmt.Errorf("%s is within the data directory, which must not change: choose another one", to))
 	}
 	m.RenewedFrom = append(m.RenewedFrom, m.Cluster)
 	m.Cluster, m.Bootstrap, m.Members = rand.Text(), false, []string{api.BaseName(m.Node)}

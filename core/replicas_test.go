@@ -2,7 +2,9 @@ package core_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -11,22 +13,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2" //nolint:depguard // the test changes a store from outside
-
+	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/cmd"
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // talk publishes some messages in a room of shard 1.
-func (c *cluster) talk() {
+func (c *cluster) talk(incarnation uint64) {
 	c.t.Helper()
-	e := c.attach(c.nodes[0], 7, 1)
+	e := c.attach(c.nodes[0], incarnation, 1)
 	room := roomOf(c.t, e.welcome.GetState(), 1, "lobby")
 	for i := range 10 {
-		e.publish(room, "ann", fmt.Sprint("k", i), fmt.Sprint("message-", i))
+		e.publish(room, "ann", fmt.Sprint(incarnation, "-", i), fmt.Sprint("message-", i))
 	}
 	e.published()
 }
@@ -47,56 +47,56 @@ func (c *cluster) compare() (string, error) {
 	return out.String(), err
 }
 
-// changeInStore replaces a text in the store of a stopped node, as a bug would: the record's checksum is right.
-func changeInStore(t *testing.T, n *node, text string) {
-	t.Helper()
-	db, err := pebble.Open(filepath.Join(n.cfg.Data, "state"), &pebble.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	it, err := db.NewIter(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer it.Close()
-	for it.First(); it.Valid(); it.Next() {
-		if bytes.Contains(it.Value(), []byte(text)) {
-			key := it.Key()[6:] // after the shard and its generation
-			content, err := machine.OpenValue(key, it.Value())
-			if err != nil {
-				t.Fatal(err)
-			}
-			changed := append(machine.BeginValue(nil), bytes.ReplaceAll(content, []byte(text), []byte(strings.ToUpper(text)))...)
-			if err := db.Set(it.Key(), machine.EndValue(key, changed), pebble.Sync); err != nil {
-				t.Fatal(err)
-			}
-			if err := db.Flush(); err != nil {
-				t.Fatal(err)
-			}
-			return
-		}
-	}
-	t.Fatalf("the store does not have %q", text)
-}
-
+// A cluster is restored from copies, but one node gets its state store from the time after them.
 func TestAReplicaThatDiffersStopsServing(t *testing.T) {
 	t.Parallel()
-	c := startSteadyCluster(t, 3)
-	c.talk()
+	c := startCluster(t, 3)
+	odd, copies := c.nodes[2], t.TempDir()
+	restartAfter := func(change func(*node)) {
+		for _, n := range c.nodes {
+			n.kill(t)
+		}
+		for _, n := range c.nodes {
+			change(n)
+			c.start(n)
+		}
+		for _, n := range c.nodes {
+			c.ready(n)
+		}
+	}
+	restartAfter(func(n *node) {
+		if err := os.CopyFS(filepath.Join(copies, n.cfg.Node), os.DirFS(n.cfg.Data)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	c.talk(7)
 	eventually(t, "equal checksums", func() bool { _, err := c.compare(); return err == nil })
-
-	odd := c.nodes[2]
+	later, end, controlEnd := filepath.Join(odd.cfg.Data, "state"), odd.Shard(1).LastIndex(), odd.Shard(0).LastIndex()
+	restartAfter(func(n *node) { n.cfg.Data = filepath.Join(copies, n.cfg.Node) })
+	for i := uint64(8); odd.Shard(1).AppliedIndex() < end+10 || odd.Shard(0).AppliedIndex() < controlEnd+10; i++ {
+		c.talk(i) // until the logs are longer than they were
+	}
 	odd.kill(t)
-	changeInStore(t, odd, "message-0")
+	state := filepath.Join(odd.cfg.Data, "state")
+	if err := errors.Join(os.RemoveAll(state), os.Rename(later, state)); err != nil {
+		t.Fatal(err)
+	}
 	c.start(odd)
 	c.ready(odd)
+	e, f := c.attach(odd, 77, 1), c.feed(odd, 77)
 	eventually(t, "the command to fail", func() bool {
 		_, err := c.compare()
-		return err != nil && strings.Contains(err.Error(), "replicas of shard 1 differ")
+		return err != nil && strings.Contains(err.Error(), "follow the runbook replica-differs")
 	})
 	differs := func() bool { err := odd.Ready(); return err != nil && strings.Contains(err.Error(), "replica-differs") }
 	eventually(t, "the node to stop serving", differs)
+	eventually(t, "the edge's streams to end", func() bool { return len(e.ended) > 0 && len(f.ended) > 0 })
+	if _, _, err := c.attachIf(odd, 78, nil); err == nil || !strings.Contains(err.Error(), "differs") {
+		t.Errorf("a new attach: %v", err)
+	}
+	if _, err := rpc.NewCoreClient(c.dial(odd, pki.Edge, "edge")).ReadHistory(t.Context(), &rpc.HistoryRequest{Room: "lobby"}); err == nil {
+		t.Error("an edge can still read from the node")
+	}
 	for _, n := range c.nodes[:2] {
 		c.ready(n)
 	}
@@ -135,7 +135,7 @@ func TestANodeThatCannotBeReachedDoesNotJoin(t *testing.T) {
 func TestALoneSurvivorShowsItsLogsEnd(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	c.talk()
+	c.talk(7)
 	for _, n := range c.nodes {
 		n.kill(t)
 	}
@@ -169,7 +169,7 @@ func filesOf(t *testing.T, dir string) map[string]string {
 func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
-	c.talk()
+	c.talk(7)
 	n := c.nodes[0]
 	n.kill(t)
 	for path, content := range filesOf(t, n.cfg.Data) {
@@ -178,6 +178,9 @@ func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+	}
+	if err := cmd.Run(t.Context(), []string{"renew", "--data", n.cfg.Data, "--to", filepath.Join(n.cfg.Data, "new")}, io.Discard, io.Discard); err == nil {
+		t.Error("the new directory was created within the source")
 	}
 	before, to := filesOf(t, n.cfg.Data), filepath.Join(t.TempDir(), "new")
 	var out bytes.Buffer
@@ -193,4 +196,35 @@ func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
 	n.cfg.Data = to
 	c.start(n)
 	c.ready(n)
+}
+
+func TestDamageInAnyFileIsCalledDamage(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.talk(7)
+	n := c.nodes[0]
+	n.kill(t)
+	for _, pattern := range []string{"NODE", "CLUSTER", "state/*.sst", "shard-1/snapshots/mark"} {
+		cfg := n.cfg
+		cfg.Data, cfg.Listen = filepath.Join(t.TempDir(), "data"), "127.0.0.1:0"
+		if err := os.CopyFS(cfg.Data, os.DirFS(n.cfg.Data)); err != nil {
+			t.Fatal(err)
+		}
+		for path, content := range filesOf(t, cfg.Data) {
+			if match, _ := filepath.Match(filepath.Join(cfg.Data, pattern), path); match {
+				b := []byte(content)
+				b[1] ^= 2
+				if err := os.WriteFile(path, b, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		started, err := core.Start(t.Context(), cfg, core.Options{Credentials: c.credentials(pki.Core, cfg.Node)})
+		if err == nil {
+			_ = started.Kill()
+		}
+		if _, damage := errors.AsType[*core.Fault](err); !damage || !strings.Contains(err.Error(), "replica-damaged") || strings.Contains(err.Error(), "carrier") {
+			t.Errorf("%s: %v", pattern, err)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package core_test
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -184,11 +185,22 @@ func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	first.cfg.Data = dir
-	for _, n := range c.nodes {
-		c.start(n)
-	}
-	c.ready(first)
+	c.start(second)
+	c.start(third)
 	c.ready(second) // the old majority has leaders again
+	c.start(first)
+	c.ready(first)
+	eventually(t, "an old node to end", func() bool {
+		select {
+		case err = <-second.Failed():
+		case err = <-third.Failed():
+		default:
+		}
+		return err != nil
+	})
+	if _, ends := errors.AsType[*core.Mismatch](err); !ends || !strings.Contains(err.Error(), "was replaced by") {
+		t.Errorf("the old node ends with %v", err)
+	}
 	c.warns(first, old, id, "was replaced")
 	if err := c.calls(first, pki.Edge, "e", old); err != nil {
 		t.Errorf("an edge of the old cluster: %v", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -128,6 +129,9 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		}
 		return nil, err
 	}
+	if err := s.mayAnswer(info.FullMethod); err != nil {
+		return nil, err
+	}
 	timeout := callTimeout
 	if info.FullMethod == rpc.Peer_Join_FullMethodName || info.FullMethod == rpc.Operator_DropNode_FullMethodName {
 		timeout = joinTimeout
@@ -139,6 +143,20 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		s.metrics.declined.WithLabelValues(code.String()).Inc()
 	}
 	return res, err
+}
+
+// mayAnswer refuses calls that this node would answer wrongly: those of edges if it serves none, and those of operators
+// if it has no state yet, because its rooms and policies would look lost.
+func (s *Server) mayAnswer(method string) error {
+	switch service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/"); {
+	case service == rpc.Core_ServiceDesc.ServiceName:
+		return s.sendAway()
+	case service != rpc.Operator_ServiceDesc.ServiceName, method == rpc.Operator_ClusterStatus_FullMethodName, method == rpc.Operator_GetNode_FullMethodName:
+		return nil
+	case s.state.now().GetCluster() == "":
+		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; ask another one")
+	}
+	return nil
 }
 
 // refusedWith returns the protocol code of a response, or OK if the response has none.

@@ -42,10 +42,15 @@ const (
 	refusalLogEvery = 10 * time.Second
 	// maxClusterID bounds an id that a peer sends, in bytes.
 	maxClusterID = 256
+	// maxPredecessors bounds the earlier clusters that a peer names.
+	maxPredecessors = 8
 )
 
 // errUnnamed is wrapped by every refusal of a process of an older release.
 var errUnnamed = errors.New("does not name its cluster")
+
+// errReplaced is wrapped when this node's cluster has a successor.
+var errReplaced = errors.New("replaced by")
 
 // checkCall refuses a call from a process that belongs to another cluster, or may do so.
 func (s *Server) checkCall(ctx context.Context, from pki.Identity, method string) error {
@@ -181,7 +186,16 @@ func (s *Server) checkRaft(ctx context.Context, conn *tls.Conn) error {
 	case alpnRaftOf + s.cfg.Cluster.ID:
 		return nil
 	case alpnOther:
-		return s.otherCluster(describe(peer), exchangeIDs(conn, s.cfg.Cluster.ID))
+		own := s.cfg.Cluster
+		ids := exchangeIDs(conn, own)
+		if slices.Contains(ids[1:], own.ID) {
+			err := fmt.Errorf("cluster %s was %w cluster %.64q, which %s has made with barrage core renew: "+
+				"move this node's data directory away and start it again, so that it joins; to go back to the old cluster instead, stop the new one first",
+				own.ID, errReplaced, ids[0], describe(peer))
+			s.refuse(reasonOther, err)
+			return err
+		}
+		return s.otherCluster(describe(peer), ids[0])
 	case ALPNRaft:
 		select {
 		case <-s.running: // Raft dials while the replicas are still being opened
@@ -194,15 +208,17 @@ func (s *Server) checkRaft(ctx context.Context, conn *tls.Conn) error {
 	}
 }
 
-// exchangeIDs sends this node's cluster and returns the peer's, so that both can name the two in their warnings.
-func exchangeIDs(conn *tls.Conn, own string) string {
+// exchangeIDs sends the ids of this node's cluster and of its latest predecessors, and returns those of the peer. There
+// is at least one.
+func exchangeIDs(conn *tls.Conn, own Cluster) []string {
+	ids := append([]string{own.ID}, own.RenewedFrom[max(len(own.RenewedFrom)-maxPredecessors, 0):]...)
 	_ = conn.SetDeadline(time.Now().Add(statusTimeout))
-	_, _ = io.WriteString(conn, own+"\n") // if this fails, reading fails too
-	line, err := bufio.NewReader(io.LimitReader(conn, maxClusterID+1)).ReadString('\n')
+	_, _ = io.WriteString(conn, strings.Join(ids, " ")+"\n") // if this fails, reading fails too
+	line, err := bufio.NewReader(io.LimitReader(conn, (1+maxPredecessors)*(maxClusterID+1))).ReadString('\n')
 	if err != nil {
-		return "unknown"
+		return []string{"unknown"}
 	}
-	return strings.TrimSuffix(line, "\n")
+	return strings.Split(strings.TrimSuffix(line, "\n"), " ")
 }
 
 // Naming makes every call of a connection name a cluster, or clusterid.None.

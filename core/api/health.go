@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,7 @@ func (s *Server) Ready() error {
 		return err
 	}
 	if s.state.now().GetCluster() == "" {
-		return errors.New("this node is not a member of a cluster yet")
+		return cmp.Or(s.NotJoined(), errors.New("this node is not a member of a cluster yet"))
 	}
 	for _, shard := range s.node.Shards() {
 		if err := s.problem(shard); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -31,9 +32,22 @@ func (s *Server) Member() bool {
 	return true
 }
 
+// NotJoined returns the reason why this node is not a member with its current record, or nil if it is.
+func (s *Server) NotJoined() error {
+	if s.Member() {
+		return nil
+	}
+	text := "this node is not a member of all shards yet"
+	if why := s.notJoined.Load(); why != nil && *why != nil {
+		text += ": " + strings.ReplaceAll((*why).Error(), "\n", "; ")
+	}
+	return errors.New(text)
+}
+
 // Join makes this node a member of its cluster. It asks control's leader, and finds it through the seeds if this node
 // does not know it. cluster is the cluster to which this node's data belongs, or "" if it has none yet.
-func (s *Server) Join(ctx context.Context, cluster string, seeds []string) error {
+func (s *Server) Join(ctx context.Context, cluster string, seeds []string) (err error) {
+	defer func() { s.notJoined.Store(&err) }()
 	shard := s.node.Shard(ControlShard)
 	if shard.IsLeader() {
 		return s.join(ctx, s.self(), s.cfg.Credentials.Identity().String())

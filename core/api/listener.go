@@ -20,7 +20,7 @@ import (
 const (
 	alpnRaftOf = "barrage-raft/3 "       // followed by the cluster's id; the first bytes name the shard and the intended node
 	ALPNRaft   = "barrage-raft/2"        // the same without the id, for releases before level 3
-	alpnOther  = "barrage-other-cluster" // each end sends its cluster's id in one line, and closes the connection
+	alpnOther  = "barrage-other-cluster" // each end sends its cluster's ids in one line, and closes the connection
 	alpnRPC    = "h2"
 )
 

@@ -219,7 +219,7 @@ func (o operatorService) DropNode(ctx context.Context, req *rpc.RemoveNode) (*rp
 		return &rpc.ControlResult{}, nil
 	}
 	if nodeOf(s.state.now(), id) == nil {
-		return refusal(protocol.NotFound, "unknown node "+id), nil
+		return refusal(protocol.NotFound, "unknown node "+id+"; use an id from barrage core status"), nil
 	}
 	if !s.nodeChanges.TryLock() {
 		return refusal(protocol.Unavailable, "another node is being added or removed; try again"), nil
@@ -339,7 +339,7 @@ func safeToDrop(answered []*rpc.NodeStatus, id string) error {
 		case left == 0:
 			return fmt.Errorf("%s is the last voter of shard %d: add another node first", id, shard)
 		case up < left/2+1:
-			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first", id, up, left, shard)
+			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, up, left, shard)
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func (s *Server) status() *rpc.NodeStatus {
 	if ahead := s.clockAhead.Load(); ahead != nil {
 		out.ClockAheadMs = proto.Int64(ahead.Milliseconds())
 	}
-	if err := s.Ready(); err != nil {
+	if err := cmp.Or(s.Ready(), s.NotJoined()); err != nil {
 		out.Problem = err.Error()
 	}
 	out.Warnings, out.WriteMs = s.currentWarnings(time.Now()), uint64(s.node.WriteTime().Milliseconds())

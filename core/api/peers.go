@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -97,6 +98,9 @@ func (s *Server) DialRaft(ctx context.Context, address string) (net.Conn, error)
 	}
 	if err := s.checkRaft(ctx, conn); err != nil {
 		_ = conn.Close()
+		if errors.Is(err, errReplaced) { // only here: a restored copy elsewhere must not end the cluster that it came from
+			s.cfg.Replaced(err)
+		}
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
 	return conn, nil

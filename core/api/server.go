@@ -45,6 +45,9 @@ type Config struct {
 	// HoldsLevel returns the reason why the cluster must not use a new level yet, or "" if it may. nil: it always
 	// may.
 	HoldsLevel func() string
+	// Replaced is called when a member's address is served by a cluster that was renewed from this one. The node must
+	// end: what it acknowledges from then on would be lost.
+	Replaced func(error)
 }
 
 // A Server is the service of one core node. The replica uses Applied, Restored and DialRaft. It is opened after New
@@ -84,6 +87,7 @@ type Server struct {
 	warnings     warnings
 	refusals     logLimit
 
+	notJoined  atomic.Pointer[error]         // the result of the last Join
 	clockAhead atomic.Pointer[time.Duration] // see followClocks; nil: unknown
 
 	mu        sync.Mutex // guards the fields below

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -36,7 +37,7 @@ func (w *warnings) current(now time.Time) (texts []string) {
 	defer w.mu.Unlock()
 	for _, one := range w.byKind {
 		if now.Sub(one.seen) < warningLasts {
-			texts = append(texts, one.text)
+			texts = append(texts, fmt.Sprintf("%v ago: %s", now.Sub(one.seen).Round(time.Second), one.text))
 		}
 	}
 	slices.Sort(texts)

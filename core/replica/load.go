@@ -70,11 +70,11 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	}
 	if len(n.cfg.Bootstrap) > 0 {
 		if err := s.bootstrap(n.cfg.Bootstrap); err != nil {
-			return nil, fmt.Errorf("bootstrap shard %d: %w", id, err)
+			return nil, fmt.Errorf("bootstrap shard %d: %w", id, storeError(err))
 		}
 	}
 	if err := s.loadState(); err != nil {
-		return nil, err
+		return nil, storeError(err)
 	}
 	return s, nil
 }

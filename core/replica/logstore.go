@@ -186,13 +186,7 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// damaged adds the shard to an error, and the remedy if it is ErrCorrupt.
-func damaged(shard uint32, err error) error {
-	if !errors.Is(err, ErrCorrupt) {
-		return fmt.Errorf("shard %d: %w", shard, err)
-	}
-	return fmt.Errorf("shard %d: %w; to repair: if the other nodes have a leader, move this data directory away and start the node again, so that it joins under a new id (runbook replica-damaged)", shard, err)
-}
+func damaged(shard uint32, err error) error { return fmt.Errorf("shard %d: %w", shard, err) }
 
 // DeleteRange removes the start of the log, its end, or after a peer's snapshot all of it.
 func (g *guardedLog) DeleteRange(lo, hi uint64) error {

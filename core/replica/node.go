@@ -227,7 +227,7 @@ func (n *Node) checkOwner() error {
 		return err
 	}
 	if id := strings.TrimSpace(string(b)); id != n.cfg.Node {
-		return fmt.Errorf("data directory %s belongs to node %q, not %q: a data directory cannot be used by another node", n.cfg.Dir, id, n.cfg.Node)
+		return fmt.Errorf("data directory %s belongs to node %q, not %q: %w", n.cfg.Dir, id, n.cfg.Node, ErrOtherNode)
 	}
 	return nil
 }

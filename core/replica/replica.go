@@ -38,6 +38,8 @@ var (
 	ErrNewerSchema = errors.New("written by a newer version")
 	// ErrOtherCluster: the data directory belongs to another cluster.
 	ErrOtherCluster = errors.New("data directory belongs to another cluster")
+	// ErrOtherNode: the data directory belongs to another node.
+	ErrOtherNode = errors.New("a data directory cannot be used by another node")
 	// ErrLocked: another process uses the data directory.
 	ErrLocked = errors.New("data directory is in use by another process")
 )

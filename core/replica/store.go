@@ -78,7 +78,7 @@ func openStore(dir string, cacheBytes int64, log *slog.Logger, work chan<- struc
 		EventListener: &pebble.EventListener{
 			FlushBegin:      func(pebble.FlushInfo) { announce() },
 			CompactionBegin: func(pebble.CompactionInfo) { announce() },
-			BackgroundError: func(err error) { fatal(fmt.Errorf("state store: %w", err)) },
+			BackgroundError: func(err error) { fatal(storeError(fmt.Errorf("state store: %w", err))) },
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				fatal(fmt.Errorf("state store %s: %w: %w", i.Path, ErrCorrupt, i.Details))
 			},
@@ -90,13 +90,21 @@ func openStore(dir string, cacheBytes int64, log *slog.Logger, work chan<- struc
 	opts.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	opts.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 	db, err := pebble.Open(filepath.Join(dir, "state"), opts)
-	if pebble.IsCorruptionError(err) {
-		err = fmt.Errorf("%w: %w", err, ErrCorrupt)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("open state store: %w", err)
+		return nil, storeError(fmt.Errorf("open state store: %w", err))
 	}
 	return &store{db: db}, nil
+}
+
+// storeError turns Pebble's reports of damage into ErrCorrupt. It leaves other errors as they are.
+func storeError(err error) error {
+	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
+		return fmt.Errorf("state store %s: %w: %w", info.Path, ErrCorrupt, info.Details)
+	}
+	if pebble.IsCorruptionError(err) && !errors.Is(err, ErrCorrupt) {
+		return fmt.Errorf("%w: %w", err, ErrCorrupt)
+	}
+	return err
 }
 
 // close makes all writes durable, so that the next start has to replay nothing.

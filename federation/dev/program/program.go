@@ -3,7 +3,7 @@
 // of the build time, and a trial does not need them.
 //
 // Exit codes: 0 success, 1 error, 2 invalid usage or configuration, 3 the data directory
-// or its disk needs attention.
+// is damaged, 4 it belongs to another node, another cluster or a newer version.
 package program
 
 import (
@@ -93,7 +93,7 @@ func New(heavy Heavy) *Program {
 			return ops.Usagef("unknown command %q%s\nrun \"barrage help\" for all of them", word, similar)
 		},
 		Tail: "\n\"barrage COMMAND --help\" shows the details. Exit codes: 0 success, 1 error, 2 invalid usage or\n" +
-			"configuration, 3 the data directory or its disk needs attention.\n",
+			"configuration, 3 the data directory is damaged, 4 it belongs to another node, another cluster or a\nnewer version.\n",
 	}
 	return p
 }
