@@ -45,7 +45,8 @@ export GOFLAGS := $(strip -tags=grpcnotrace -gcflags=all=-dwarf=false $(GOFLAGS)
 BUILD := GOGC=400 go build
 
 # TEST is followed by "| $(REPORT)", which lists failed and skipped tests at the end.
-TEST   := GOGC=400 go test -json -vet=off
+# BARRAGE_PROGRAMS changes when a program is installed: see protocol/ops/need.
+TEST   := BARRAGE_PROGRAMS="$$(compgen -c | sort | cksum)" GOGC=400 go test -json -vet=off
 REPORT := .ci/report $(GOTESTSUM)
 # Tests that have targets of their own, by name.
 LONG      := ^TestLong

@@ -17,6 +17,9 @@ func Program(t testing.TB, name string, otherNames ...string) string {
 			return path
 		}
 	}
+	// go test would reuse the skip after the program was installed. It runs a test again if
+	// a variable has changed that the test has read, and make sets this one.
+	_ = os.Getenv("BARRAGE_PROGRAMS")
 	t.Skipf("needs the program %s, which is not in PATH", name)
 	return ""
 }
