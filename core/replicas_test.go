@@ -20,11 +20,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// talk publishes some messages in a room of shard 1.
-func (c *cluster) talk(incarnation uint64) {
+// talk publishes some messages in a room of a shard.
+func (c *cluster) talk(incarnation uint64, shard uint32) {
 	c.t.Helper()
-	e := c.attach(c.nodes[0], incarnation, 1)
-	room := roomOf(c.t, e.welcome.GetState(), 1, "lobby")
+	e := c.attach(c.nodes[0], incarnation, shard)
+	room := roomOf(c.t, e.welcome.GetState(), shard, "lobby")
 	for i := range 10 {
 		e.publish(room, "ann", fmt.Sprint(incarnation, "-", i), fmt.Sprint("message-", i))
 	}
@@ -69,12 +69,18 @@ func TestAReplicaThatDiffersStopsServing(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	c.talk(7)
+	c.talk(7, 1)
 	eventually(t, "equal checksums", func() bool { _, err := c.compare(); return err == nil })
-	later, end, controlEnd := filepath.Join(odd.cfg.Data, "state"), odd.Shard(1).LastIndex(), odd.Shard(0).LastIndex()
+	later, ends := filepath.Join(odd.cfg.Data, "state"), map[uint32]uint64{}
+	for shard := range uint32(shards + 1) {
+		ends[shard] = odd.Shard(shard).LastIndex()
+	}
 	restartAfter(func(n *node) { n.cfg.Data = filepath.Join(copies, n.cfg.Node) })
-	for i := uint64(8); odd.Shard(1).AppliedIndex() < end+10 || odd.Shard(0).AppliedIndex() < controlEnd+10; i++ {
-		c.talk(i) // until the logs are longer than they were
+	edge := uint64(100)
+	for shard, end := range ends {
+		for ; odd.Shard(shard).AppliedIndex() < end+10; edge++ { // until every log is longer than it was
+			c.talk(edge, max(shard, 1))
+		}
 	}
 	odd.kill(t)
 	state := filepath.Join(odd.cfg.Data, "state")
@@ -135,7 +141,7 @@ func TestANodeThatCannotBeReachedDoesNotJoin(t *testing.T) {
 func TestALoneSurvivorShowsItsLogsEnd(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	c.talk(7)
+	c.talk(7, 1)
 	for _, n := range c.nodes {
 		n.kill(t)
 	}
@@ -169,7 +175,7 @@ func filesOf(t *testing.T, dir string) map[string]string {
 func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
-	c.talk(7)
+	c.talk(7, 1)
 	n := c.nodes[0]
 	n.kill(t)
 	for path, content := range filesOf(t, n.cfg.Data) {
@@ -201,7 +207,7 @@ func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
 func TestDamageInAnyFileIsCalledDamage(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
-	c.talk(7)
+	c.talk(7, 1)
 	n := c.nodes[0]
 	n.kill(t)
 	for _, pattern := range []string{"NODE", "CLUSTER", "state/*.sst", "shard-1/snapshots/mark"} {

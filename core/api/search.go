@@ -73,7 +73,7 @@ func probe(ctx context.Context, p *peers, address string) Answer {
 // callers why it cannot serve them. stop ends that, and returns the listener to use from then on instead of ln.
 func AnswerEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bootstraps bool, why func() error, log *slog.Logger) (stop func() net.Listener) {
 	self := &rpc.NodeStatus{Node: &rpc.Node{Id: creds.Identity().Name}, Empty: true, Bootstraps: bootstraps, Level: rpc.Level}
-	answer := func(_ any, stream grpc.ServerStream) error {
+	answer := func(_ any, stream grpc.ServerStream) error { //nolint:contextcheck // a call has its own context
 		from, _ := caller(stream.Context())
 		method, _ := grpc.MethodFromServerStream(stream)
 		searches := slices.Contains(metadata.ValueFromIncomingContext(stream.Context(), clusterid.Key), clusterid.None)
@@ -88,7 +88,8 @@ func AnswerEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, b
 	port := &sharedPort{Listener: ln, accepted: make(chan accepted), closed: make(chan struct{})}
 	l := newListener(ctx, &firstUse{sharedPort: port, ended: make(chan struct{})}, creds.ServerConfig(alpnRPC), log)
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = l.run() })         // if the port is broken, its next user gets the error too
+	// If the port is broken, its next user gets the error too.
+	wg.Go(func() { _ = l.run() })         //nolint:contextcheck // l has ctx
 	wg.Go(func() { _ = server.Serve(l) }) // it ends with l
 	return func() net.Listener {
 		cancel()
