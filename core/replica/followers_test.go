@@ -224,7 +224,7 @@ func TestAFollowerThatGetsOnlyHeartbeatsIsBehind(t *testing.T) {
 	defer unlock()
 	c.put(1, "x")
 	eventually(t, "b to be behind", func() bool {
-		return errors.Is(s.Problem(), ErrBehind) && testutil.ToFloat64(s.metrics.lag) >= behindAfter
+		return errors.Is(s.Problem(), ErrBehind) && testutil.ToFloat64(s.metrics.lag) >= behindAfter.Seconds()
 	})
 	unlock()
 	eventually(t, "b to serve again", func() bool { return s.Problem() == nil })

@@ -114,9 +114,9 @@ const (
 	// maxLogAge bounds how long the log is kept for a follower that needs it. The next truncation of a quiet shard
 	// may be another 12 h away, and erased text must be gone after 48 h.
 	maxLogAge = 12 * time.Hour
-	// behindAfter is the lag from which a replica is behind, in Node.unit. A follower may hear of a commit only after
-	// two commitTimeouts.
-	behindAfter = 3
+	// behindAfter is the lag from which a replica is behind. A follower may hear of a commit only after two
+	// commitTimeouts. A longer heartbeat does not change it: viewers wait just as long.
+	behindAfter = 3 * time.Second
 	// writeTimesLast is for how long slow writes count, if no other write follows.
 	writeTimesLast = 10 * time.Second
 

@@ -10,10 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport is Raft's transport with four changes:
+// transport is Raft's transport with three changes:
 //
 //   - A follower's answer waits until the leader has written the same entries (overlap.go).
-//   - Heartbeats of all shards are sent at the same time (beats.go).
 //   - A leadership transfer does not wait for a voter that does not respond.
 //   - A pipeline ends when a follower refuses a request.
 //
@@ -30,9 +29,6 @@ type transport struct {
 }
 
 func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if isHeartbeat(args) {
-		t.beats.wait(id)
-	}
 	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if t.followers.record(id, args, resp, sent, err); err != nil || !resp.Success {

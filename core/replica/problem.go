@@ -38,7 +38,7 @@ func (s *Shard) Problem() error {
 
 func (s *Shard) behind(now time.Time) bool {
 	lag, starting := s.lag.at(s.AppliedIndex(), now)
-	return starting || lag > behindAfter*s.node.unit() || !s.CaughtUp()
+	return starting || lag > behindAfter || !s.CaughtUp()
 }
 
 // reportProblem sets the metrics, and logs the problems that nothing else does. Node.watch calls it.
@@ -56,7 +56,7 @@ func (s *Shard) reportProblem(now time.Time) {
 		}
 		s.metrics.problem.WithLabelValues(reason).Set(value)
 	}
-	slow := errors.Is(problem, ErrSlowDisk) || lag > behindAfter*s.node.unit()
+	slow := errors.Is(problem, ErrSlowDisk) || lag > behindAfter
 	switch {
 	case slow && !s.reportedSlow:
 		s.log.Warn("this replica does not keep up", "shard", s.id, "problem", problem, "lag", lag, "write", s.node.WriteTime())

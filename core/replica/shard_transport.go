@@ -9,7 +9,7 @@ import (
 )
 
 // shardTransport adds to transport what depends on the state of the shard: abstentions (abstain.go), waiting for a
-// follower that is away, the size of requests, and two values in heartbeats.
+// follower that is away, the size of requests, when heartbeats are sent (beats.go), and two values in them.
 //
 // These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
 // Leader has a zero byte and the last index that the leader has applied, from which a follower knows its lag. The
@@ -29,6 +29,7 @@ func (t shardTransport) Consumer() <-chan raft.RPC {
 
 func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
+		t.beats.wait(id) // first, or a follower that has just started would get an old index
 		beat := *args
 		beat.Leader = binary.BigEndian.AppendUint64([]byte{0}, t.shard.AppliedIndex()) //nolint:staticcheck // see shardTransport
 		return t.transport.AppendEntries(id, target, &beat, resp)
