@@ -53,7 +53,7 @@ func newNAT(t *testing.T, kind string, forgets time.Duration) *nat {
 	for _, program := range []string{"ip", "nft", "sysctl"} {
 		need.Program(t, program)
 	}
-	name := fmt.Sprintf("barrage-%d-%d-", os.Getpid(), natCount.Add(1))
+	name := fmt.Sprintf("nat-test-%d-%d-", os.Getpid(), natCount.Add(1))
 	n := &nat{client: name + "client", box: name + "nat", server: name + "server"}
 	for _, space := range []string{n.client, n.box, n.server} {
 		if out, err := command("ip", "netns", "add", space); err != nil {
