@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 	"unicode/utf8"
@@ -10,15 +11,74 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
+const (
+	// headStart is how long an attempt to connect runs alone before the next endpoint is tried
+	// too. Otherwise each endpoint of a frozen edge or a lost region would cost handshakeTimeout.
+	headStart = 1500 * time.Millisecond
+	// maxAttempts bounds the attempts at a time, so that clients do not multiply the load of slow edges.
+	maxAttempts = 3
+)
+
+// An attempt is the result of connecting to one endpoint.
+type attempt struct {
+	endpoint string
+	conn     *connection
+	err      error
+}
+
+// connectAny connects to endpoint. While no attempt has an answer, it adds the following endpoints of
+// this round, up to limit at a time. It returns the first attempt that an edge has accepted or refused,
+// or else the last one, and whether the round is over.
+func (c *Client) connectAny(endpoint string, round bool, limit int, resume string) (last attempt, over bool) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	results, running := make(chan attempt), 0
+	defer func() {
+		cancel()
+		c.wg.Go(func() {
+			for range running {
+				if late := <-results; late.err == nil {
+					late.conn.conn.Close()
+				}
+			}
+		})
+	}()
+	next := time.NewTimer(headStart)
+	defer next.Stop()
+	start := func(endpoint string) {
+		next.Stop() // a slow token is no reason to try another edge
+		running++
+		c.wg.Go(func() {
+			l, err := c.connect(ctx, endpoint, resume, 0, func() { next.Reset(headStart) })
+			results <- attempt{endpoint, l, err}
+		})
+	}
+	for start(endpoint); ; {
+		select {
+		case <-next.C:
+		case last = <-results:
+			if running--; running == 0 || last.err == nil || errors.As(last.err, new(*closedError)) {
+				return last, round
+			}
+		}
+		if !round && running < limit {
+			c.mu.Lock()
+			endpoint, round = c.routes.next()
+			c.mu.Unlock()
+			start(endpoint)
+		}
+	}
+}
+
 // connect dials endpoint and sends the connect command. trial is the silence that the
-// connection is to test, 0 for an ordinary connection.
-func (c *Client) connect(ctx context.Context, endpoint, resume string, trial time.Duration) (*connection, error) {
+// connection is to test, 0 for an ordinary connection. dialling is called when there is a token.
+func (c *Client) connect(ctx context.Context, endpoint, resume string, trial time.Duration, dialling func()) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	token, err := c.token(ctx)
 	if err != nil {
 		return nil, err
 	}
+	dialling()
 	conn, err := c.cfg.Dialer.Dial(ctx, endpoint)
 	if err != nil {
 		return nil, err // it names the endpoint already

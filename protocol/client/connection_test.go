@@ -549,3 +549,30 @@ func TestClientsReturnToTheirRegion(t *testing.T) {
 		}
 	})
 }
+
+// An edge that has lost core answers pings, but no publish.
+func TestAMoveDoesNotWaitLongForAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := clienttest.New()
+		c := dial(t, s)
+		join(t, c, "lobby", client.JoinOptions{})
+		answered := false
+		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
+			if f.GetPublished() != nil && !answered {
+				answered = true
+				return nil
+			}
+			return f
+		}
+		var v verdicts
+		publishAll(t, c, "lobby", 1, &v)
+		synctest.Wait()
+		s.Push(edgeA, askToMove(&wire.Reconnect{Reason: "unavailable", Endpoints: []string{edgeB}}))
+		settle(time.Second)
+		if acks, errs := v.get(); len(acks) != 1 {
+			t.Errorf("a second after the move: acknowledged %v, errors %v", acks, errs)
+		}
+		wantConnected(t, s, edgeB)
+		wantLog(t, s, "lobby", 1)
+	})
+}

@@ -9,9 +9,11 @@ import (
 )
 
 const (
-	// moveTimeout is how long a move to another connection waits for the old connection's
-	// answers and for the joins on the new one.
+	// moveTimeout is how long a move to another connection waits for the joins on the new one.
 	moveTimeout = 5 * time.Second
+	// lastAnswers is how long it then waits for the old connection's answers. They normally take
+	// milliseconds, but an edge that has lost core sends none, and meanwhile nothing is published.
+	lastAnswers = time.Second
 	// renewRetry is the pause before a failed token refresh is retried.
 	renewRetry = 5 * time.Second
 	// awayMin and awayMax bound the time that a client spends in another region before it
@@ -89,11 +91,12 @@ func (c *Client) tickLocked(now time.Time) {
 		c.homeAt = c.returnTimeLocked(now)
 		if c.next == nil && !c.dialing && c.dialAt.IsZero() {
 			c.hedging = true
-			c.dialLocked(c.cfg.Endpoints[0], false)
+			c.dialLocked(c.cfg.Endpoints[0], false, 1)
 		}
 	}
 	if c.err == nil && due(c.dialAt, now) && !c.dialing {
-		c.dialLocked(c.routes.next())
+		endpoint, round := c.routes.next()
+		c.dialLocked(endpoint, round, maxAttempts)
 	}
 }
 
@@ -128,8 +131,8 @@ func (c *Client) alarmLocked() time.Time {
 	return first
 }
 
-// dialLocked starts one attempt to connect. For round see routes.next.
-func (c *Client) dialLocked(endpoint string, round bool) {
+// dialLocked starts to connect, to at most limit endpoints at a time. For round see routes.next.
+func (c *Client) dialLocked(endpoint string, round bool, limit int) {
 	c.dialing, c.dialAt = true, time.Time{}
 	if c.current == nil {
 		c.setStateLocked(State{Phase: Connecting, Endpoint: endpoint, Err: c.state.Err})
@@ -139,7 +142,8 @@ func (c *Client) dialLocked(endpoint string, round bool) {
 	}
 	resume := c.resume
 	c.wg.Go(func() {
-		l, err := c.connect(c.ctx, endpoint, resume, 0)
+		last, round := c.connectAny(endpoint, round, limit, resume)
+		l, err, endpoint := last.conn, last.err, last.endpoint
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.dialing = false
@@ -256,7 +260,12 @@ func (c *Client) promoteLocked(now time.Time) {
 				return
 			}
 		}
-		if c.draining = old.inFlight > 0 && !old.unresponsive(); c.draining {
+		if old.inFlight > 0 && !old.unresponsive() {
+			if soon := now.Add(lastAnswers); soon.Before(c.takeOverAt) {
+				c.takeOverAt = soon
+				c.wake()
+			}
+			c.draining = true
 			return
 		}
 	}

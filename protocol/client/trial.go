@@ -41,7 +41,7 @@ func (c *Client) startTrialLocked(l *connection, silence time.Duration) {
 // testSilence connects, sends nothing, and waits for the heartbeat at the end of the
 // silence. known is false if the test could not be completed.
 func (c *Client) testSilence(endpoint string, silence time.Duration) (outlived, known bool) {
-	l, err := c.connect(c.ctx, endpoint, "", silence)
+	l, err := c.connect(c.ctx, endpoint, "", silence, func() {})
 	if err != nil {
 		c.log.Debug("could not test a silence", "endpoint", endpoint, "err", err)
 		return false, false

@@ -8,3 +8,5 @@ export const maxRoutes = 32;
 export const maxEntries = 5000;
 /** So many new messages may come after scrolling back before a list has its normal size again. */
 export const maxNewer = 1000;
+/** Attempts to connect at a time, so that clients do not multiply the load of slow edges. */
+export const maxAttempts = 3;

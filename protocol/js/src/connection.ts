@@ -1,5 +1,6 @@
 // Which connection there is: dialling, moving, returning, giving up. Two may live at once, so that nothing is interrupted when one
 // follows the other. Everything that happens to them by the clock happens in `tick`.
+import { maxAttempts } from "./bounds.js";
 import { after, backOff, between, type Due, never, now } from "./clock.js";
 import type { Core } from "./core.js";
 import { BarrageError, needsNewToken, refusal, temporary, warn } from "./errors.js";
@@ -10,7 +11,17 @@ import type { PageClient } from "./page.js";
 import { outbox } from "./publish.js";
 import type { Frame } from "./read.js";
 import { endpointsOf, merge } from "./routes.js";
-import { awayFromHome, besideAfter, firstRenewalPause, longest, longestRenewalPause, patience, stable } from "./times.js";
+import {
+  awayFromHome,
+  besideAfter,
+  firstRenewalPause,
+  headStart,
+  lastAnswers,
+  longest,
+  longestRenewalPause,
+  patience,
+  stable,
+} from "./times.js";
 import { tokens } from "./token.js";
 import type { ClientEvents, ClientOptions, ConnectionState } from "./types.js";
 
@@ -29,6 +40,8 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   let homeAt = never; // when to return there
   let home: string | undefined; // the region of `first`
   let dialling: Session | undefined; // without an endpoint as long as there is no token
+  const slower: Session[] = []; // earlier attempts that have no answer yet
+  let overtaken = 0; // how many attempts have been put there since the last success or failure
   let urls: readonly string[] = []; // the next one to try first
   let dialAt = 0; // not before
   let tries = 0; // of dialling, since a connection has held
@@ -60,6 +73,18 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     }
   };
 
+  /** Ends all attempts to connect but one. */
+  const endAttempts = (except?: Session) => {
+    const attempts = [dialling, ...slower.splice(0)];
+    dialling = undefined;
+    overtaken = 0;
+    for (const attempt of attempts) if (attempt !== except) attempt?.end();
+  };
+
+  const tryLast = (endpoint: string) => {
+    urls = [...urls.filter((url) => url !== endpoint), endpoint];
+  };
+
   const receive = (session: Session, frame: Frame) => {
     if (frame.close) session.end(refusal(frame.close), frame.close.reconnect);
     else if (frame.connected) accept(session, frame.connected);
@@ -76,7 +101,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   /** Takes a new connection. The one before it goes on until its last answers are there; rooms are read here from now on. */
   const accept = (session: Session, connected: Frame["connected"] & {}) => {
     const { user, name = user, region, edge, endpoints = [] } = connected;
-    dialling = undefined;
+    endAttempts(session);
     dialAt = 0;
     token.refused = false;
     session.hello = connected;
@@ -113,7 +138,12 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       beat.broken = error && !error.status ? session : undefined;
       if (now() - session.startedAt > stable) tries = 0;
     }
-    if (error && (current || session === dialling)) failed(session, error, hint);
+    if (slower.includes(session)) slower.splice(slower.indexOf(session), 1);
+    else if (session === dialling && error?.code === "unreachable" && slower[0]) {
+      tryLast(session.endpoint);
+      dialling = slower.pop();
+      core.tick();
+    } else if (error && (current || session === dialling)) failed(session, error, hint);
   };
 
   /** Each round tries all endpoints without a pause. The pause before a round grows. */
@@ -128,13 +158,15 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     const { waitMin = retryAfter, waitMax = 2 * retryAfter } = hint;
     const expired = needsNewToken(error);
     const lost = !core.currentSession;
+    // An attempt that has begun may still be the first to succeed.
+    if (dialling?.endpoint && dialling !== session) slower.push(dialling);
+    else endAttempts(session);
     dialling = undefined;
     token.drop();
     token.refused ||= expired;
     if (lost && (!error.temporary || (expired && typeof options.token === "string"))) return core.fail(error);
     // Whom a stable connection was lost to is tried first, unless it is silent or has sent us away.
-    if (session.endpoint && (tries || session.asked || (status && !expired)))
-      urls = [...urls.filter((url) => url !== session.endpoint), session.endpoint];
+    if (session.endpoint && (tries || session.asked || (status && !expired))) tryLast(session.endpoint);
     urls = merge(hint.endpoints ?? [], urls);
     chosen = waitMax > 0;
     const wait = chosen ? between(waitMin, waitMax) : pauseBeforeDialling();
@@ -170,10 +202,8 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
   };
 
   const stop = (state: ConnectionState) => {
-    const session = dialling;
-    dialling = undefined;
+    endAttempts();
     token.drop();
-    session?.end();
     core.currentSession?.end();
     setState(state);
   };
@@ -197,7 +227,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
         if (at > time) next = Math.min(next, at);
         return at <= time;
       };
-      if (core.old && (!core.old.owed || core.old.asked || due(core.currentSession!.startedAt + patience))) core.old.end();
+      if (core.old && (!core.old.owed || core.old.asked || due(core.currentSession!.startedAt + lastAnswers))) core.old.end();
       core.outbox.pump(due);
       core.currentSession?.checkSilence(due, beat.presentRule);
       const current = core.currentSession;
@@ -207,6 +237,19 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
           homeAt = after(awayFromHome);
           dial(first);
         } else if ((!current || current.leaving || (current.asked && due(current.asked + besideAfter))) && due(dialAt)) dial();
+      }
+      // Otherwise each endpoint of a frozen edge or a lost region would cost all our patience.
+      const needed = !current || current.leaving || current.asked;
+      if (
+        needed &&
+        dialling?.endpoint &&
+        overtaken + 1 < Math.min(maxAttempts, urls.length) &&
+        due(dialling.startedAt + headStart)
+      ) {
+        overtaken++;
+        slower.push(dialling);
+        tryLast(dialling.endpoint);
+        dial();
       }
       // A token may take longer than an edge, and slow networks need more time than busy edges.
       if (dialling && due(dialling.startedAt + (dialling.endpoint ? patience + Math.min(tries * 500, patience) : 3 * patience))) {

@@ -1,7 +1,11 @@
 // The client's patience, in milliseconds.
 
-/** How long a new connection may take; and, of a move, the old one's answers and the new one's joins. */
+/** How long a new connection may take. */
 export const patience = 5000;
+/** How long an attempt to connect runs alone before the next endpoint is tried too. */
+export const headStart = 1500;
+/** How long a move waits for the old connection's answers. An edge that has lost core sends none. */
+export const lastAnswers = 1000;
 /** How long a server that owes an answer may say nothing before it is asked whether it is there. */
 export const askAfter = 2000;
 /** How long it may take to say so until another edge is tried beside it. */

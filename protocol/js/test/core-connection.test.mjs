@@ -55,12 +55,61 @@ test("the pauses grow while nobody answers, and end when the device is back", as
 });
 
 test("the next endpoint is tried at once", async (t) => {
-  const { server, client } = setup(t);
+  const { server, client, pass } = setup(t);
   server.down(eu);
   const ada = client("ada", { endpoints: [eu, us] });
   ada.room("lobby");
-  await settle(20);
-  assert.equal(ada.state.phase === "online" || server.dials.length === 1, true);
+  await pass(100);
+  assert.equal(ada.state.endpoint, us);
+});
+
+/** A WebSocket of the server that connects to some endpoints only after a delay. `open` has those that are not closed. */
+function delayed(server, delays) {
+  const open = new Set();
+  class Socket {
+    constructor(endpoint, protocol) {
+      open.add(this);
+      this.timer = setTimeout(() => {
+        this.inner = new server.WebSocket(endpoint, protocol);
+        for (const on of ["onopen", "onmessage", "onerror", "onclose"]) this.inner[on] = this[on];
+      }, delays[endpoint] ?? 0);
+    }
+    send = (data) => this.inner.send(data);
+    close() {
+      if (!open.delete(this)) return;
+      if (this.inner) this.inner.close();
+      else clearTimeout(this.timer);
+    }
+  }
+  return { Socket, open };
+}
+
+const ap = "ws://ap/v1/ws";
+for (const [name, delays, down, endpoint, within] of [
+  ["silent endpoints do not hold the others up", { [eu]: 1e6, [us]: 1e6 }, [], ap, 3300],
+  ["on a slow network the first attempt wins", { [eu]: 4000, [us]: 4000, [ap]: 4000 }, [], eu, 4300],
+  ["a slow endpoint is not given up for those that refuse", { [eu]: 4000 }, [us, ap], eu, 4300],
+]) {
+  test(name, async (t) => {
+    const { server, client, pass } = setup(t);
+    const { Socket, open } = delayed(server, delays);
+    for (const url of down) server.down(url);
+    const ada = client("ada", { endpoints: [eu, us, ap], WebSocket: Socket });
+    ada.room("lobby");
+    await pass(within, 50);
+    assert.deepEqual([ada.state.phase, ada.state.endpoint, open.size], ["online", endpoint, 1]);
+  });
+}
+
+test("if all endpoints are silent, the client says so", async (t) => {
+  const { server, client, pass } = setup(t);
+  const { Socket, open } = delayed(server, { [eu]: 1e6, [us]: 1e6 });
+  const ada = client("ada", { endpoints: [eu, us], WebSocket: Socket });
+  ada.room("lobby");
+  await pass(7000, 50);
+  assert.equal(ada.state.error.code, "unreachable");
+  await pass(60_000, 100);
+  assert.ok(open.size <= 2, `${open.size} attempts at a time`);
 });
 
 test("an edge that takes everybody and keeps nobody comes last", async (t) => {
