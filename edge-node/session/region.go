@@ -48,8 +48,14 @@ func newRouting(state *rpc.ControlState, region string, self uint64) *clientRout
 		return !e.GetDraining() && rpc.InActiveRegion(state, e.GetRegion())
 	})
 	o.left = !anywhere && !rpc.InActiveRegion(state, region)
+	var me *rpc.Edge
 	for _, e := range state.GetEdges() {
-		if e.GetDraining() || e.GetIncarnation() == self || !anywhere && !rpc.InActiveRegion(state, e.GetRegion()) {
+		if e.GetIncarnation() == self {
+			me = e
+		}
+	}
+	for _, e := range state.GetEdges() {
+		if e.GetDraining() || sameEdge(e, me) || !anywhere && !rpc.InActiveRegion(state, e.GetRegion()) {
 			continue
 		}
 		urls := e.GetEndpoints()
@@ -63,12 +69,16 @@ func newRouting(state *rpc.ControlState, region string, self uint64) *clientRout
 		*list = append(*list, urls...)
 	}
 	o.own, o.others = distinct(o.own), distinct(o.others)
-	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
-		return e.GetIncarnation() == self && slices.ContainsFunc(e.GetEndpoints(), func(url string) bool {
-			return slices.Contains(o.own, url) || slices.Contains(o.others, url)
-		})
+	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(me.GetEndpoints(), func(url string) bool {
+		return slices.Contains(o.own, url) || slices.Contains(o.others, url)
 	})
 	return o
+}
+
+// sameEdge reports whether e is me, or was me before a restart: a killed edge is listed until its lease ends.
+func sameEdge(e, me *rpc.Edge) bool {
+	return e == me || me.GetName() != "" && e.GetName() == me.GetName() && e.GetRegion() == me.GetRegion() &&
+		slices.Equal(e.GetEndpoints(), me.GetEndpoints())
 }
 
 // distinct removes duplicates: all edges behind a load balancer advertise its URL.

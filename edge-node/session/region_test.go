@@ -19,6 +19,7 @@ func TestWhereClientsCanGo(t *testing.T) {
 	in := func(name, state string, urls ...string) *rpc.Region {
 		return &rpc.Region{Name: name, State: state, Endpoints: urls}
 	}
+	named := func(name string, e *rpc.Edge) *rpc.Edge { e.Name = name; return e }
 	type list = []string
 	for name, c := range map[string]struct {
 		edges       []*rpc.Edge
@@ -28,6 +29,12 @@ func TestWhereClientsCanGo(t *testing.T) {
 	}{
 		"no other edge":               {edges: []*rpc.Edge{eu1}},
 		"all active":                  {edges: []*rpc.Edge{eu1, eu2, us, ap, stopping}, own: list{"ws://eu-2"}, others: list{"ws://ap", "ws://us"}},
+		"our earlier life": {
+			edges: []*rpc.Edge{named("a", edge(self, "eu", "ws://a")), named("a", edge(7, "eu", "ws://a")), eu2}, own: list{"ws://eu-2"},
+		},
+		"a neighbour with our URL": {
+			edges: []*rpc.Edge{named("a", edge(self, "eu", "ws://eu")), named("b", edge(7, "eu", "ws://eu"))}, own: list{"ws://eu"},
+		},
 		"ours is drained":             {[]*rpc.Edge{eu1, eu2, us}, []*rpc.Region{in("eu", "drained")}, true, nil, list{"ws://us"}},
 		"ours is being drained":       {[]*rpc.Edge{eu1, us}, []*rpc.Region{in("eu", "draining")}, true, nil, list{"ws://us"}},
 		"ours is lost":                {[]*rpc.Edge{eu1, us}, []*rpc.Region{in("eu", "lost")}, true, nil, list{"ws://us"}},

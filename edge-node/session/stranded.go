@@ -13,7 +13,7 @@ import (
 // when the load balancer already uses other edges.
 const (
 	// lostAfter is how long core must be lost before clients are asked to move. Normally
-	// an edge finds another core node sooner.
+	// an edge finds another core node sooner. Most of the time that it took to notice the loss counts.
 	lostAfter = 4 * time.Second
 	// LostGrace is how long an edge that has lost core still counts as ready for probes
 	// with draining=ok: until all clients have been asked to move. Kubernetes reacts 2 s
@@ -25,7 +25,7 @@ const (
 	lostEvery   = 200 * time.Millisecond
 	// strandedWait bounds that delay for clients over TCP, and for all if there is no load
 	// balancer. They move soon, because they cannot publish.
-	strandedWait = 2 * time.Second
+	strandedWait = time.Second
 	// askAgainAfter is when clients are asked a second time, including those who have come
 	// since. It doubles each time: if all edges are lost, moving helps nobody.
 	askAgainAfter = 10 * time.Second

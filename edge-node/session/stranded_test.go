@@ -83,7 +83,7 @@ func TestQUICClientsAreAskedToMoveWithinTheGrace(t *testing.T) {
 		}
 
 		stop()
-		time.Sleep(lostAfter - time.Millisecond)
+		time.Sleep(lostAfter - time.Second - time.Millisecond) // core has been silent for a second already
 		if asked(&quic.conn) {
 			t.Errorf("the QUIC client was asked to move before core was lost for %v", lostAfter)
 		}

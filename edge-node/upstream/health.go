@@ -23,6 +23,9 @@ const (
 	searchEvery = time.Second
 	// uselessAfter is how long the search may take before the edge counts as lost.
 	uselessAfter = 2 * time.Second
+	// noticedLate bounds how much of the time before a link's end counts as lost, if the node was
+	// silent or useless then. The search for another node must still have its turn.
+	noticedLate = 2500 * time.Millisecond
 	// noBetterLasts is how long the edge relies on having found a node unable to serve.
 	noBetterLasts = 15 * time.Second
 	// avoidLasts is how long a node that the edge has left is tried after the others.
@@ -109,6 +112,7 @@ type trouble struct {
 	since    time.Time            // if useless: the first such verdict in a row, on any link
 	noBetter map[string]time.Time // by id: when a node was last found unable to serve
 	left     map[string]time.Time // by address: when the edge left or lost a node
+	unserved time.Duration        // for how long the last link had been of no use when it ended
 	foreign  error                // the newest refusal because of another cluster, since the last link
 }
 
@@ -123,6 +127,16 @@ func (t *trouble) judged(node string, useless error, now time.Time) {
 	if useless != nil {
 		remember(&t.noBetter, node, now, noBetterLasts)
 	}
+}
+
+// ended records the end of the last link, whose node had been silent for a while.
+func (t *trouble) ended(silent time.Duration, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.useless != nil {
+		silent = max(silent, now.Sub(t.since))
+	}
+	t.unserved = min(silent, noticedLate)
 }
 
 // refusedBy records that a node has too many problems to take this edge.
@@ -168,7 +182,7 @@ var errNoCore = errors.New("no core node can be reached")
 type Service struct {
 	// Problem is why clients cannot publish or receive in some or all rooms; nil: they can.
 	Problem error
-	// Lost is how long the edge has looked for a node that serves it. It is 0 without a
+	// Lost is about how long the edge has had no node that serves it. It is 0 without a
 	// Problem, and before the first connection.
 	Lost time.Duration
 	// Useless is true if the edge has a node, which may still answer reads.
@@ -188,7 +202,7 @@ func (c *Client) Service() Service {
 			s.Problem = t.foreign
 		}
 		if state != nil {
-			s.Lost = now.Sub(steady.Time(c.down.Load()))
+			s.Lost = t.unserved + now.Sub(steady.Time(c.down.Load()))
 		}
 		return s
 	}

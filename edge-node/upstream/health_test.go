@@ -171,3 +171,15 @@ func TestAnEdgeRefusesAnotherCluster(t *testing.T) {
 		}
 	})
 }
+
+// Clients are asked to move when core has been lost for a while. They have waited since the node fell silent.
+func TestSilenceCountsAsLost(t *testing.T) {
+	inCluster(t, "a", func(f *fakeCluster) { f.core["a"].Beat(time.Second) }, func(f *fakeCluster) {
+		f.dropped.Store("a", true)
+		f.core["a"].Vanish(true)
+		time.Sleep(5 * time.Second)
+		if s := f.Service(); s.Lost < 4*time.Second || s.Lost > 6*time.Second {
+			t.Errorf("5 s after the node fell silent: %+v", s)
+		}
+	})
+}

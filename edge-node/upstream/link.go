@@ -64,6 +64,11 @@ type link struct {
 // hears records that a frame has arrived.
 func (l *link) hears() { l.heard.Store(int64(time.Since(l.since))) }
 
+// silence returns how long no frame has arrived.
+func (l *link) silence(now time.Time) time.Duration {
+	return now.Sub(l.since) - time.Duration(l.heard.Load())
+}
+
 // sendHello asks the current link to describe this edge to core again. A new link does
 // that anyway.
 func (c *Client) sendHello() {
@@ -299,6 +304,7 @@ func (c *Client) begin(l *link) {
 // end stops every lane after the last link has ended.
 func (c *Client) end() {
 	now := time.Now()
+	c.trouble.ended(c.link.Load().silence(now), now)
 	c.mu.Lock()
 	c.down.Store(steady.Nano(now)) // set before link is nil, because readers check link first
 	l := c.link.Swap(nil)
@@ -352,7 +358,7 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			return ctx.Err()
 		case <-check.C:
 			now := time.Now()
-			if limit > 0 && now.Sub(l.since)-time.Duration(l.heard.Load()) > limit {
+			if limit > 0 && l.silence(now) > limit {
 				return fmt.Errorf("core node %s has sent nothing for %v", l.node, limit)
 			}
 			v := c.judge(l, now)
