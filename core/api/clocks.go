@@ -33,7 +33,7 @@ func (s *Server) followClocks() {
 	for {
 		voters, ahead := s.askClocks()
 		if len(ahead) > 0 {
-			off := -median(append(ahead, 0))
+			off := ownOffset(ahead)
 			s.clockAhead.Store(&off)
 			s.metrics.clockAhead.Set(off.Seconds())
 		} else {
@@ -131,6 +131,15 @@ func (s *Server) askClock(ctx context.Context, n *rpc.Node) (ahead time.Duration
 		}
 	}
 	return time.UnixMicro(res.GetDayUs()).Sub(day.Add(-took / 2)), nil
+}
+
+// ownOffset returns by how much this node's clock is ahead, given by how much those of the others are ahead of it. Two
+// clocks have no middle one, and either may be the wrong one, so both nodes report the whole difference.
+func ownOffset(others []time.Duration) time.Duration {
+	if len(others) == 1 {
+		return -others[0]
+	}
+	return -median(append(slices.Clone(others), 0))
 }
 
 func median(of []time.Duration) time.Duration {

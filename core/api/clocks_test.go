@@ -40,6 +40,29 @@ func TestAMajorityOfClocksAgrees(t *testing.T) {
 	}
 }
 
+func TestAWrongClockIsShownInFull(t *testing.T) {
+	for what, c := range map[string]struct {
+		others []time.Duration
+		want   time.Duration
+	}{
+		"this node is wrong":    {seconds(-60, -60), time.Minute},
+		"another one is wrong":  {seconds(0, 60), 0},
+		"only one node answers": {seconds(-60), time.Minute},
+		"one of four is wrong":  {seconds(60, 60, 60), -time.Minute},
+	} {
+		if got := ownOffset(c.others); got != c.want {
+			t.Errorf("%s: %s, want %s", what, got, c.want)
+		}
+	}
+}
+
+// A comparison waits for the nodes that do not answer, and the one under way may have just missed the change.
+func TestAWrongClockIsShownWithinTenSecondsWhileANodeIsSilent(t *testing.T) {
+	if longest := statusTimeout + clockEvery + statusTimeout; longest >= 10*time.Second {
+		t.Errorf("it may take %s", longest)
+	}
+}
+
 func TestAnAgreementTakesTime(t *testing.T) {
 	var a agreement
 	day, count := time.UnixMilli(1_800_000_000_000), time.Hour

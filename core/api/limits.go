@@ -129,7 +129,7 @@ const (
 	dutyEvery = time.Second
 	// clockEvery is how often the nodes compare their clocks. clockSoon is used instead while this node does not know
 	// a shard's time.
-	clockEvery = 10 * time.Second
+	clockEvery = 4 * time.Second
 	clockSoon  = time.Second
 	// If all nodes were down, the shards' time is set from the clocks of a majority. clockAgree is the largest
 	// difference between these clocks, and clockSettle is how long they must have agreed. So a time server that is
