@@ -109,8 +109,10 @@ func (s *visitors) pin(t *testing.T, edge int, user string) (list []*visitor) {
 // views returns who is in the rooms according to the webhook, the members, each core node and
 // each edge that runs.
 func (p *backEndProof) views(ctx context.Context) (views []history.Event, _ error) {
-	for _, room := range p.rooms {
-		views = append(views, history.Event{Kind: history.Settled, Client: hookName, Room: room})
+	if p.hook != nil {
+		for _, room := range p.rooms {
+			views = append(views, history.Event{Kind: history.Settled, Client: hookName, Room: room})
+		}
 	}
 	for _, w := range p.sseReaders {
 		views = append(views, history.Event{Kind: history.Counted, Client: w.name, Room: w.room, Count: w.count.Load()})

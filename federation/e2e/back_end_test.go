@@ -27,7 +27,7 @@ func TestFullBackEndsMissNothingUnderKills(t *testing.T) {
 type backEndProof struct {
 	*load
 	source     *rand.Rand
-	hook       *hookReader
+	hook       *hookReader // nil: there is none
 	sseReaders []*sseReader
 	visitors   *visitors
 }
@@ -120,24 +120,29 @@ func (p *backEndProof) agree(t *testing.T, when string) {
 	t.Helper()
 	p.within(t, "all agree on the members "+when, func(ctx context.Context) error {
 		p.hook.read(t, p.load)
-		views, err := p.views(ctx)
-		if err != nil {
-			return err
-		}
-		var changes []history.Event
-		for _, e := range p.record.Events() {
-			if slices.Contains([]history.Kind{history.Enter, history.Exit, history.Joined, history.Left, history.Lost}, e.Kind) {
-				changes = append(changes, e)
-			}
-		}
-		if report := history.Check(append(changes, views...)); !report.OK() {
-			return errors.New(report.String())
-		}
-		for _, e := range views {
-			p.record.Add(e)
-		}
-		return nil
+		return p.recordAgreement(ctx)
 	})
+}
+
+// recordAgreement records the views of the members, if all of them are right.
+func (p *backEndProof) recordAgreement(ctx context.Context) error {
+	views, err := p.views(ctx)
+	if err != nil {
+		return err
+	}
+	var changes []history.Event
+	for _, e := range p.record.Events() {
+		if slices.Contains([]history.Kind{history.Enter, history.Exit, history.Joined, history.Left, history.Lost}, e.Kind) {
+			changes = append(changes, e)
+		}
+	}
+	if report := history.Check(append(changes, views...)); !report.OK() {
+		return errors.New(report.String())
+	}
+	for _, e := range views {
+		p.record.Add(e)
+	}
+	return nil
 }
 
 // readToTheEnd ends the load, and gives all readers time to catch up.

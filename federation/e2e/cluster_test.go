@@ -282,6 +282,9 @@ func (c *cluster) setPolicies(t *testing.T, policies ...*rpc.Policy) {
 	})
 }
 
+// isNode reports whether an id is that of a core process. A node that was replaced has an id such as c2.2.
+func isNode(id string, p *process) bool { return id == p.name || strings.HasPrefix(id, p.name+".") }
+
 // leaderOf is the index of the core that leads a room's shard.
 func (c *cluster) leaderOf(t *testing.T, room string) (leader int) {
 	t.Helper()
@@ -315,7 +318,7 @@ func (c *cluster) leader(t *testing.T) int {
 		}
 		led := make([]int, len(c.cores))
 		for _, n := range s.GetNodes() {
-			i := slices.IndexFunc(c.cores, func(p *process) bool { return p.name == n.GetNode().GetId() })
+			i := slices.IndexFunc(c.cores, func(p *process) bool { return isNode(n.GetNode().GetId(), p) })
 			for _, shard := range n.GetShards() {
 				if i >= 0 && shard.GetShard() > 0 && shard.GetState() == "leader" {
 					led[i]++

@@ -25,6 +25,7 @@ const (
 	onCoreNetwork                   // the victim's links: before onCore, so that a node that starts again is already cut off
 	onCore                          // the victim's process or disk
 	onEdge
+	onCluster // one of searchStories, always alone
 )
 
 type fault struct {
@@ -38,9 +39,11 @@ type fault struct {
 	spoils  bool // the data directory may have to be replaced, in this round or a later one
 
 	sign string // with shows: a word that status must have; empty: any problem counts
+
+	flags []string // that the core nodes have during the whole run
 }
 
-// searchFaults are all faults of the search. A change of this table changes the schedules of all seeds.
+// searchFaults are the faults that are drawn alone and in pairs. A change of this table changes the schedules of all seeds.
 var searchFaults = []fault{
 	{name: "loss", class: onBystander, begin: linksToAll(packetsLossy)},
 	{name: "delay", class: onBystander, begin: linksToAll(packetsDelayed)},
@@ -78,11 +81,14 @@ var searchFaults = []fault{
 // A faultRound is one fault or a pair.
 type faultRound struct {
 	faults []fault
-	lasts  time.Duration
-	leader bool // the victim is the node that leads most shards, or else one of the others
+	lasts  time.Duration // 0 for a story, which takes the time that it needs
+	leader bool          // the victim is the node that leads most shards, or else one of the others
 }
 
 func (r faultRound) String() string {
+	if r.lasts == 0 {
+		return fmt.Sprintf("%s (leader: %t)", r.faults[0].name, r.leader)
+	}
 	var names []string
 	for _, f := range r.faults {
 		names = append(names, f.name)
@@ -93,8 +99,23 @@ func (r faultRound) String() string {
 // longRound is long enough for a fault to break the rules that allow 10 s.
 const longRound = faultLimit + 2*time.Second
 
-// scheduleOf returns two long rounds, or a long one and two short ones in any order.
+// scheduleOf returns the rounds of a seed. A story of a node that is behind takes as long as a whole run.
 func scheduleOf(source *rand.Rand) []faultRound {
+	story := func(of ...fault) faultRound {
+		return faultRound{faults: []fault{of[source.IntN(len(of))]}, leader: source.IntN(2) == 0}
+	}
+	switch n := source.IntN(16); {
+	case n == 0:
+		return []faultRound{story(needsCopy, needsCopy, farBehind)}
+	case n <= 2:
+		// The story comes first, because it relies on the victim while another node is away.
+		return []faultRound{story(newestDamaged, newestLost), drawRounds(source)[0]}
+	}
+	return drawRounds(source)
+}
+
+// drawRounds returns two long rounds, or a long one and two short ones in any order.
+func drawRounds(source *rand.Rand) []faultRound {
 	short := func() time.Duration {
 		return between(source, 500*time.Millisecond, 5*time.Second).Round(time.Millisecond)
 	}
@@ -121,11 +142,15 @@ func scheduleOf(source *rand.Rand) []faultRound {
 func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 	t.Helper()
 	for word := range strings.FieldsSeq(text) {
+		if i := slices.IndexFunc(searchStories, func(f fault) bool { return f.name == word }); i >= 0 {
+			rounds = append(rounds, faultRound{faults: searchStories[i : i+1], leader: true})
+			continue
+		}
 		r := faultRound{lasts: longRound, leader: true}
 		for name := range strings.SplitSeq(word, "+") {
 			i := slices.IndexFunc(searchFaults, func(f fault) bool { return f.name == name })
 			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == searchFaults[i].class }) {
-				t.Fatalf("%s: want one fault, or faults of different classes; docs/fault-search.md lists them", word)
+				t.Fatalf("%s: want a story, one fault, or faults of different classes; docs/fault-search.md lists them", word)
 			}
 			r.faults = append(r.faults, searchFaults[i])
 		}

@@ -17,6 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -41,12 +44,16 @@ func TestSearchForFaults(t *testing.T) {
 	needClocks(t)
 	seeds, err := parseSeeds(os.Getenv("BARRAGE_SEEDS"))
 	succeed(t, err)
-	self, err := os.Executable()
-	succeed(t, err)
 	program := cmp.Or(os.Getenv("BARRAGE_PROGRAM"), filepath.Join(results, "barrage"))
 	if os.Getenv("BARRAGE_PROGRAM") == "" { // a copy, because other tests may build another version meanwhile
 		runTool(t, "", "install", "-D", barrage(t, ""), program)
 	}
+	atOnce, err := strconv.Atoi(cmp.Or(os.Getenv("BARRAGE_PARALLEL"), "1"))
+	if err != nil || atOnce < 1 {
+		t.Fatalf("PARALLEL is %q; want the number of seeds that run at a time, such as 4", os.Getenv("BARRAGE_PARALLEL"))
+	}
+	var running errgroup.Group // unlike t.Parallel, it keeps the order
+	running.SetLimit(atOnce)
 	for _, n := range seeds {
 		name := fmt.Sprint("seed-", n)
 		if faults := strings.Fields(os.Getenv("BARRAGE_FAULTS")); len(faults) > 0 {
@@ -57,24 +64,40 @@ func TestSearchForFaults(t *testing.T) {
 			t.Logf("%s has passed before", name)
 			continue
 		}
-		t.Run(name, func(t *testing.T) {
-			succeed(t, errors.Join(os.RemoveAll(base), os.RemoveAll(base+".failed"), os.MkdirAll(base, 0o700)))
-			cmd := exec.CommandContext(t.Context(), self, "-test.run=^TestSearchForFaults$", "-test.v", "-test.timeout=10m")
-			cmd.Env = append(os.Environ(), "BARRAGE_SEARCH_PROGRAM="+program, fmt.Sprint("BARRAGE_SEED=", n), "TMPDIR="+base)
-			cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-			out, err := cmd.CombinedOutput()
-			for line := range strings.Lines(string(out)) {
-				if strings.Contains(line, "schedule:") || strings.Contains(line, "without service:") || strings.Contains(line, "BROKEN") {
-					fmt.Fprint(t.Output(), strings.TrimLeft(line, " "))
-				}
-			}
-			if err != nil {
-				succeed(t, os.WriteFile(base+".failed", out, 0o600))
-				t.Fatalf("%v; the output is in %s.failed, and the logs are in %[2]s", err, base)
-			}
-			succeed(t, errors.Join(os.WriteFile(base+".passed", out, 0o600), os.RemoveAll(base)))
+		running.Go(func() error {
+			t.Run(name, func(t *testing.T) { runApart(t, program, n, base) })
+			return nil
 		})
 	}
+	succeed(t, running.Wait())
+}
+
+// runApart runs a seed in a new process and network namespace. The names of its results begin with base.
+func runApart(t *testing.T, program string, seed uint64, base string) {
+	self, err := os.Executable()
+	succeed(t, errors.Join(err, os.RemoveAll(base), os.RemoveAll(base+".failed"), os.MkdirAll(base, 0o700)))
+	cmd := exec.CommandContext(t.Context(), self, "-test.run=^TestSearchForFaults$", "-test.v", "-test.timeout=10m")
+	cmd.Env = append(os.Environ(), "BARRAGE_SEARCH_PROGRAM="+program, fmt.Sprint("BARRAGE_SEED=", seed), "TMPDIR="+base)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	out, err := cmd.CombinedOutput()
+	var summary strings.Builder // in one piece, because other seeds write too
+	for line := range strings.Lines(string(out)) {
+		if strings.Contains(line, "schedule:") || strings.Contains(line, "without service:") || strings.Contains(line, "BROKEN") {
+			summary.WriteString(strings.TrimLeft(line, " "))
+		}
+	}
+	if used := cmd.ProcessState; used != nil {
+		fmt.Fprintf(&summary, "CPU time: %.1f s\n", (used.UserTime() + used.SystemTime()).Seconds())
+	}
+	fmt.Fprint(t.Output(), summary.String())
+	if err != nil {
+		succeed(t, os.WriteFile(base+".failed", out, 0o600))
+		if !strings.Contains(summary.String(), "BROKEN") {
+			t.Logf("no rule is named, so here is all of the output:\n%s", out)
+		}
+		t.Fatalf("%v; the output is in %s.failed, and the logs are in %[2]s", err, base)
+	}
+	succeed(t, errors.Join(os.WriteFile(base+".passed", out, 0o600), os.RemoveAll(base)))
 }
 
 // parseSeeds reads a list such as "1-200" or "3,17-19".
@@ -90,7 +113,8 @@ func parseSeeds(text string) (seeds []uint64, err error) {
 			seeds = append(seeds, n)
 		}
 	}
-	return seeds, nil
+	slices.Sort(seeds)
+	return slices.Compact(seeds), nil // a seed has one folder
 }
 
 // A search is the run of one seed.
@@ -103,7 +127,11 @@ type search struct {
 	// spoiled is the node whose data may be damaged. That may be noticed much later, so it remains the victim:
 	// otherwise two nodes could be out at once.
 	spoiled *process
+	outages [][2]time.Time    // when no majority was sound
+	state   *rpc.ControlState // from the beginning; it says which shard has a room
 }
+
+const searchShards = 4
 
 func runSeed(t *testing.T) {
 	n := seed(t)
@@ -114,7 +142,12 @@ func runSeed(t *testing.T) {
 	}
 	t.Logf("schedule: %v", rounds)
 
-	s.cluster = startCluster(t, clusterOptions{shards: 4, anyDay: true})
+	// A short lease ends during a long round, and the default one does not.
+	lease := []string{"5s", "15s"}[s.source.IntN(2)]
+	t.Logf("the edges' lease is %s", lease)
+	// judgeMembers reads the members of all rooms again and again, faster than a user may.
+	edge := []string{"--lease", lease, "--limits-read-rate", "1000", "--limits-read-burst", "1000"}
+	s.cluster = startCluster(t, clusterOptions{shards: searchShards, anyDay: true, edge: edge})
 	s.net.cluster = s.cluster
 	var err error
 	s.operator, err = pki.Load(s.operatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
@@ -125,28 +158,45 @@ func runSeed(t *testing.T) {
 	}
 	for _, p := range s.cores {
 		runTool(t, "", "cp", "-a", s.data(p), s.data(p)+".old")
+		p.args = append(p.args, "--storage-snapshot-entries", "64")
+		for _, r := range rounds {
+			for _, f := range r.faults {
+				p.args = append(p.args, f.flags...)
+			}
+		}
 	}
 	for _, p := range s.all() {
 		s.start(t, p)
 	}
 	s.repair(t, nil)
+	st, err := s.statusAt(t.Context(), s.addresses[0])
+	succeed(t, err)
+	s.state = st.GetState()
 
 	s.load = startLoad(t, s.cluster, loadOptions{rooms: 8, perRoom: 2, pause: 250 * time.Millisecond, seed: n})
 	stopSteady := s.addSteadyClients(t)
 	defer stopSteady()
-	s.load.progress(t, 50)
+	for _, m := range s.load.members {
+		s.load.record.Add(history.Event{Kind: history.Enter, Client: m.name, User: m.name, Room: m.room})
+	}
+	visitors := newVisitors(t, s.load)
+	rest := visitors.roam(t.Context(), n)
+	defer rest()
+	s.progress(t, 50)
 	from := time.Now()
 	for _, r := range rounds {
 		s.play(t, r)
 	}
 	to := time.Now()
+	rest()
 	stopSteady()
 	events := s.load.complete(t)
-	if !s.load.judge(t, events).OK() {
-		t.Error("BROKEN history: see the checker's report")
+	if report := s.load.judge(t, events); !report.OK() || report.Gaps > 0 || len(s.load.behind) > 0 {
+		t.Errorf("BROKEN history: %s; readers that are behind: %v", report, s.load.behind) // the rooms keep everything, so a gap is a loss
 	}
 	s.judgeService(t, events, from, to)
 	s.repair(t, nil) // reading the logs may have revealed damage
+	s.judgeMembers(t, visitors)
 	if err := commandError(s.command(t, 0).try(t, "core", "compare")); err != nil {
 		t.Errorf("BROKEN replicas: barrage core compare: %v", err)
 	}
@@ -162,7 +212,8 @@ func (s *search) play(t *testing.T, r faultRound) {
 	}
 	victim = cmp.Or(s.spoiled, victim)
 	targets := map[faultClass]*process{
-		onBystander: s.otherCore(victim), onCore: victim, onCoreNetwork: victim, onEdge: s.edges[s.source.IntN(edgeCount)],
+		onBystander: s.otherCore(victim), onCore: victim, onCoreNetwork: victim, onCluster: victim,
+		onEdge: s.edges[s.source.IntN(edgeCount)],
 	}
 	var heals, stops []func()
 	var watches []*faultWatch
@@ -180,9 +231,7 @@ func (s *search) play(t *testing.T, r faultRound) {
 			s.spoiled = p
 		}
 	}
-	for began := time.Now(); s.stalls.awake(began, time.Now()) < r.lasts; {
-		time.Sleep(50 * time.Millisecond) // real processes, real time
-	}
+	s.pass(r.lasts)
 	for i, w := range watches {
 		stops[i]()
 		w.judge(t, r.lasts)
@@ -192,7 +241,26 @@ func (s *search) play(t *testing.T, r faultRound) {
 		heal()
 	}
 	s.repair(t, mayEnd)
-	s.load.progress(t, 50)
+	s.progress(t, 50)
+}
+
+// pass lets a time go by, in which the test runs.
+func (s *search) pass(d time.Duration) {
+	for began := time.Now(); s.stalls.awake(began, time.Now()) < d; {
+		time.Sleep(50 * time.Millisecond) // real processes, real time
+	}
+}
+
+// progress waits until n more messages were acknowledged.
+func (s *search) progress(t *testing.T, n int64) {
+	t.Helper()
+	from := s.load.acked.Load()
+	s.until(t, "BROKEN service", func() error {
+		if got := s.load.acked.Load() - from; got < n {
+			return fmt.Errorf("only %d messages were acknowledged in %v", got, settle)
+		}
+		return nil
+	})
 }
 
 // exitDamaged is the exit code of a node that has found damage.

@@ -94,6 +94,30 @@ func (s *search) addSteadyClients(t *testing.T) (stop func()) {
 	})
 }
 
+// owed is the time between two moments in which the test ran, and a majority was sound.
+func (s *search) owed(from, to time.Time) time.Duration {
+	d := s.stalls.awake(from, to)
+	for _, o := range s.outages {
+		begin := slices.MaxFunc([]time.Time{from, o[0]}, time.Time.Compare)
+		if end := slices.MinFunc([]time.Time{to, o[1]}, time.Time.Compare); begin.Before(end) {
+			d -= s.stalls.awake(begin, end)
+		}
+	}
+	return d
+}
+
+// judgeMembers waits until the core nodes, the edges and the visitors agree with the sessions that exist.
+func (s *search) judgeMembers(t *testing.T, v *visitors) {
+	t.Helper()
+	p, began := &backEndProof{load: s.load, visitors: v}, time.Now()
+	s.until(t, "BROKEN members", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), settle)
+		defer cancel()
+		return p.recordAgreement(ctx)
+	})
+	t.Logf("all agree on the members after %.1f s", time.Since(began).Seconds())
+}
+
 // judgeService finds the longest time in which a client got no acknowledgement, or no message.
 func (s *search) judgeService(t *testing.T, events []history.Event, from, to time.Time) {
 	t.Helper()
@@ -109,7 +133,7 @@ func (s *search) judgeService(t *testing.T, events []history.Event, from, to tim
 			}
 			slices.SortFunc(times, time.Time.Compare)
 			for i, at := range times[1:] {
-				if d := s.stalls.awake(times[i], at); d > longest {
+				if d := s.owed(times[i], at); d > longest {
 					longest, what = d, fmt.Sprintf("%s in %s got no %s after %s", m.name, m.room, name, times[i].Format(time.StampMilli))
 				}
 			}
@@ -152,7 +176,7 @@ func (s *search) watch(ctx context.Context, f fault, p *process) (w *faultWatch,
 		w.lastReady = asked
 	})}
 	for _, address := range s.addresses {
-		if f.class == onEdge {
+		if f.class == onEdge || !f.shows { // status says nothing of edges
 			break
 		}
 		stops = append(stops, repeatEvery(ctx, time.Second, func(ctx context.Context) {
@@ -199,9 +223,6 @@ func (s *search) statusAt(ctx context.Context, address string) (*rpc.ClusterStat
 	defer cancel()
 	return rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
 }
-
-// isNode reports whether an id is that of a core process. A node that was replaced has an id such as c2.2.
-func isNode(id string, p *process) bool { return id == p.name || strings.HasPrefix(id, p.name+".") }
 
 // signOf returns what "barrage core status" shows as the problem of a node.
 func signOf(st *rpc.ClusterStatusResponse, p *process) string {

@@ -1,0 +1,165 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// searchStories are faults of several steps, which chance would hardly put together. Each has a round of its own.
+var searchStories = []fault{newestDamaged, newestLost, farBehind, needsCopy}
+
+var (
+	newestDamaged = fault{name: "newest-damaged", class: onCluster, begin: forget(damageNewest), spoils: true}
+	newestLost    = fault{name: "newest-lost", class: onCluster, begin: loseNewest, spoils: true}
+	farBehind     = fault{name: "far-behind", class: onCluster, begin: fallBehind(false)}
+	needsCopy     = fault{name: "needs-copy", class: onCluster, begin: fallBehind(true), flags: []string{"--storage-log-bytes", "1MiB"}}
+)
+
+// forget lets the victim and one other node store messages that the third one lacks. Then that other node is away, and
+// spoil restarts the victim without these messages. If it voted now, it would elect a leader that lacks them.
+func forget(spoil func(*testing.T, *search, *process) func()) func(*testing.T, *search, *process) func() {
+	return func(t *testing.T, s *search, p *process) func() {
+		lagging := s.otherCore(p)
+		complete := s.cores[slices.IndexFunc(s.cores, func(q *process) bool { return q != p && q != lagging })]
+		lagging.kill()
+		s.progress(t, 400) // several seconds, so that every shard has a leader again
+		t.Logf("%s: %s lags, and %s goes away", time.Now().Format(time.StampMilli), lagging.name, complete.name)
+		lost := time.Now()
+		complete.kill()
+		spoil(t, s, p)
+		s.start(t, lagging)
+		s.pass(6 * time.Second) // enough for several elections
+		return func() {
+			s.start(t, complete)
+			s.outages = append(s.outages, [2]time.Time{lost, time.Now()})
+		}
+	}
+}
+
+// loseNewest makes a new backup first: the one from the beginning may be of a node that was replaced since.
+func loseNewest(t *testing.T, s *search, p *process) func() {
+	p.signal(syscall.SIGSTOP)
+	succeed(t, os.RemoveAll(s.data(p)+".old"))
+	runTool(t, "", "cp", "-a", s.data(p), s.data(p)+".old")
+	p.signal(syscall.SIGCONT)
+	return forget(restoreOldDirectory)(t, s, p)
+}
+
+// damageNewest kills a node, changes a byte in the last entries of each room shard's log, and starts it again.
+func damageNewest(t *testing.T, s *search, p *process) func() {
+	p.kill()
+	for shard := 1; shard <= searchShards; shard++ {
+		files, err := filepath.Glob(filepath.Join(s.data(p), fmt.Sprint("shard-", shard), "log", "*.wal"))
+		if err != nil || len(files) == 0 {
+			t.Fatalf("shard %d of %s has no log: %v", shard, p.name, err)
+		}
+		path := slices.Max(files)
+		b, err := os.ReadFile(path)
+		succeed(t, err)
+		if used := len(bytes.TrimRight(b, "\x00")); used > 0 {
+			b[used-1-s.source.IntN(min(used, 4096))] ^= 0x10
+			succeed(t, os.WriteFile(path, b, 0o600))
+		}
+	}
+	s.start(t, p)
+	return func() {}
+}
+
+// trailingEntries is how many entries a log always keeps.
+const trailingEntries = 512
+
+// fallBehind keeps a node away until a leader has made a snapshot far beyond the end of that node's log. It must then
+// catch up: with a copy if the leader had no room for the entries, and otherwise without one.
+func fallBehind(copies bool) func(*testing.T, *search, *process) func() {
+	return func(t *testing.T, s *search, p *process) func() {
+		const room = "bulk"
+		p.kill()
+		end := s.fill(t, room, trailingEntries+100)
+		// Raft looks every 30 to 60 s whether a snapshot is due, and the first look may have come too early.
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute+settle)
+		defer cancel()
+		eventually(t, ctx, "wait for a snapshot", func() error {
+			time.Sleep(time.Second) // each request costs a handshake
+			shard, err := s.replicaOf(ctx, s.cores[(slices.Index(s.cores, p)+1)%coreCount], room)
+			other, otherErr := s.replicaOf(ctx, s.cores[(slices.Index(s.cores, p)+2)%coreCount], room)
+			if other.GetState() == "leader" {
+				shard = other
+			}
+			if shard.GetState() != "leader" || shard.GetSnapshotIndex() < end {
+				return errors.Join(fmt.Errorf("no leader has one of index %d: %v", end, shard), err, otherErr)
+			}
+			return nil
+		})
+		s.pass(time.Second) // the truncation follows the snapshot
+		return func() {
+			s.start(t, p)
+			s.until(t, "BROKEN catch-up", func() error {
+				shard, err := s.replicaOf(t.Context(), p, room)
+				if err == nil && shard.GetAppliedIndex() < end {
+					err = fmt.Errorf("%s has applied %d of more than %d entries of shard %d", p.name, shard.GetAppliedIndex(), end, shard.GetShard())
+				}
+				return err
+			})
+			got := metric(t, p, `barrage_replica_snapshot_bytes_total{direction="received"}`)
+			t.Logf("%s has received %v bytes of snapshots", p.name, got)
+			if got > 0 && !copies {
+				t.Errorf("BROKEN catch-up: %s needed a copy, although storage.log_bytes has room for all entries", p.name)
+			}
+		}
+	}
+}
+
+// fill publishes n messages, each in an entry of its own, and returns the index that the room's shard has reached.
+func (s *search) fill(t *testing.T, room string, n int) (index uint64) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*settle)
+	defer cancel()
+	conn, err := s.dialAs(ctx, "filler", s.endpoints...)
+	succeed(t, err)
+	defer conn.Close()
+	in, err := conn.Join(ctx, room, client.JoinOptions{}, client.Events{})
+	succeed(t, err)
+	for i := range n {
+		eventually(t, ctx, "BROKEN service: fill "+room, func() error {
+			_, err := in.Publish(ctx, client.Message{Key: fmt.Sprint(s.load.sent.Load(), "/", i), Kind: "chat", Text: "more"})
+			return err
+		})
+	}
+	for _, p := range s.cores {
+		shard, _ := s.replicaOf(ctx, p, room) // one node is away
+		index = max(index, shard.GetCommitIndex())
+	}
+	if index == 0 {
+		t.Fatal("no core node gives its status")
+	}
+	return index
+}
+
+// replicaOf returns the status of a node's replica of the shard that has a room.
+func (s *search) replicaOf(ctx context.Context, p *process, room string) (found *rpc.ShardStatus, _ error) {
+	i := slices.Index(s.cores, p)
+	node := cluster{addresses: s.addresses[i : i+1], operator: s.operator}
+	err := node.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
+		st, err := op.GetNode(ctx, &rpc.StatusRequest{})
+		id, _ := rpc.ShardOf(s.state, room)
+		for _, found = range st.GetShards() {
+			if found.GetShard() == id {
+				return nil
+			}
+		}
+		found = nil
+		return errors.Join(fmt.Errorf("%s does not tell of shard %d", p.name, id), err)
+	})
+	return found, err
+}
