@@ -78,7 +78,7 @@ test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real 
 	@command -v npm >/dev/null || { echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$${NO_SKIPS:-}" ]; }
 
 .PHONY: test-all
-test-all: test lint .race .long test-upgrade ## what CI runs: also the linters, the race detector, long runs and the upgrade
+test-all: test lint .race .long .faults test-upgrade ## what CI runs: also the linters, the race detector, long runs, two seeds of faults and the upgrade
 
 .PHONY: test-upgrade
 test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back, and upgraded again
@@ -88,15 +88,23 @@ test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgra
 SEEDS   ?= 1-200
 RESULTS ?= bin/faults
 FAULTS  ?=
+# How many of them run at a time.
+PARALLEL ?= 1
 
 .PHONY: test-faults
-test-faults: ## real processes under random faults, 40 s for each of SEEDS (default 1-200); skips those that have passed (root)
+test-faults: ## real processes under random faults, 40 s for each of SEEDS (default 1-200); PARALLEL at a time; skips those that have passed (root)
 	@[ "$$(uname) $$EUID" = "Linux 0" ] || { echo "make test-faults needs Linux and root, to create network namespaces"; exit 2; }
 	@for p in ip nft iptables strace setpriv prlimit; do command -v $$p >/dev/null || \
 		{ echo "$$p is missing; run: apt-get install iproute2 nftables iptables strace util-linux"; exit 2; }; done
 	@mkdir -p "$(RESULTS)"
-	BARRAGE_SEEDS="$(SEEDS)" BARRAGE_FAULTS="$(FAULTS)" BARRAGE_RESULTS="$$(cd "$(RESULTS)" && pwd)" \
+	BARRAGE_SEEDS="$(SEEDS)" BARRAGE_FAULTS="$(FAULTS)" BARRAGE_PARALLEL="$(PARALLEL)" BARRAGE_RESULTS="$$(cd "$(RESULTS)" && pwd)" \
 		go test -vet=off -run '^TestSearchForFaults$$' -count=1 -v -timeout 0 ./federation/e2e
+
+# Two seeds, always anew: a damaged node that must not vote, a bridge, cuts and a wrong clock. Without root they are skipped.
+.PHONY: .faults
+.faults: .test-system bin/barrage $(GOTESTSUM)
+	rm -rf bin/faults-ci && mkdir bin/faults-ci
+	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" $(TEST) -run '^TestSearchForFaults$$' -count=1 -timeout 25m ./federation/e2e | $(REPORT)
 
 .PHONY: test-series
 test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/predictor-results.md
