@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -45,6 +46,7 @@ type node struct {
 	*core.Core
 	cfg         core.Config
 	understands uint32
+	credentials *pki.Credentials // nil: new ones at each start
 	registry    *prometheus.Registry
 	waitsFor    atomic.Value // a string: what the node has waited for while it had no data
 }
@@ -138,7 +140,7 @@ func (c *cluster) prepare(n *node) (start func(context.Context) error) {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", n.cfg.Node)
 	}
 	n.registry = prometheus.NewRegistry()
-	opts := core.Options{Credentials: c.credentials(pki.Core, n.cfg.Node), Listener: ln, Log: log, Clock: c.clock, Registry: n.registry}
+	opts := core.Options{Credentials: cmp.Or(n.credentials, c.credentials(pki.Core, n.cfg.Node)), Listener: ln, Log: log, Clock: c.clock, Registry: n.registry}
 	return func(ctx context.Context) (err error) {
 		n.Core, err = core.Start(ctx, n.cfg, opts.WithLevel(n.understands).WithWaiting(func(why error) { n.waitsFor.Store(why.Error()) }))
 		return err

@@ -1,6 +1,11 @@
 package core
 
-import "github.com/barrage-im/barrage/core/replica"
+import (
+	"context"
+	"net"
+
+	"github.com/barrage-im/barrage/core/replica"
+)
 
 // WithLevel returns o for a node whose version supports no level above the given one.
 func (o Options) WithLevel(level uint32) Options {
@@ -22,3 +27,8 @@ func (c *Core) Node() string { return c.member.Node }
 
 // Cluster is the id of this node's cluster.
 func (c *Core) Cluster() string { return c.member.Cluster }
+
+// DialRaft opens a connection as this node's replicas do.
+func (c *Core) DialRaft(ctx context.Context, address string) (net.Conn, error) {
+	return c.server.DialRaft(ctx, address)
+}

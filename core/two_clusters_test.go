@@ -284,6 +284,73 @@ func TestWhoMayCallDependsOnTheClusterItNames(t *testing.T) {
 	check(false)
 }
 
+// oldRaftServer listens as a core node of a release that does not name its cluster, and returns its address.
+func (c *cluster) oldRaftServer(name string) string {
+	c.t.Helper()
+	ln, err := tls.Listen("tcp", "127.0.0.1:0", c.credentials(pki.Core, name).ServerConfig(api.ALPNRaft))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	var group errgroup.Group
+	group.Go(func() error {
+		for {
+			conn, err := ln.Accept()
+			if err != nil {
+				return err
+			}
+			_, _ = io.Copy(io.Discard, conn) // shakes hands, and waits until the node closes the connection
+			_ = conn.Close()
+		}
+	})
+	c.t.Cleanup(func() {
+		_ = ln.Close()
+		_ = group.Wait()
+	})
+	return ln.Addr().String()
+}
+
+// An older release accepts every node that dials it, so the node that dials must refuse.
+func TestANodeRefusesAnOlderReleaseThatItHasDialled(t *testing.T) {
+	t.Parallel()
+	for _, k := range []struct {
+		name, server string
+		level        uint32
+		renewed      bool
+		refusal      string
+	}{
+		{name: "a member below the level", server: "n1", level: rpc.LevelClusterID - 1},
+		{name: "a stranger", server: "n9", level: rpc.LevelClusterID - 1, refusal: "has no member of that name"},
+		{name: "at the level", server: "n1", level: rpc.LevelClusterID, refusal: "uses level 3"},
+		{name: "renewed", server: "n1", level: rpc.LevelClusterID - 1, renewed: true, refusal: "was renewed"},
+	} {
+		t.Run(k.name, func(t *testing.T) {
+			c := startCluster(t, 0)
+			c.understands = k.level
+			n := c.add()
+			if k.renewed {
+				n.kill(t)
+				dir := filepath.Join(t.TempDir(), "new")
+				if _, _, err := core.Renew(n.cfg.Data, dir, slog.New(slog.DiscardHandler)); err != nil {
+					t.Fatal(err)
+				}
+				n.cfg.Data = dir
+				c.start(n)
+				c.ready(n)
+			}
+			conn, err := n.DialRaft(t.Context(), c.oldRaftServer(k.server))
+			if err == nil {
+				_ = conn.Close()
+			}
+			if (err == nil) != (k.refusal == "") || !strings.Contains(fmt.Sprint(err), k.refusal) {
+				t.Fatalf("got %v, want the refusal %q", err, k.refusal)
+			}
+			if k.refusal != "" {
+				c.warns(n, "older release", k.refusal)
+			}
+		})
+	}
+}
+
 func TestTheLevelWaitsForEdges(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0)
