@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol"
 )
 
 type metrics struct {
@@ -74,6 +76,21 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	}
 	for _, reason := range []string{"age", "bytes"} {
 		m.eventsLost.WithLabelValues(reason)
+	}
+	for _, code := range protocol.Codes() {
+		if code < protocol.CloseDraining { // the rest close the connections of clients
+			m.declined.WithLabelValues(code.Name())
+		}
+	}
+	for _, code := range []protocol.Code{
+		protocol.NoLeader, protocol.NotLeader, protocol.Fenced, protocol.LaneUnknown, protocol.BadCommand,
+		protocol.DiskFull, protocol.Overloaded, protocol.Unavailable,
+	} {
+		m.resets.WithLabelValues(code.Name())
+		m.declined.WithLabelValues(code.Name())
+	}
+	for _, reason := range []string{"epoch", "trimmed"} {
+		m.gaps.WithLabelValues(reason)
 	}
 	return m, errors.Join(errs...)
 }

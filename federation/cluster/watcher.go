@@ -60,6 +60,9 @@ func NewWatcher(nodes *Nodes, ready func(error), log *slog.Logger, registry prom
 			Name: "barrage_federation_looks_total", Help: "Requests to core for the cluster's status, by outcome: ok or failed.",
 		}, []string{"outcome"}),
 	}
+	for _, outcome := range []string{"ok", "failed"} { // the first value of a series does not count as an increase
+		w.looks.WithLabelValues(outcome)
+	}
 	registry.MustRegister(w.looks)
 	w.latest.Store(&Status{Err: errNothing})
 	ready(errNothing)
