@@ -2,6 +2,7 @@ package outage
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -75,6 +76,36 @@ func TestADrillOfALinkAffectsOnlyThatLink(t *testing.T) {
 			}
 			_, _ = us.Write([]byte("4"))
 			expect("4", length)
+		})
+	}
+}
+
+// The bubble fails if a goroutine is left.
+func TestCloseEndsDelayedWrites(t *testing.T) {
+	const delay = time.Second
+	for _, closeAfter := range []time.Duration{0, 2 * delay} { // before the first write is due, and while it blocks
+		synctest.Test(t, func(t *testing.T) {
+			var s Switch
+			s.link.Store(&linkFault{addresses: map[string]bool{"us:1": true}, delay: delay})
+			near, _ := net.Pipe() // nobody reads
+			c := s.conn(near, "us:1")
+			failed := make(chan error, 1)
+			go func() {
+				var err error
+				for i := 0; err == nil && i < 2*maxDelayed; i++ {
+					_, err = c.Write([]byte("x"))
+				}
+				failed <- err
+			}()
+			time.Sleep(closeAfter)
+			synctest.Wait()
+			began := time.Now()
+			if err := errors.Join(c.Close(), c.Close()); err != nil {
+				t.Error(err)
+			}
+			if err := <-failed; !errors.Is(err, net.ErrClosed) || time.Since(began) != 0 {
+				t.Errorf("the waiting sender got %v after %v", err, time.Since(began))
+			}
 		})
 	}
 }

@@ -200,11 +200,7 @@ type conn struct {
 	earlier uint64      // number of outages before it was opened
 	to      string      // the address that was dialled; "": it was accepted
 	severed atomic.Bool // its link was cut while it was open
-
-	delayed  atomic.Int32  // writes of writeLater that have not ended
-	delaying sync.Mutex    // guards the fields below
-	slots    chan struct{} // has a value for each of those writes
-	written  chan struct{} // closed when the latest one has ended
+	later   delayLine
 }
 
 func (c *conn) cut() bool {
@@ -226,21 +222,23 @@ func (c *conn) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	if f := c.s.faultOf(c.to); f != nil {
-		c.writeLater(p, f.delay)
-	} else if c.delayed.Load() > 0 {
-		c.writeLater(p, 0)
-	} else {
-		return c.Conn.Write(p)
+		return c.later.write(c.Conn, p, f.delay)
 	}
-	return len(p), nil
+	if c.later.pending.Load() > 0 {
+		return c.later.write(c.Conn, p, 0)
+	}
+	return c.Conn.Write(p)
 }
 
-// Close during an outage hides the end from the peer, as a loss of power would.
-func (c *conn) Close() error {
+// Close discards delayed writes. During an outage it hides the end from the peer, as a
+// loss of power would.
+func (c *conn) Close() error { return c.later.stop(c.end) }
+
+func (c *conn) end() error {
 	c.s.mu.Lock()
 	if c.cut() && (c.s.active.Load() || c.s.faultOf(c.to) != nil) {
 		defer c.s.mu.Unlock()
-		return c.SetDeadline(time.Unix(1, 0)) // wakes a pending Read
+		return c.SetDeadline(time.Unix(1, 0)) // wakes a pending Read or Write
 	}
 	delete(c.s.conns, c)
 	c.s.mu.Unlock()
