@@ -88,7 +88,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 			continue // already in the state: replayed after a restart, or newer than the snapshot's mark
 		}
 		if err := verifySeal(l); err != nil {
-			return nil, damaged(s.id, err)
+			return nil, fmt.Errorf("shard %d: %w", s.id, err)
 		}
 		pos.index, pos.term = l.Index, l.Term
 		switch {

@@ -51,7 +51,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	}
 	w, err := openLog(walDir, n.cfg.SegmentBytes, n.cfg.SegmentAge, tail, hcLog{log: n.log, name: "log"})
 	if err != nil {
-		return nil, damaged(id, err)
+		return nil, fmt.Errorf("shard %d: %w", id, err)
 	}
 	defer func() {
 		if err != nil {
@@ -65,7 +65,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	// A copy of a running node has its files from different moments, and abstains anyway.
 	if doubt == "" && !n.cfg.salvage {
 		if err := s.checkProgress(); err != nil {
-			return nil, damaged(id, err)
+			return nil, fmt.Errorf("shard %d: %w", id, err)
 		}
 	}
 	if len(n.cfg.Bootstrap) > 0 {
@@ -155,10 +155,10 @@ func (s *Shard) loadState() error {
 	mark := s.snaps.index()
 	switch {
 	case mark > floor:
-		return damaged(s.id, fmt.Errorf("the state store ends at %d, the log was truncated up to %d: %w", max(pos.index, floor), mark, ErrCorrupt))
+		return fmt.Errorf("shard %d: the state store ends at %d, the log was truncated up to %d: %w", s.id, max(pos.index, floor), mark, ErrCorrupt)
 	case pos.index > last && pos.index > pos.restored && pos.index > mark && !s.node.cfg.salvage:
 		// Entries are durable in the log before they are applied.
-		return damaged(s.id, fmt.Errorf("the log ends at %d, but %d was applied: %w", last, pos.index, ErrCorrupt))
+		return fmt.Errorf("shard %d: the log ends at %d, but %d was applied: %w", s.id, last, pos.index, ErrCorrupt)
 	}
 	if last > 0 && mark > last {
 		// The process has crashed after it marked a peer's snapshot and before it cleared the log.

@@ -181,12 +181,10 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 	if _, system := errors.AsType[syscall.Errno](err); !system && !errors.Is(err, ErrNewerSchema) && !errors.Is(err, ErrCorrupt) {
 		err = fmt.Errorf("log record %d: %w: %w", index, err, ErrCorrupt)
 	}
-	err = damaged(g.shard, err)
+	err = fmt.Errorf("shard %d: %w", g.shard, err)
 	g.fatal(err)
 	return err
 }
-
-func damaged(shard uint32, err error) error { return fmt.Errorf("shard %d: %w", shard, err) }
 
 // DeleteRange removes the start of the log, its end, or after a peer's snapshot all of it.
 func (g *guardedLog) DeleteRange(lo, hi uint64) error {
