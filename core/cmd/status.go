@@ -18,6 +18,10 @@ import (
 // servers keep clocks within a few milliseconds.
 const maxClockOff = time.Second
 
+// slowWrite is the time of a write to the log from which barrage core status reports it. A node calls its disk slow
+// after three such writes.
+const slowWrite = 400 * time.Millisecond
+
 func (c *client) status(ctx context.Context, _ []string) error {
 	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
@@ -51,8 +55,9 @@ func (c *client) status(ctx context.Context, _ []string) error {
 }
 
 // printReplicas lists how far each replica is. Without a leader, that shows which data directory has most.
+// A node's row has only the first problem of its replicas, so each replica shows its own.
 func printReplicas(w io.Writer, nodes []*rpc.NodeStatus) {
-	fmt.Fprintln(w, "\nREPLICA\tSTATE\tTERM\tLOG END\tAPPLIED\tLAG")
+	fmt.Fprintln(w, "\nREPLICA\tSTATE\tTERM\tLOG END\tAPPLIED\tLAG\tPROBLEM")
 	for _, newest := range rpc.NewestShards(nodes) {
 		for _, n := range nodes {
 			for _, s := range n.GetShards() {
@@ -63,7 +68,8 @@ func printReplicas(w io.Writer, nodes []*rpc.NodeStatus) {
 				if s.GetLeader() != "" {
 					lag = (time.Duration(s.GetLagMs()) * time.Millisecond).Round(time.Second / 10).String()
 				}
-				fmt.Fprintf(w, "%s/%s\t%s\t%d\t%d\t%d\t%s\n", shardName(s.GetShard()), n.GetNode().GetId(), s.GetState(), s.GetTerm(), s.GetLastIndex(), s.GetAppliedIndex(), lag)
+				fmt.Fprintf(w, "%s/%s\t%s\t%d\t%d\t%d\t%s\t%s\n", shardName(s.GetShard()), n.GetNode().GetId(), s.GetState(), s.GetTerm(),
+					s.GetLastIndex(), s.GetAppliedIndex(), lag, orNone(s.GetProblem()))
 			}
 		}
 	}
@@ -105,6 +111,9 @@ func problemOf(st *rpc.NodeStatus) string {
 	var all []string
 	if p := st.GetProblem(); p != "" {
 		all = append(all, p)
+	}
+	if took := time.Duration(st.GetWriteMs()) * time.Millisecond; took >= slowWrite {
+		all = append(all, fmt.Sprintf("its latest write to the log took %v", took))
 	}
 	all = append(all, st.GetWarnings()...)
 	if off := time.Duration(st.GetClockAheadMs()) * time.Millisecond; off.Abs() > maxClockOff {

@@ -1,0 +1,38 @@
+package cmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestEachReplicaShowsItsProblem(t *testing.T) {
+	var out strings.Builder
+	printReplicas(&out, []*rpc.NodeStatus{{Node: &rpc.Node{Id: "c1"}, Problem: "shard 1: no leader", Shards: []*rpc.ShardStatus{
+		{Shard: 0, State: "leader", Leader: "c1"},
+		{Shard: 1, State: "candidate", Problem: "no leader"},
+		{Shard: 2, State: "follower", Leader: "c2", LagMs: 4000, Problem: "behind"},
+	}}})
+	want := `
+REPLICA|STATE|TERM|LOG END|APPLIED|LAG|PROBLEM
+control/c1|leader|0|0|0|0s|-
+1/c1|candidate|0|0|0|unknown|no leader
+2/c1|follower|0|0|0|4s|behind
+`
+	if got := strings.ReplaceAll(out.String(), "\t", "|"); got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+}
+
+func TestOnlyASlowWriteIsShown(t *testing.T) {
+	for want, st := range map[string]*rpc.NodeStatus{
+		"":                                       {WriteMs: 399},
+		"its latest write to the log took 400ms": {WriteMs: 400},
+		"the disk is slow; its latest write to the log took 2.5s": {WriteMs: 2500, Problem: "the disk is slow"},
+	} {
+		if got := problemOf(st); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
