@@ -119,8 +119,8 @@ groups:
         expr: max by (region, instance, shard) (barrage_replica_problem{reason="differs"}) == 1
         labels: {severity: critical}
         annotations:
-          summary: A replica has other data than the rest, and has stopped serving
-          description: 'Shard {{ $labels.shard }} on {{ $labels.instance }}. Do not delete its directory: it may be the one that is right.'
+          summary: The replicas of a shard hold different data
+          description: 'Shard {{ $labels.shard }} on {{ $labels.instance }}. If a majority contradicts this replica, it serves no edges; without a majority, all go on serving. Do not delete its directory: it may be the one that is right.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-differs.md
       - alert: BarrageDiskSlow
         expr: max by (region, instance) (avg_over_time(barrage_replica_problem{reason="slow_disk"}[5m]) > 0.5)
@@ -162,6 +162,19 @@ groups:
         annotations:
           summary: Users of an edge can neither send nor join
           description: 'Region {{ $labels.region }}: {{ $value }} edges reach no core node.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-without-core.md
+      - alert: BarrageEdgeWithoutCore
+        # An election refuses publishes for seconds. They are in the window for two minutes, so it does not fire.
+        expr: |
+          count by (region) (
+            sum without (reason) (rate(barrage_edge_lane_refused_total{reason=~"unavailable|timeout"}[2m])) > 0
+            and barrage_edge_core_connected == 1
+          ) > 0
+        for: 3m
+        labels: {severity: critical, cause: not_served}
+        annotations:
+          summary: Users of an edge cannot send
+          description: 'Region {{ $labels.region }}: {{ $value }} edges are connected to a core node that does not take their messages.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-without-core.md
       - alert: BarrageEdgesAtMaximum
         expr: |

@@ -19,6 +19,8 @@ tests:
       - {series: 'barrage_edge_closed_total{region="eu", reason="slow_consumer"}', values: '0+20x60'}
       - {series: 'barrage_edge_closed_total{region="eu", reason="client"}', values: '0+900x60'}
       - {series: 'barrage_edge_core_connected{region="eu", pod="edge-1"}', values: '1x20 0 1x39'} # core restarts
+      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-1", reason="unavailable"}', values: '0x30 500x29'} # an election
+      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-1", reason="rate_limited"}', values: '0+600x60'}
       - {series: 'barrage_replica_leader_known{region="eu", shard="1", pod="core-0"}', values: '1x60'}
       - {series: 'barrage_replica_leader_known{region="eu", shard="1", pod="core-1"}', values: '0x60'} # the other node knows the leader
       - {series: 'barrage_replica_unreachable_peers{region="eu", shard="1"}', values: '0x20 1x8 0x31'} # a node is updated
@@ -141,6 +143,18 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="BarrageEdgeWithoutCore"}', value: 1}]
+
+  - name: one edge of two is connected to a core node that cannot serve it
+    interval: 1m
+    input_series:
+      - {series: 'barrage_edge_core_connected{region="eu", pod="edge-1"}', values: '1x30'}
+      - {series: 'barrage_edge_core_connected{region="eu", pod="edge-2"}', values: '1x30'}
+      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-1", reason="unavailable"}', values: '0x30'}
+      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-2", reason="unavailable"}', values: '0+5x30'}
+    promql_expr_test:
+      - expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="BarrageEdgeWithoutCore", cause="not_served"}', value: 1}]
 
   - name: an autoscaler wants more edges than it may have
     interval: 1m
@@ -321,3 +335,12 @@ tests:
       - expr: count by (alertname, shard) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="BarrageReplicaDiffers", shard="1"}', value: 1}]
+    alert_rule_test: # the metric is the same with and without a majority, so the text must be true for both
+      - alertname: BarrageReplicaDiffers
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: core-0, shard: "1"}
+            exp_annotations:
+              summary: The replicas of a shard hold different data
+              description: 'Shard 1 on core-0. If a majority contradicts this replica, it serves no edges; without a majority, all go on serving. Do not delete its directory: it may be the one that is right.'
+              runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-differs.md

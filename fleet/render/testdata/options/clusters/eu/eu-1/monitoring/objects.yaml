@@ -321,10 +321,11 @@ spec:
         severity: warning
     - alert: BarrageReplicaDiffers
       annotations:
-        description: 'Shard {{ $labels.shard }} on {{ $labels.instance }}. Do not
-          delete its directory: it may be the one that is right.'
+        description: 'Shard {{ $labels.shard }} on {{ $labels.instance }}. If a majority
+          contradicts this replica, it serves no edges; without a majority, all go
+          on serving. Do not delete its directory: it may be the one that is right.'
         runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-differs.md
-        summary: A replica has other data than the rest, and has stopped serving
+        summary: The replicas of a shard hold different data
       expr: max by (region, instance, shard) (barrage_replica_problem{reason="differs"})
         == 1
       labels:
@@ -382,6 +383,21 @@ spec:
       expr: count by (region) (barrage_edge_core_connected == 0) > 0
       for: 1m
       labels:
+        severity: critical
+    - alert: BarrageEdgeWithoutCore
+      annotations:
+        description: 'Region {{ $labels.region }}: {{ $value }} edges are connected
+          to a core node that does not take their messages.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-without-core.md
+        summary: Users of an edge cannot send
+      expr: |
+        count by (region) (
+          sum without (reason) (rate(barrage_edge_lane_refused_total{reason=~"unavailable|timeout"}[2m])) > 0
+          and barrage_edge_core_connected == 1
+        ) > 0
+      for: 3m
+      labels:
+        cause: not_served
         severity: critical
     - alert: BarrageEdgesAtMaximum
       annotations:
