@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"reflect"
 	"strings"
 
@@ -19,6 +20,10 @@ type policyFile struct {
 	Version  uint64        `yaml:"version"` // version that the file is based on; absent: the current one
 	Policies []view.Policy `yaml:"policies"`
 }
+
+// noVersion stands for a file without a version. 0 cannot: it is the version of a cluster
+// that has never had policies.
+const noVersion = math.MaxUint64
 
 // policy is "barrage room policy show" and "barrage room policy set FILE".
 func (c *client) policy(ctx context.Context, args []string) error {
@@ -49,7 +54,7 @@ func (c *client) showPolicies(ctx context.Context) error {
 // setPolicies replaces the whole table. If the file has a version, it does so only if
 // the table has not been changed since that version.
 func (c *client) setPolicies(ctx context.Context, path string) error {
-	var file policyFile
+	file := policyFile{Version: noVersion}
 	if err := ops.ReadYAML(path, &file); err != nil {
 		return &ops.UsageError{Err: err}
 	}
@@ -60,7 +65,7 @@ func (c *client) setPolicies(ctx context.Context, path string) error {
 	for i := range file.Policies {
 		put.Policies = append(put.Policies, file.Policies[i].Wire())
 	}
-	if file.Version == 0 {
+	if file.Version == noVersion {
 		now, err := c.rpc.GetPolicies(ctx, &rpc.StatusRequest{})
 		if err != nil {
 			return err

@@ -107,6 +107,22 @@ func TestPoliciesThatSomebodyElseChanged(t *testing.T) {
 	}
 }
 
+func TestTheFileOfANewClusterIsAcceptedOnce(t *testing.T) {
+	k := &keeper{table: &rpc.Policies{}}
+	flags := operatortest.Serve(t, k)
+	shown, err := run(t, flags, "policy", "show")
+	if err != nil || !strings.Contains(shown, "version: 0\n") {
+		t.Fatalf("%v: %s", err, shown)
+	}
+	if out, err := run(t, flags, "policy", "set", file(t, shown)); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	_, err = run(t, flags, "policy", "set", file(t, shown))
+	if err == nil || !strings.Contains(err.Error(), "another user") || k.table.GetVersion() != 1 {
+		t.Errorf("got %v, version %d", err, k.table.GetVersion())
+	}
+}
+
 func TestAllPoliciesAreRemovedOnPurpose(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 3, Policies: []*rpc.Policy{{Pattern: "*"}}}}
 	if out, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "policies: []\n")); err != nil || len(k.table.GetPolicies()) != 0 {
