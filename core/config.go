@@ -45,7 +45,7 @@ type Storage struct {
 	Cache           ops.Bytes     `yaml:"cache" help:"memory for the block cache of the state store"`
 	WriteTimeout    time.Duration `yaml:"write_timeout" help:"exit if a disk write takes longer, so that another node can lead"`
 	Ballast         ops.Bytes     `yaml:"ballast" help:"size of a reserve file that is deleted when the disk is nearly full"`
-	LogBytes        ops.Bytes     `yaml:"log_bytes" help:"disk space for older log entries, so that a node that was away needs no snapshot; at most a tenth of the disk is used"`
+	LogBytes        ops.Bytes     `yaml:"log_bytes" help:"disk space for older log entries, so that a node that was away needs no snapshot; at most a tenth of the disk is used; 0 means the default"`
 	SnapshotEntries uint64        `yaml:"snapshot_entries" help:"log entries after which the log is truncated"`
 }
 
