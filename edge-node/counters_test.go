@@ -35,6 +35,10 @@ func TestCountersByReasonStartAtZero(t *testing.T) {
 		"barrage_edge_handshakes_refused_total": {"tls"},
 		"barrage_auth_refused_total":            {"expired"},
 		"barrage_filter_refused_total":          {"signature"},
+		"barrage_edge_sanctions_total":          {"ban"},
+		"barrage_edge_moderated_total":          {"retract"},
+		"barrage_edge_heartbeat_losses_total":   {"expired"},
+		"barrage_filter_feed_total":             {"held"},
 		"barrage_filter_feed_dropped_total":     {"flood"},
 	} {
 		for _, reason := range want {

@@ -1,6 +1,10 @@
 package hub
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol"
+)
 
 type metrics struct {
 	deliveries prometheus.Counter
@@ -43,6 +47,9 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		sanctions: vec("sanctions_total", "Members that were notified of a sanction or its end, by action.", "action"),
 	}
 	// Prometheus does not count the first value of a series as an increase.
+	for _, action := range []string{protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban} {
+		m.sanctions.WithLabelValues(action)
+	}
 	for _, reason := range []string{"trimmed", "slow", "epoch"} {
 		m.gaps.WithLabelValues(reason)
 	}

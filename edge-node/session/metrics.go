@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/protocol"
 )
 
@@ -62,6 +63,16 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 	// Prometheus does not count the first value of a series as an increase.
 	m.closed.WithLabelValues("client")
 	m.itemsDropped.WithLabelValues("flood")
+	for _, action := range []string{protocol.Retract, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Purge} {
+		m.moderated.WithLabelValues(action)
+	}
+	for _, kind := range []string{kindFlagged, kindShadowed, kindBlocked, kindReported, protocol.KindHeld} {
+		m.items.WithLabelValues(kind)
+	}
+	for v := heartbeat.Revived; v <= heartbeat.Closed; v++ {
+		m.losses.WithLabelValues(v.String())
+	}
+	m.losses.WithLabelValues("rebound")
 	for _, code := range protocol.Codes() {
 		if code >= protocol.CloseDraining {
 			m.closed.WithLabelValues(code.Name())

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
@@ -149,9 +150,12 @@ func TestAnEdgeWithOnlyUselessNodesStaysAndSaysSo(t *testing.T) {
 					if s := f.Service(); !s.Useless || s.Everywhere != everywhere || !strings.Contains(s.Problem.Error(), "shard 1") {
 						t.Fatalf("got %+v", s)
 					}
+					if testutil.ToFloat64(f.met.useless) != 1 {
+						t.Error("the metric does not show it")
+					}
 				}
 				f.core["a"].Problems(controlShard)
-				if f.isAt(10*time.Second, "a"); f.Service().Problem != nil {
+				if f.isAt(10*time.Second, "a"); f.Service().Problem != nil || testutil.ToFloat64(f.met.useless) != 0 {
 					t.Errorf("all rooms are served, but: %v", f.Service().Problem)
 				}
 			})

@@ -351,6 +351,7 @@ func (c *Client) learn(state *rpc.ControlState) {
 func (c *Client) watch(ctx context.Context, l *link) error {
 	check := time.NewTicker(watchEvery)
 	defer check.Stop()
+	defer c.met.useless.Set(0)
 	limit := missedBeats * time.Duration(l.welcome.GetBeatMs()) * time.Millisecond
 	for {
 		select {
@@ -363,6 +364,11 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			}
 			v := c.judge(l, now)
 			c.trouble.judged(l.welcome.GetNode(), v.useless, now)
+			if v.useless != nil {
+				c.met.useless.Set(1)
+			} else {
+				c.met.useless.Set(0)
+			}
 			if v.leave != nil {
 				notify(l.leave)
 			}

@@ -164,13 +164,9 @@ groups:
           description: 'Region {{ $labels.region }}: {{ $value }} edges reach no core node.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-without-core.md
       - alert: BarrageEdgeWithoutCore
-        # An election refuses publishes for seconds. They are in the window for two minutes, so it does not fire.
-        expr: |
-          count by (region) (
-            sum without (reason) (rate(barrage_edge_lane_refused_total{reason=~"unavailable|timeout"}[2m])) > 0
-            and barrage_edge_core_connected == 1
-          ) > 0
-        for: 3m
+        # The edge tries other nodes again and again, and each needs some seconds to prove useless.
+        expr: count by (region) (avg_over_time(barrage_edge_core_useless[2m]) > 0.25) > 0
+        for: 2m
         labels: {severity: critical, cause: not_served}
         annotations:
           summary: Users of an edge cannot send

@@ -19,8 +19,7 @@ tests:
       - {series: 'barrage_edge_closed_total{region="eu", reason="slow_consumer"}', values: '0+20x60'}
       - {series: 'barrage_edge_closed_total{region="eu", reason="client"}', values: '0+900x60'}
       - {series: 'barrage_edge_core_connected{region="eu", pod="edge-1"}', values: '1x20 0 1x39'} # core restarts
-      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-1", reason="unavailable"}', values: '0x30 500x29'} # an election
-      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-1", reason="rate_limited"}', values: '0+600x60'}
+      - {series: 'barrage_edge_core_useless{region="eu", pod="edge-1"}', values: '0x30 1 0x29'} # an election
       - {series: 'barrage_replica_leader_known{region="eu", shard="1", pod="core-0"}', values: '1x60'}
       - {series: 'barrage_replica_leader_known{region="eu", shard="1", pod="core-1"}', values: '0x60'} # the other node knows the leader
       - {series: 'barrage_replica_unreachable_peers{region="eu", shard="1"}', values: '0x20 1x8 0x31'} # a node is updated
@@ -149,8 +148,8 @@ tests:
     input_series:
       - {series: 'barrage_edge_core_connected{region="eu", pod="edge-1"}', values: '1x30'}
       - {series: 'barrage_edge_core_connected{region="eu", pod="edge-2"}', values: '1x30'}
-      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-1", reason="unavailable"}', values: '0x30'}
-      - {series: 'barrage_edge_lane_refused_total{region="eu", pod="edge-2", reason="unavailable"}', values: '0+5x30'}
+      - {series: 'barrage_edge_core_useless{region="eu", pod="edge-1"}', values: '0x30'}
+      - {series: 'barrage_edge_core_useless{region="eu", pod="edge-2"}', values: '1x30'}
     promql_expr_test:
       - expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
         eval_time: 5m

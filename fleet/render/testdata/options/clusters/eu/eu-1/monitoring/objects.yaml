@@ -390,12 +390,9 @@ spec:
           to a core node that does not take their messages.'
         runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-without-core.md
         summary: Users of an edge cannot send
-      expr: |
-        count by (region) (
-          sum without (reason) (rate(barrage_edge_lane_refused_total{reason=~"unavailable|timeout"}[2m])) > 0
-          and barrage_edge_core_connected == 1
-        ) > 0
-      for: 3m
+      expr: count by (region) (avg_over_time(barrage_edge_core_useless[2m]) > 0.25)
+        > 0
+      for: 2m
       labels:
         cause: not_served
         severity: critical
