@@ -2,12 +2,15 @@ package core_test
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core"
@@ -83,6 +86,25 @@ func TestARemovedNodeSaysSoAndSendsItsEdgesAway(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
+}
+
+// A node that starts with an empty directory replaces its old ID shard by shard. If it gets its directory back in
+// the middle, the control state still has the old ID.
+func TestANodeThatWasHalfRemovedSaysSo(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	n := c.nodes[2]
+	n.kill(t)
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "barrage-forwarded", "1") // each node changes only the shards that it leads
+	await.True(t, "shard 1 has dropped the node", func() bool {
+		for _, other := range c.nodes[:2] {
+			_, _ = rpc.NewOperatorClient(c.dial(other, pki.Core, other.cfg.Node)).DropNode(ctx, &rpc.RemoveNode{Id: n.cfg.Node})
+		}
+		st, _ := rpc.NewPeerClient(c.dial(c.nodes[0], pki.Core, c.nodes[1].cfg.Node)).Status(t.Context(), &rpc.StatusRequest{})
+		return slices.ContainsFunc(st.GetShards(), func(sh *rpc.ShardStatus) bool { return sh.GetShard() == 1 && len(sh.GetVoters()) == 2 })
+	})
+	c.start(n)
+	await.True(t, "the node says that it was removed", func() bool { return strings.Contains(fmt.Sprint(n.Ready()), "was removed") })
 }
 
 // Leaders dial their followers, so Raft does not notice that the other direction is blocked.

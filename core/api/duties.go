@@ -19,7 +19,7 @@ func (s *Server) followShard(shard *replica.Shard) {
 		moved := shard.LeaderChanges()
 		_, changed := s.state.get()
 		if shard.ID() == ControlShard {
-			s.checkHealth(shard)
+			s.checkHealth()
 			s.carryDecision()
 			s.raiseLevel(shard)
 			s.reportLevel()

@@ -27,7 +27,7 @@ const (
 )
 
 var (
-	errRemoved = errors.New("this node was removed from the cluster: stop it")
+	errRemoved = errors.New("this node was removed from the cluster: stop it, or start it with an empty data directory to add it again")
 	errNoRelay = errors.New("this node cannot connect to the shard's leader")
 )
 
@@ -151,27 +151,40 @@ func (s *Server) reportHealth(stream rpc.Core_AttachServer, r *healthReport) err
 
 // checkHealth is a duty of every node. It finds out whether the node was removed, and ends the feeds that it should
 // not serve.
-func (s *Server) checkHealth(control *replica.Shard) {
-	if _, _, led := control.Leader(); led {
+func (s *Server) checkHealth() {
+	var leaderless []uint32
+	for _, shard := range s.node.Shards() {
+		if _, _, led := shard.Leader(); !led {
+			leaderless = append(leaderless, shard.ID())
+		}
+	}
+	if len(leaderless) == 0 {
 		s.health.removed.Store(false)
 	} else if !s.health.removed.Load() && s.health.asking.CompareAndSwap(false, true) {
 		s.wg.Go(func() {
 			defer s.health.asking.Store(false)
-			s.askIfRemoved()
+			s.askIfRemoved(leaderless)
 		})
 	}
 	s.endFeeds(time.Now())
 }
 
 // askIfRemoved asks the other nodes, because a leader stops sending its log to a node that it removes. So the node's
-// own replica may never say it.
-func (s *Server) askIfRemoved() {
+// own replica may never say it. A removal or replacement that was interrupted counts too: the control state still
+// has the node then, but the leaders of some shards do not.
+func (s *Server) askIfRemoved(leaderless []uint32) {
 	self, state := s.cfg.Self.GetId(), s.state.now()
+	// A node that is still joining has no members in its replica.
+	joined := slices.DeleteFunc(leaderless, func(id uint32) bool { return len(s.node.Shard(id).Peers()) == 0 })
 	answers, _ := askOthers(s.ctx, s, func(ctx context.Context, peer rpc.PeerClient) (*rpc.NodeStatus, error) {
 		return peer.Status(ctx, &rpc.StatusRequest{})
 	})
 	for _, other := range answers {
-		if other.GetCluster() == state.GetCluster() && slices.Contains(other.GetRemoved(), self) {
+		dropped := slices.ContainsFunc(other.GetShards(), func(sh *rpc.ShardStatus) bool {
+			return sh.GetLeader() == other.GetNode().GetId() && slices.Contains(joined, sh.GetShard()) &&
+				!slices.Contains(sh.GetVoters(), self) && !slices.Contains(sh.GetNonvoters(), self)
+		})
+		if other.GetCluster() == state.GetCluster() && (dropped || slices.Contains(other.GetRemoved(), self)) {
 			s.health.removed.Store(true)
 			s.log.Error("this node was removed from the cluster, and sends its edges away; stop it", "told_by", other.GetNode().GetId())
 			return
