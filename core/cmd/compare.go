@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -86,12 +87,16 @@ func (c *client) printChecksums(sums []checksum) error {
 
 // outcome returns an error if replicas of the same version differ, or a checksum is missing.
 func outcome(sums []checksum) error {
+	var differing []string
 	for _, a := range sums {
-		if slices.ContainsFunc(sums, func(b checksum) bool {
+		if !slices.Contains(differing, shardName(a.Shard)) && slices.ContainsFunc(sums, func(b checksum) bool {
 			return a.Shard == b.Shard && a.Version == b.Version && a.Checksum != "" && b.Checksum != "" && a.Checksum != b.Checksum
 		}) {
-			return fmt.Errorf("the replicas of shard %s differ: keep all data directories, and follow the runbook replica-differs", shardName(a.Shard))
+			differing = append(differing, shardName(a.Shard))
 		}
+	}
+	if len(differing) > 0 {
+		return fmt.Errorf("the replicas of shard %s differ: keep all data directories, and follow the runbook replica-differs", strings.Join(differing, " and "))
 	}
 	if i := slices.IndexFunc(sums, func(s checksum) bool { return s.Checksum == "" }); i >= 0 {
 		return fmt.Errorf("node %s was not compared: it does not answer, is behind, or needs a longer --timeout for its data", sums[i].Node)

@@ -29,7 +29,7 @@ var (
 	// ErrBusy: a leadership transfer of this shard is already running.
 	ErrBusy = errors.New("a leadership transfer is already running")
 	// ErrNotCaughtUp: a member was not made a voter or the leader.
-	ErrNotCaughtUp = errors.New("the node does not answer, or has not caught up")
+	ErrNotCaughtUp = errors.New("the node does not answer, has not caught up, or has a problem that barrage core status shows")
 	// ErrClosed: the node is shutting down.
 	ErrClosed = errors.New("the replica is closed")
 	// ErrCorrupt: stored bytes differ from those that were written.
