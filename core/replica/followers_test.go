@@ -281,6 +281,24 @@ func TestALeaderWithAStalledDiskHandsOverAcrossABridge(t *testing.T) {
 	})
 }
 
+// The others would relay their proposals to the wrong address.
+func TestALeaderWithAWrongAddressHandsOver(t *testing.T) {
+	t.Parallel()
+	c := three(t, nil)
+	old := c.followers(1)[0]
+	right := Peer{ID: old.cfg.Node, Address: old.cfg.Address}
+	c.stop(right.ID)
+	wrong := c.must(c.restart(old, func(cfg *Config) { cfg.Address = "127.0.0.1:1" }))
+	term := c.leader(1).Shard(1).raft.CurrentTerm()
+	eventually(t, "the node to be made the leader", func() bool {
+		return c.leader(1).Shard(1).raft.LeadershipTransferToServer(right.server().ID, right.server().Address).Error() == nil
+	})
+	eventually(t, "another node to lead", func() bool {
+		id, _, ok := wrong.Shard(1).Leader()
+		return ok && id != right.ID && wrong.Shard(1).raft.CurrentTerm() > term+1
+	})
+}
+
 // An election needs several syncs, so it would only make things worse.
 func TestALeaderStaysIfAllDisksAreSlow(t *testing.T) {
 	t.Parallel()

@@ -21,7 +21,8 @@ type leadership struct {
 	transfers sync.Mutex   // held during a transfer that this node has started: one at a time
 	stuck     atomic.Int64 // steady.Nano since when Raft has refused entries because of a transfer; 0: it does not
 
-	nextHandOver time.Time // the earliest one of leaveIfUseless; owned by lead
+	misaddressed atomic.Bool // the latest result of checkAddress
+	nextHandOver time.Time   // the earliest one of leaveIfUseless; owned by lead
 
 	mu      sync.Mutex // guards the field below
 	changed chan struct{}

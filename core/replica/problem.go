@@ -45,6 +45,7 @@ func (s *Shard) behind(now time.Time) bool {
 func (s *Shard) reportProblem(now time.Time) {
 	lag, _ := s.lag.at(s.AppliedIndex(), now)
 	s.metrics.lag.Set(lag.Seconds())
+	s.checkAddress()
 	problem := s.Problem()
 	for reason, holds := range map[string]bool{
 		"stopped": errors.Is(problem, ErrStopped), "no_leader": errors.Is(problem, ErrNoLeader), "slow_disk": s.slowDisk(now),

@@ -48,11 +48,11 @@ func (s *Shard) slowDisk(now time.Time) bool {
 
 // unfitToLead is stricter than slowDisk, so that nodes whose disks are about equally slow keep their leader.
 func (s *Shard) unfitToLead(now time.Time) bool {
-	return s.node.writes.slow(s.logs.hung(now), s.node.unit()/2, now) || s.differs.isSet() || s.abstention.isSet()
+	return s.node.writes.slow(s.logs.hung(now), s.node.unit()/2, now) || s.differs.isSet() || s.abstention.isSet() || s.misaddressed.Load()
 }
 
-// leaveIfUseless hands the leadership over if this node's disk is slow or its state differs. Every commit waits for
-// the leader's disk, and the leader's state decides what is acknowledged.
+// leaveIfUseless hands the leadership over if this node's disk is slow, its state differs, or its address is in doubt.
+// Every commit waits for the leader's disk, and the leader's state decides what is acknowledged.
 func (s *Shard) leaveIfUseless(now time.Time) {
 	if now.Before(s.nextHandOver) {
 		return
@@ -71,16 +71,25 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 				s.log.Warn("could not hand over the leadership", "shard", s.id, "to", to.ID, "error", err)
 			}
 		})
-	case s.differs.isSet():
+	case s.differs.isSet(), s.checkAddress():
 		s.node.run(func(ctx context.Context) {
 			if err := s.Transfer(ctx, ""); err != nil {
-				s.log.Warn("the state differs, but the leadership could not be transferred", "shard", s.id, "error", err)
+				s.log.Warn("this replica should not lead, but the leadership could not be transferred", "shard", s.id, "error", err)
 			}
 		})
 	default:
 		return
 	}
 	s.nextHandOver = now.Add(3 * s.node.unit())
+}
+
+// checkAddress reports whether the other members have not accepted the address that this node advertises. Such a node
+// can win an election, because it dials the others. But they would relay their proposals to that address.
+func (s *Shard) checkAddress() (wrong bool) {
+	peers := s.Peers()
+	wrong = len(peers) > 1 && slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == s.node.cfg.Node && p.Address != s.node.cfg.Address })
+	s.misaddressed.Store(wrong)
+	return wrong
 }
 
 // fasterVoter returns the voter that should lead, if a majority is fit and has all entries without this node. If a write
