@@ -2,7 +2,9 @@ package replica
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -88,6 +90,11 @@ func saysUnfit(heartbeat *raft.AppendEntriesResponse) bool { return heartbeat.No
 
 // InstallSnapshot keeps the entries that the follower needs after the snapshot: see retention.go.
 func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	// Raft makes a last attempt to reach a node that it has removed. If a successor has that address by now, an old
+	// snapshot would erase the entries that the successor has stored since.
+	if slices.ContainsFunc(t.shard.Peers(), func(p Peer) bool { return p.Address == string(target) && p.ID != string(id) }) {
+		return fmt.Errorf("%s was replaced by another node at %s", id, target)
+	}
 	t.followers.change(args.Term, id, func(f *follower) { f.copying = args.LastLogIndex })
 	if first, err := t.logs.FirstIndex(); err == nil && (first == 0 || args.LastLogIndex < first) {
 		t.logs.preceding.Store(&logEnd{args.LastLogTerm, args.LastLogIndex})
