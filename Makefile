@@ -71,7 +71,7 @@ install: bin/barrage ## build barrage and copy it to PREFIX/bin (~/.local, or /u
 .PHONY: test
 test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real processes and a browser
 	@if command -v npm >/dev/null; then \
-		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && federation/dev/web/build.sh --check; \
+		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && fleet/dev/web/build.sh --check; \
 	fi
 	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /federation/e2e) && \
 		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults)' -count=1 -parallel 3 -timeout 20m ./federation/e2e; } | $(REPORT)
@@ -247,7 +247,7 @@ gen: .lint-system .npm $(GO_TOOLS) ## regenerate code from the schemas, and the 
 		--go-grpc_out=. --go-grpc_opt=module=github.com/barrage-im/barrage $(PROTOS)
 	go generate ./...
 	npm --prefix $(SDK) run bundle
-	federation/dev/web/build.sh
+	fleet/dev/web/build.sh
 
 .PHONY: help
 help: ## print this table
@@ -290,8 +290,8 @@ bin/barrage:
 	$(BUILD) -ldflags=-w -o $@ .
 
 bin/barrage-trial:
-	@[ -e $@ ] || { echo "downloading and compiling the dev server; the first build takes a minute or two"; $(call begin,./federation/dev/trial); }
-	$(BUILD) -ldflags=-w -o $@ ./federation/dev/trial
+	@[ -e $@ ] || { echo "downloading and compiling the dev server; the first build takes a minute or two"; $(call begin,./fleet/dev/trial); }
+	$(BUILD) -ldflags=-w -o $@ ./fleet/dev/trial
 
 $(LINT) $(ACTIONLINT) $(GOTESTSUM):
 	GOGC=400 GOBIN="$$PWD/$(TOOLS)" go install $(PACKAGE)@$(lastword $(subst @, ,$@))

@@ -6,8 +6,8 @@ import (
 	"os"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat/simulate"
-	"github.com/barrage-im/barrage/federation/dev/program"
 	fleetcmd "github.com/barrage-im/barrage/fleet/cmd"
+	"github.com/barrage-im/barrage/fleet/dev/program"
 	"github.com/barrage-im/barrage/predictor"
 	predictorcmd "github.com/barrage-im/barrage/predictor/cmd"
 	"github.com/barrage-im/barrage/predictor/study/plot"

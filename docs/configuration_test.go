@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/core"
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/federation"
-	"github.com/barrage-im/barrage/federation/dev"
+	"github.com/barrage-im/barrage/fleet/dev"
 	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/protocol/ops"
 )

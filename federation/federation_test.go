@@ -21,8 +21,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/federation"
-	"github.com/barrage-im/barrage/federation/dev"
 	"github.com/barrage-im/barrage/federation/webhook"
+	"github.com/barrage-im/barrage/fleet/dev"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/await"
@@ -338,7 +338,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	// The regions have a federation process of their own, and either process may mark
 	// the region as drained.
 	begun, ended, _ := strings.Cut(strings.Join(actors, " "), " ")
-	if begun != "spiffe://barrage/dev/federation/office/olga" || ended != "spiffe://barrage/dev/federation/office" && ended != "spiffe://barrage/dev/federation/dev" {
+	if begun != "spiffe://barrage/dev/federation/office/olga" || ended != "spiffe://barrage/dev/federation/office" && ended != "spiffe://barrage/dev/fleet/dev" {
 		t.Errorf("the audit log names %q", actors)
 	}
 	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/return", ""); code != http.StatusOK || answer["state"] != "active" {

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/barrage-im/barrage/federation/dev/program"
+	"github.com/barrage-im/barrage/fleet/dev/program"
 )
 
 func main() { os.Exit(program.New(program.Heavy{}).Main()) }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the scripts of the trial's page and of the console, with what protocol/js has
+# Makes the scripts of the dev server's page and of the console, with what protocol/js has
 # installed. With --check it changes nothing, and fails where a script is not what the
 # sources give: it is committed, so that "go build" needs no Node.
 set -eu
@@ -9,13 +9,13 @@ tools=../../../protocol/js/node_modules/.bin
 fresh=$(mktemp)
 trap 'rm -f "$fresh"' EXIT
 
-for entry in dev/main console/webhooks; do
-	part=${entry%/*} name=${entry#*/}
-	cd "../../$part/web"
+for entry in fleet/dev/main federation/console/webhooks; do
+	part=${entry%/*} name=${entry##*/}
+	cd "../../../$part/web"
 	"$tools/esbuild" "$name.ts" --bundle --format=esm --target=es2022 --charset=utf8 --external:/sdk/barrage.js --log-level=warning >"$fresh"
 	if [ "${1:-}" = --check ]; then
 		"$tools/tsc" -p .
-		cmp -s "$fresh" "../page/$name.js" || { echo "federation/$part/page/$name.js is stale; run: make gen" >&2; exit 1; }
+		cmp -s "$fresh" "../page/$name.js" || { echo "$part/page/$name.js is stale; run: make gen" >&2; exit 1; }
 	else
 		cat "$fresh" >"../page/$name.js"
 	fi
