@@ -19,7 +19,7 @@ GO_TOOLS := $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc
 PROTOS := protocol/wire/wire.proto $(wildcard protocol/rpc/*.proto predictor/keda/*.proto)
 WEB    := federation/e2e/web
 SDK    := protocol/js
-PEERS  := protocol/client/cmd/bench/peers
+PEERS  := fleet/bench/peers
 NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
 BIOME  := $(SDK)/node_modules/.bin/biome
 TIME   ?= 30s
@@ -237,7 +237,7 @@ bench: ## whole service against its peers; with OLD=ref: benchmarks of PKG ten t
 else
 bench:
 	mkdir -p bin/bench
-	go run ./protocol/client/cmd/bench/suite --dir bin/bench
+	go run ./fleet/bench/suite --dir bin/bench
 endif
 
 .PHONY: gen

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/barrage-im/barrage/edge-node/heartbeat/simulate"
+	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
 	fleetcmd "github.com/barrage-im/barrage/fleet/cmd"
 	"github.com/barrage-im/barrage/fleet/dev/program"
 	"github.com/barrage-im/barrage/predictor"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/barrage-im/barrage/fleet/canary"
+	"github.com/barrage-im/barrage/fleet/bench/canary"
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/federation/cmd/drill"
+	"github.com/barrage-im/barrage/fleet/bench/drill"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 

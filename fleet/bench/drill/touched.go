@@ -1,0 +1,68 @@
+package drill
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/soak"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// noticeable is a wait for an acknowledgement that shows a lost core node. Edges need
+// longer than this to leave one, and a healthy cluster answers much sooner.
+const noticeable = time.Second
+
+// hitsVoter reports whether the drill cuts off a core node that votes.
+func (d *drill) hitsVoter(st *rpc.ClusterStatusResponse) bool {
+	outage := &rpc.Drill{Part: d.part, Name: d.name}
+	return slices.ContainsFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool {
+		id := n.GetNode().GetId()
+		return rpc.DrillHits(outage, n.GetNode().GetRegion(), rpc.PartCore, id) &&
+			slices.ContainsFunc(n.GetShards(), func(s *rpc.ShardStatus) bool { return slices.Contains(s.GetVoters(), id) })
+	})
+}
+
+// hitsReplication reports whether the drill's link is between a leader of rooms and one
+// of its voters, or a replica that edges use.
+func (d *drill) hitsReplication(st *rpc.ClusterStatusResponse) bool {
+	link := &rpc.Drill{Part: d.part, Name: d.name, Other: d.other}
+	for _, leader := range st.GetNodes() {
+		far, onLink := rpc.DrillFarEnd(link, leader.GetNode().GetRegion())
+		for _, s := range leader.GetShards() {
+			if onLink && s.GetShard() != 0 && s.GetState() == "leader" && slices.ContainsFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool {
+				return n.GetNode().GetRegion() == far && (n.GetEdges() > 0 || slices.Contains(s.GetVoters(), n.GetNode().GetId()))
+			}) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// aimsAtEdges reports whether clients should be on an edge that is cut off.
+func (d *drill) aimsAtEdges() bool {
+	return d.part == rpc.PartEdge || d.part == rpc.PartRegion && slices.Contains(d.regions, d.name)
+}
+
+// touched reports whether the clients depended on the part that was cut off. No
+// connection to an edge survives its outage. A voter takes part in every message, even
+// if the others hide its loss completely.
+func (d *drill) touched(account *soak.Report) bool {
+	if account.Reconnects+account.Moves > 0 {
+		return true
+	}
+	waited := account.Max >= float64(min(noticeable, d.For/2).Milliseconds())
+	return !d.aimsAtEdges() && (d.votes || waited)
+}
+
+// untouched says why the drill proved nothing, and what to change.
+func (d *drill) untouched() string {
+	if d.ofLink() {
+		return fmt.Sprintf("no message crossed the link between %q and %q, so the drill proved nothing; name a region that leads rooms: see barrage core status", d.name, d.other)
+	}
+	if d.aimsAtEdges() {
+		return fmt.Sprintf("no client was connected to %s %q, so the drill proved nothing; use more --clients, or name its URLs with --edges", d.part, d.name)
+	}
+	return fmt.Sprintf("%s %q has no vote and no client waited for it, so the drill proved nothing; name edges that use it with --edges", d.part, d.name)
+}

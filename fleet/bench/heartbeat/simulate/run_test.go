@@ -1,0 +1,52 @@
+package simulate_test
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
+	"github.com/barrage-im/barrage/protocol/idle"
+)
+
+func TestAllBarsAreMet(t *testing.T) {
+	o := simulate.Defaults()
+	o.Clients = 100
+	r, err := o.Run(t.Context(), []time.Duration{time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range r.Floors[0].Bars {
+		if !b.Met() {
+			t.Errorf("%s: %.3g %s, the limit is %g (seed %d)", b.Name, b.Got, b.Unit, b.Limit, o.Seed)
+		}
+	}
+}
+
+func TestTheOthersDoWorse(t *testing.T) {
+	o := simulate.Defaults()
+	o.Clients = 100
+	ours := simulate.Rule{Floor: time.Minute, Cap: 580 * time.Second}
+	for _, nat := range simulate.NATs() {
+		barrage, mars := o.Alone(idle.TCP, nat, ours), o.Alone(idle.TCP, nat, simulate.Rule{Mars: true})
+		if mars.Dark < 5*barrage.Dark || mars.RightBeats[0] < 5*barrage.RightBeats[0] {
+			t.Errorf("%v: Mars %+v, Barrage %+v", nat, mars, barrage)
+		}
+		often := o.Alone(idle.TCP, nat, simulate.Rule{Every: 30 * time.Second})
+		if often.Beats < 10*barrage.Beats || often.Deaths > 0 {
+			t.Errorf("%v: every 30 s %+v, Barrage %+v", nat, often, barrage)
+		}
+	}
+}
+
+func TestASeedGivesTheSameNetworks(t *testing.T) {
+	o := simulate.Defaults()
+	o.Clients = 20
+	rule := simulate.Rule{Floor: time.Minute, Cap: 1500 * time.Second}
+	one, two := o.Alone(idle.TCP, simulate.Silent, rule), o.Alone(idle.TCP, simulate.Silent, rule)
+	o.Seed++
+	other := o.Alone(idle.TCP, simulate.Silent, rule)
+	if !reflect.DeepEqual(one, two) || reflect.DeepEqual(one, other) {
+		t.Errorf("%+v\n%+v\nwith another seed: %+v", one, two, other)
+	}
+}

@@ -1,0 +1,45 @@
+package bench
+
+import (
+	"bytes"
+
+	"github.com/barrage-im/barrage/fleet/bench/lean"
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+)
+
+// lines handles the JSON frames of a WebSocket message.
+func (s *session) lines(c *lean.Conn, payload []byte) error {
+	for line := range bytes.Lines(payload) {
+		line = bytes.TrimSpace(line)
+		if bytes.HasPrefix(line, []byte(`{"batch":`)) {
+			s.m.batch = scanBatch(s.m.batch, line)
+		} else if len(line) > 0 {
+			if err := s.control(c, line); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scanBatch appends the messages of a JSON batch as an edge writes it. A full decoder
+// would cost more than the edge that is measured. The patterns cannot occur inside a
+// string, because quotes are escaped there.
+func scanBatch(dst []ledger.Delivery, frame []byte) []ledger.Delivery {
+	start := []byte(`{"seq":`)
+	_, rest, more := bytes.Cut(frame, start)
+	for more {
+		var message []byte
+		message, rest, more = bytes.Cut(rest, start)
+		var seq uint64
+		for _, digit := range message {
+			if digit < '0' || digit > '9' {
+				break
+			}
+			seq = seq*10 + uint64(digit-'0')
+		}
+		_, text, _ := bytes.Cut(message, []byte(`,"text":"`))
+		dst = append(dst, ledger.DeliveryOf(seq, text))
+	}
+	return dst
+}

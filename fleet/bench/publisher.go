@@ -1,0 +1,156 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/client"
+)
+
+// roomsPerClient bounds the rooms of one publishing client. It is below the protocol's
+// limit for a session.
+const roomsPerClient = 200
+
+// dialTimeout is how long a publisher may take to connect. The SDK would otherwise retry
+// for ever.
+const dialTimeout = 15 * time.Second
+
+// publishTimeout bounds a publish, retries included.
+const publishTimeout = 30 * time.Second
+
+// A publisher sends to one room through the real SDK. It is also a member of the room,
+// except with --read-back or --publish-only.
+type publisher struct {
+	run    *run
+	id     int // number in the ledger
+	name   string
+	client *client.Client
+	track  *ledger.Track
+	text   []byte // buffer of send
+	batch  []ledger.Delivery
+}
+
+// openClient connects a client and joins it to the rooms of its publishers.
+func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers []*publisher) error {
+	servers := make([]string, len(r.opt.publishTo))
+	for i := range servers {
+		servers[i] = r.opt.publishTo[(n+i)%len(servers)].String()
+	}
+	dialing, stop := context.WithTimeout(ctx, dialTimeout)
+	defer stop()
+	c, err := client.Dial(dialing, client.Config{
+		Endpoints:      servers,
+		Token:          func(context.Context) (string, error) { return r.tokens.Issue(fmt.Sprintf("bench-p%d", n)) },
+		Client:         "barrage-bench/1",
+		PublishTimeout: publishTimeout,
+		MaxPending:     max(r.opt.Outstanding*2, 4*protocol.MaxOutstanding),
+	})
+	if err != nil {
+		return fmt.Errorf("connect publisher %d: %w", n, withAdvice(err))
+	}
+	r.clients = append(r.clients, c)
+	for i, p := range publishers {
+		p.client, p.name = c, rooms[i]
+		if !r.opt.publishersJoin() {
+			continue
+		}
+		if _, err := c.Join(ctx, p.name, client.JoinOptions{}, client.Events{OnMessages: p.receive, OnGap: p.gap}); err != nil {
+			return fmt.Errorf("join publisher %d to %s: %w", n, p.name, err)
+		}
+	}
+	return nil
+}
+
+// readAll reads all messages in the room's history.
+func (p *publisher) readAll(ctx context.Context) error {
+	for next, more := uint64(1), true; more; {
+		page, err := p.client.History(ctx, p.name, client.HistoryOptions{From: next, Limit: protocol.MaxHistory})
+		if e := (*protocol.Error)(nil); errors.As(err, &e) && e.Code.Temporary() {
+			if err := ledger.Wait(ctx, time.Duration(e.RetryAfter)*time.Millisecond); err != nil {
+				return err
+			}
+			continue
+		}
+		if e := (*protocol.Error)(nil); errors.As(err, &e) && e.Code == protocol.NotFound {
+			return nil // a short load may not reach every room; otherwise the ledger counts a loss
+		}
+		if err != nil {
+			return fmt.Errorf("read back %s from %d: %w", p.name, next, err)
+		}
+		p.receive(page.Messages)
+		more = page.More && len(page.Messages) > 0
+		next += uint64(len(page.Messages))
+	}
+	return nil
+}
+
+func (p *publisher) receive(messages []client.Message) {
+	p.batch = p.batch[:0]
+	for _, m := range messages {
+		d := ledger.DeliveryOf(m.Seq, []byte(m.Text))
+		if p.run.opt.ReadBack {
+			d.Sent = 0 // the time of reading does not show the latency
+		}
+		p.batch = append(p.batch, d)
+	}
+	p.track.Deliver(p.batch, ledger.Now())
+}
+
+func (p *publisher) gap(g client.Gap) { p.track.Gap(g.Last) }
+
+// send publishes one message that was due at the given time. If done is not nil, it is
+// called when the result is recorded.
+func (p *publisher) send(due int64, done func()) {
+	n := p.run.ledger.Sent(p.id)
+	p.text = ledger.AppendMessage(p.text[:0], p.id, n, due, p.run.opt.Size)
+	answered := func(_ client.Ack, err error) {
+		p.record(n, due, err)
+		if done != nil {
+			done()
+		}
+	}
+	if err := p.client.PublishAsync(p.name, client.Message{Text: string(p.text)}, answered); err != nil {
+		answered(client.Ack{}, err) // PublishAsync does not call the callback after an error
+	}
+}
+
+func (p *publisher) record(n uint32, due int64, err error) {
+	var refusal *protocol.Error
+	switch {
+	case err == nil:
+		p.run.ledger.Acked(p.id, n, due, ledger.Now())
+	case errors.Is(err, client.ErrOutcomeUnknown):
+		p.run.ledger.Unknown(p.id, n, "unknown")
+	case errors.As(err, &refusal):
+		p.run.ledger.Refused(p.id, refusal.Code.Name())
+	default:
+		p.run.ledger.Refused(p.id, err.Error())
+	}
+}
+
+// pace sends to the publishers in turn, at a total rate in messages per second.
+func pace(ctx context.Context, publishers []*publisher, rate float64) {
+	ledger.Pace(ctx, rate, func(i int, due int64) { publishers[i%len(publishers)].send(due, nil) })
+}
+
+// saturate keeps this number of messages outstanding until ctx ends. The publishers take
+// turns.
+func saturate(ctx context.Context, publishers []*publisher, outstanding int) {
+	slots := make(chan struct{}, outstanding)
+	release := func() { <-slots }
+	for i := 0; ; i++ {
+		select {
+		case <-ctx.Done():
+			return
+		case slots <- struct{}{}:
+		}
+		publishers[i%len(publishers)].send(ledger.Now(), release)
+	}
+}
+
+// roomName is the room with number i.
+func (r *run) roomName(i int) string { return fmt.Sprintf("%s%d", r.opt.Prefix, i) }

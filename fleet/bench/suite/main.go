@@ -1,0 +1,206 @@
+// Command suite measures Barrage and comparable servers, in one run on one machine. It
+// starts three core processes and three edges with mutual TLS and signed tokens, with
+// data on disk, and the other servers of the module peers. They are measured in turns.
+// It prints the tables of docs/performance.md.
+//
+//	go run ./fleet/bench/suite --dir /var/tmp
+//
+// Tables go to standard output, progress to standard error. A row in which messages were
+// lost, duplicated, reordered or not acknowledged shows no figure. The other rows still
+// run, and the exit code is 1.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+)
+
+type options struct {
+	dir     string
+	barrage string
+	peers   string
+	only    string
+	seconds int
+	members int
+	idle    int
+	rounds  int
+	rooms   int
+}
+
+// A suite is one run.
+type suite struct {
+	options
+	work     string
+	stdout   io.Writer
+	stderr   io.Writer
+	cluster  *cluster // nil if none is running
+	failures atomic.Int32
+}
+
+// tables are in the order of the page.
+var tables = []struct {
+	name  string
+	print func(*suite, context.Context)
+}{
+	{"publish", (*suite).publish},
+	{"shards", (*suite).shards},
+	{"single", (*suite).single},
+	{"writer", (*suite).writer},
+	{"pace", (*suite).pace},
+	{"quiet", (*suite).quiet},
+	{"small", (*suite).small},
+	{"fanout", (*suite).fanout},
+	{"scale", (*suite).scale},
+	{"join", (*suite).join},
+	{"idle", (*suite).idleMemory},
+	{"quic", (*suite).quic},
+	{"storm", (*suite).storm},
+	{"rooms", (*suite).manyRooms},
+}
+
+func tableNames() []string {
+	var names []string
+	for _, table := range tables {
+		names = append(names, table.name)
+	}
+	return names
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil && !errors.Is(err, flag.ErrHelp) {
+		fmt.Fprintln(os.Stderr, "suite:", err)
+		stop()
+		os.Exit(1) //nolint:gocritic // stop has been called
+	}
+}
+
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err error) {
+	var o options
+	flags := flag.NewFlagSet("suite", flag.ContinueOnError)
+	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
+	flags.StringVar(&o.barrage, "barrage", "", "barrage binary (default: built from this tree)")
+	flags.StringVar(&o.peers, "peers", "", "peers binary (default: built from this tree; none leaves the peers out)")
+	flags.StringVar(&o.only, "only", strings.Join(tableNames(), ","), "tables to measure")
+	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
+	flags.IntVar(&o.members, "members", 1000, "members of fanout and storm; rooms of small")
+	flags.IntVar(&o.idle, "idle", 5000, "connections of join and idle")
+	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each row; the rows of a table take turns")
+	flags.IntVar(&o.rooms, "rooms", 600_000, "rooms on the node that is killed")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if err := o.check(); err != nil {
+		return err
+	}
+	dir, err := filepath.Abs(o.dir) // the peers are built in another directory
+	if err != nil {
+		return err
+	}
+	work, err := os.MkdirTemp(dir, "barrage-suite-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+	if o.barrage == "" {
+		o.barrage = filepath.Join(work, "barrage")
+		if err := build(ctx, ".", o.barrage, "github.com/barrage-im/barrage"); err != nil {
+			return err
+		}
+	}
+	if o.peers == "" {
+		o.peers = filepath.Join(work, "peers")
+		if err := build(ctx, "fleet/bench/peers", o.peers, "."); err != nil {
+			return err
+		}
+	}
+	s := &suite{options: o, work: work, stdout: stdout, stderr: stderr}
+	if err := s.writeWebTLS(); err != nil {
+		return err
+	}
+	s.heading(args)
+	return s.printTables(ctx)
+}
+
+func (o *options) check() error {
+	for name := range strings.SplitSeq(o.only, ",") {
+		if !slices.Contains(tableNames(), name) {
+			return fmt.Errorf("--only %q: choose from %s", name, strings.Join(tableNames(), ", "))
+		}
+	}
+	if min(o.seconds, o.rounds, o.members, o.rooms) < 1 {
+		return errors.New("--seconds, --rounds, --members and --rooms must be at least 1")
+	}
+	if o.idle < 1000 || o.idle%1000 != 0 {
+		return fmt.Errorf("--idle %d: give a multiple of 1000, the size of a room", o.idle)
+	}
+	return nil
+}
+
+func (s *suite) printTables(ctx context.Context) error {
+	for _, table := range tables {
+		if !slices.Contains(strings.Split(s.only, ","), table.name) {
+			continue
+		}
+		began, before := time.Now(), proc.Processors()
+		table.print(s, ctx)
+		s.stopCluster() // so that no table affects the next
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, stolen, _ := proc.Processors().Since(before); stolen >= 0.5 {
+			fmt.Fprintf(s.stdout, "\nCPU steal: %.0f %% meanwhile.\n", stolen)
+		}
+		fmt.Fprintf(s.stderr, "table %s took %.0f s\n", table.name, time.Since(began).Seconds())
+	}
+	if n := s.failures.Load(); n > 0 {
+		return fmt.Errorf("%s failed; the lines that begin with FAILED say why", count(int(n), "row"))
+	}
+	return nil
+}
+
+// webTLS is the directory with the certificate that all servers show to clients.
+func (s *suite) webTLS() string { return filepath.Join(s.work, "web-tls") }
+
+func (s *suite) writeWebTLS() error {
+	ca, err := pki.NewCA("web", time.Now())
+	if err != nil {
+		return err
+	}
+	certificate, err := ca.Issue(pki.Core, "web", []string{"127.0.0.1"}, 24*time.Hour)
+	if err != nil {
+		return err
+	}
+	return certificate.Write(s.webTLS())
+}
+
+func build(ctx context.Context, dir, out, pkg string) error {
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", out, pkg)
+	cmd.Dir = dir
+	if text, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s (run it from the top of the tree): %w\n%s", pkg, err, text)
+	}
+	return nil
+}
+
+func (s *suite) heading(args []string) {
+	fmt.Fprintf(s.stdout, "Measured %s on %s.\n", time.Now().UTC().Format("2006-01-02 15:04 UTC"), proc.Machine())
+	fmt.Fprintf(s.stdout, "Command: `go run ./fleet/bench/suite %s`\n", strings.Join(args, " "))
+	fmt.Fprintf(s.stdout, "Each figure is the median of %s. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
+}

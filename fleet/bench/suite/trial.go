@@ -1,0 +1,146 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench"
+)
+
+const (
+	// warmup is how long the load runs before each measurement.
+	warmup = time.Second
+	// trialTimeout bounds a measurement, in addition to --seconds.
+	trialTimeout = 3 * time.Minute
+)
+
+// A result is one measurement. The peers report in the fields of "barrage bench".
+type result struct {
+	bench.Report
+	Version string `json:"version"` // of a peer
+
+	// "barrage bench" does not report these; for Barrage, the suite measures them itself.
+	KB           float64 `json:"kb"`
+	KBLater      float64 `json:"kb_after_restart"`
+	ReadySeconds float64 `json:"ready_seconds"`
+}
+
+// A trial is one server under one load: a row of a table.
+type trial struct {
+	name    string
+	peer    bool
+	run     func(context.Context) (result, error) // nil: left out
+	results []result                              // one for each round
+	failed  bool
+}
+
+// median returns the median of the rounds. It is NaN if any round failed.
+func (t *trial) median(of func(result) float64) float64 {
+	n := len(t.results)
+	if t.failed || n == 0 {
+		return math.NaN()
+	}
+	var values []float64
+	for _, r := range t.results {
+		values = append(values, of(r))
+	}
+	slices.Sort(values)
+	return (values[(n-1)/2] + values[n/2]) / 2
+}
+
+// inTurns runs each trial once in each round.
+func (s *suite) inTurns(ctx context.Context, trials ...*trial) {
+	for range s.rounds {
+		for _, t := range trials {
+			s.once(ctx, t)
+		}
+	}
+}
+
+// inTurnsAlone is inTurns for loads that write a lot. It stops the cluster before a peer
+// runs, because the cluster's compactions would slow the peer.
+func (s *suite) inTurnsAlone(ctx context.Context, trials ...*trial) {
+	for range s.rounds {
+		for _, t := range trials {
+			if t.peer {
+				s.stopCluster()
+			}
+			s.once(ctx, t)
+		}
+	}
+}
+
+// once runs a trial. Trials of peers may run at the same time as others.
+func (s *suite) once(ctx context.Context, t *trial) {
+	if t.run == nil || t.failed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout+time.Duration(s.seconds)*time.Second)
+	defer cancel()
+	r, err := t.run(ctx)
+	if err == nil && r.Refused+r.Unknown > 0 {
+		err = fmt.Errorf("%d messages were not acknowledged: %v", r.Refused+r.Unknown, r.Refusals)
+	}
+	if err == nil {
+		t.results = append(t.results, r)
+		return
+	}
+	t.failed = true
+	s.failures.Add(1)
+	fmt.Fprintf(s.stderr, "FAILED: %s: %v\n", t.name, err)
+	if !t.peer && s.cluster != nil {
+		fmt.Fprintf(s.stderr, "last lines of the servers:\n%s\n", s.cluster.lastLines())
+		s.stopCluster()
+	}
+}
+
+// own makes a trial of "barrage bench". load is the mode and its flags; where adds the
+// flags that depend on the cluster.
+func (s *suite) own(name string, on setup, load string, where func(*cluster) []string) *trial {
+	return &trial{name: name, run: func(ctx context.Context) (result, error) {
+		c, err := s.use(ctx, on)
+		if err != nil {
+			return result{}, err
+		}
+		return s.measure(ctx, on.processors, s.barrage, slices.Concat([]string{"bench"}, s.timed(load), where(c)))
+	}}
+}
+
+// peer makes a trial of another server.
+func (s *suite) peer(name string, processors int, load string, more ...string) *trial {
+	t := &trial{name: name, peer: true}
+	if s.peers != "none" {
+		t.run = func(ctx context.Context) (result, error) {
+			return s.measure(ctx, processors, s.peers, slices.Concat(s.timed(load), more, []string{"--dir", s.work}))
+		}
+	}
+	return t
+}
+
+// timed splits a load into arguments. The default --duration and --warmup come first, so
+// that the load can override them.
+func (s *suite) timed(load string) []string {
+	return slices.Insert(strings.Fields(load), 1, "--duration", fmt.Sprintf("%ds", s.seconds), "--warmup", warmup.String())
+}
+
+func (s *suite) measure(ctx context.Context, processors int, program string, args []string) (result, error) {
+	fmt.Fprintf(s.stderr, "\n$ %s %s\n", filepath.Base(program), strings.Join(args, " "))
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append(environment(processors), "SSL_CERT_FILE="+filepath.Join(s.webTLS(), "ca.crt"))
+	cmd.Stdout, cmd.Stderr = &out, s.stderr
+	if err := cmd.Run(); err != nil {
+		return result{}, fmt.Errorf("%s %s: %w", filepath.Base(program), args[0], err)
+	}
+	var r result
+	err := json.Unmarshal(out.Bytes(), &r)
+	return r, err
+}
