@@ -17,7 +17,7 @@ $(GOTESTSUM):  PACKAGE := gotest.tools/gotestsum
 GO_TOOLS := $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc
 
 PROTOS := protocol/wire/wire.proto $(wildcard protocol/rpc/*.proto predictor/keda/*.proto)
-WEB    := federation/e2e/web
+WEB    := fleet/test/e2e/web
 SDK    := protocol/js
 PEERS  := fleet/bench/peers
 NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
@@ -51,8 +51,8 @@ REPORT := .ci/report $(GOTESTSUM)
 # Tests that have targets of their own, by name.
 LONG      := ^TestLong
 ON_SERIES := OnPublicSeries$$
-# packages are the folders of all packages but federation/e2e whose Go files match a pattern.
-packages = $$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -v /federation/e2e | \
+# packages are the folders of all packages but fleet/test/e2e whose Go files match a pattern.
+packages = $$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -v /fleet/test/e2e | \
 	while read -r dir; do ! grep -qE '$(1)' "$$dir"/*.go || echo "$$dir"; done)
 
 .PHONY: run
@@ -73,8 +73,8 @@ test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real 
 	@if command -v npm >/dev/null; then \
 		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && fleet/dev/web/build.sh --check; \
 	fi
-	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /federation/e2e) && \
-		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults)' -count=1 -parallel 3 -timeout 20m ./federation/e2e; } | $(REPORT)
+	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /fleet/test/e2e) && \
+		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults)' -count=1 -parallel 3 -timeout 20m ./fleet/test/e2e; } | $(REPORT)
 	@command -v npm >/dev/null || { echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$${NO_SKIPS:-}" ]; }
 
 .PHONY: test-all
@@ -82,7 +82,7 @@ test-all: test lint .race .long .faults test-upgrade ## what CI runs: also the l
 
 .PHONY: test-upgrade
 test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back, and upgraded again
-	$(TEST) -run '^TestUpgrade' -count=1 -timeout 20m ./federation/e2e | $(REPORT)
+	$(TEST) -run '^TestUpgrade' -count=1 -timeout 20m ./fleet/test/e2e | $(REPORT)
 
 # Which seeds make test-faults runs, and where it keeps their results. FAULTS replaces their schedules.
 SEEDS   ?= 1-200
@@ -98,13 +98,13 @@ test-faults: ## real processes under random faults, 40 s for each of SEEDS (defa
 		{ echo "$$p is missing; run: apt-get install iproute2 nftables iptables strace util-linux"; exit 2; }; done
 	@mkdir -p "$(RESULTS)"
 	BARRAGE_SEEDS="$(SEEDS)" BARRAGE_FAULTS="$(FAULTS)" BARRAGE_PARALLEL="$(PARALLEL)" BARRAGE_RESULTS="$$(cd "$(RESULTS)" && pwd)" \
-		go test -vet=off -run '^TestSearchForFaults$$' -count=1 -v -timeout 0 ./federation/e2e
+		go test -vet=off -run '^TestSearchForFaults$$' -count=1 -v -timeout 0 ./fleet/test/e2e
 
 # Two seeds, always anew: a damaged node that must not vote, a bridge, cuts and a wrong clock. Without root they are skipped.
 .PHONY: .faults
 .faults: .test-system bin/barrage $(GOTESTSUM)
 	rm -rf bin/faults-ci && mkdir bin/faults-ci
-	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" $(TEST) -run '^TestSearchForFaults$$' -count=1 -timeout 25m ./federation/e2e | $(REPORT)
+	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" $(TEST) -run '^TestSearchForFaults$$' -count=1 -timeout 25m ./fleet/test/e2e | $(REPORT)
 
 .PHONY: test-series
 test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/predictor-results.md
@@ -113,28 +113,28 @@ test-series: $(GOTESTSUM) ## the predictor on public time series in the folder S
 
 .PHONY: test-full
 test-full: .test-system .npm bin/barrage ## too long for every change: all wrong clocks, SDK and back ends under kills, figures of webhooks and samples
-	go test -vet=off -run '^TestFull' -count=1 -v -timeout 60m ./federation/e2e
+	go test -vet=off -run '^TestFull' -count=1 -v -timeout 60m ./fleet/test/e2e
 
 .PHONY: lint
 lint: .lint-system .npm $(LINT) $(ACTIONLINT) ## formatters, linters with go vet, the type checker, and whether generated code is current
 	$(LINT) fmt --diff
 	$(LINT) run ./...
 	$(call lint,$(PEERS),./...)
-	$(call lint,fleet/lab,$$(go list -find ./... | sed "s|^$$(go list -m)|.|" | grep -Fvx $(addprefix -e ,$(LAB_WRAPPERS))))
-	$(call lint,fleet/lab/mesh,./...)
+	$(call lint,fleet/test/lab,$$(go list -find ./... | sed "s|^$$(go list -m)|.|" | grep -Fvx $(addprefix -e ,$(LAB_WRAPPERS))))
+	$(call lint,fleet/test/lab/mesh,./...)
 	$(BIOME) check
 	npm --prefix $(SDK) run typecheck
 	$(ACTIONLINT) .github/workflows/*.yml
 	$(MAKE) --no-print-directory .fresh
 
-# These main packages of the lab link all of Kubernetes and CoreDNS, and fleet/lab/istio links
+# These main packages of the lab link all of Kubernetes and CoreDNS, and fleet/test/lab/istio links
 # Istio. Linting them takes as long as compiling those, so test-lab does it.
 LAB_WRAPPERS := ./kube ./coredns
 
 .PHONY: .lint-wrappers
 .lint-wrappers: $(LINT)
-	$(call lint,fleet/lab,$(LAB_WRAPPERS))
-	$(call lint,fleet/lab/istio,./...)
+	$(call lint,fleet/test/lab,$(LAB_WRAPPERS))
+	$(call lint,fleet/test/lab/istio,./...)
 
 # lint runs the linters in another module: its folder, its packages.
 lint = top=$$PWD; cd $(1); "$$top/$(LINT)" run $(2)
@@ -146,7 +146,7 @@ lint = top=$$PWD; cd $(1); "$$top/$(LINT)" run $(2)
 
 .PHONY: .long
 .long: .test-system .npm bin/barrage $(GOTESTSUM)
-	$(TEST) -run '$(LONG)' -count=1 -timeout 45m $(call packages,^func TestLong) ./federation/e2e | $(REPORT)
+	$(TEST) -run '$(LONG)' -count=1 -timeout 45m $(call packages,^func TestLong) ./fleet/test/e2e | $(REPORT)
 
 # The folders of Go files that differ from the upstream branch, or without one from the last commit.
 CHANGED = { git diff --name-only "$$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)" -- '*.go'; \
@@ -158,7 +158,7 @@ check: .test-system .npm $(LINT) ## the quick part, for each change: format, lin
 	$(LINT) fmt --diff
 	@changed=$$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -Fx -f <($(CHANGED)) || echo ./...); \
 		echo linting $$changed; GOGC=400 $(LINT) run $$changed
-	GOGC=400 go test -vet=off -short -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /federation/e2e)
+	GOGC=400 go test -vet=off -short -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /fleet/test/e2e)
 
 # What an image is called, its version, and where it runs; PUSH=1 pushes it.
 IMAGE     ?= barrage
@@ -178,7 +178,7 @@ docker: ## the same for this machine, loaded into Docker or Podman
 release: ## the files of release VERSION, into bin/release: archives, image, npm package, checksums, components, licences
 	@go run ./fleet/release --version "$(VERSION)" --out bin/release --platforms "$(PLATFORMS)"
 
-# The lab is a module of its own and needs root; see fleet/lab/README.md.
+# The lab is a module of its own and needs root; see fleet/test/lab/README.md.
 LAB_SYSTEM := containerd runc containernetworking-plugins nftables iptables ipset iproute2 docker-registry git
 
 .PHONY: lab-up
@@ -193,9 +193,9 @@ lab-down: bin/barrage-lab ## stop them, leave nothing behind
 test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## docs/fleet.md on three real clusters, then faults under load (root)
 	$(MAKE) --no-print-directory test-mesh
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
-	cd fleet/lab && go test -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image
-	cd fleet/lab && BARRAGE_LAB=1 go test -count=1 ./control
-	cd fleet/lab && BARRAGE_LAB=1 go test -count=1 -v -timeout 60m . # alone: of several packages nothing is seen until the end
+	cd fleet/test/lab && go test -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image
+	cd fleet/test/lab && BARRAGE_LAB=1 go test -count=1 ./control
+	cd fleet/test/lab && BARRAGE_LAB=1 go test -count=1 -v -timeout 60m . # alone: of several packages nothing is seen until the end
 
 # Kubernetes, Flux and istiod: the first time takes ten minutes.
 .PHONY: .lab-programs
@@ -205,12 +205,12 @@ test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## docs/fleet.md 
 .PHONY: test-mesh
 test-mesh: bin/barrage bin/barrage-lab ## the shipped binary's edge, steered by control planes; Istio's analyzers
 	bin/barrage-lab build kube istiod # the first time takes minutes
-	cd fleet/lab/istio && go test -count=1 -v . # as istiod is built, whose packages it shares
-	cd fleet/lab/mesh && go test -count=1 -v -timeout 10m .
+	cd fleet/test/lab/istio && go test -count=1 -v . # as istiod is built, whose packages it shares
+	cd fleet/test/lab/mesh && go test -count=1 -v -timeout 10m .
 
 .PHONY: bin/barrage-lab
 bin/barrage-lab:
-	cd fleet/lab && $(BUILD) -o ../../bin/barrage-lab . # with the flags of its programs: what both need is compiled once
+	cd fleet/test/lab && $(BUILD) -o ../../../bin/barrage-lab . # with the flags of its programs: what both need is compiled once
 
 .PHONY: .lab-system
 .lab-system:

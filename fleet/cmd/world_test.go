@@ -28,7 +28,7 @@ const (
 const example = "../spec/testdata/fleet.yaml"
 
 // A world is a repository and the API servers of three clusters, which report what
-// Flux would have applied. The tests of fleet/lab use real ones.
+// Flux would have applied. The tests of fleet/test/lab use real ones.
 type world struct {
 	t          *testing.T
 	remote     string // bare repository

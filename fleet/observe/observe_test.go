@@ -26,7 +26,7 @@ func served(t *testing.T, serve http.HandlerFunc) *Cluster {
 }
 
 // api answers as an API server does, by path. Unknown paths return 404. The tests of
-// fleet/lab use a real API server.
+// fleet/test/lab use a real API server.
 func api(t *testing.T, answers map[string]string, code int) *Cluster {
 	t.Helper()
 	return served(t, func(w http.ResponseWriter, r *http.Request) {

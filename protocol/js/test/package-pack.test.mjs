@@ -1,5 +1,5 @@
 // The package as users get it: made from clean sources in a path with a space, and installed as a tarball or as a link.
-// The guide's test in federation/e2e begins without a compiler too, which takes a download.
+// The guide's test in fleet/test/e2e begins without a compiler too, which takes a download.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cp, mkdtemp, readdir, readFile, rm, symlink, utimes } from "node:fs/promises";

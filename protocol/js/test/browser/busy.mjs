@@ -11,7 +11,7 @@ import { once } from "node:events";
 import { createServer as createPages } from "node:http";
 import { createServer } from "@barrage-im/client/testing";
 import { WebSocketServer } from "ws";
-import { launch } from "../../../../federation/e2e/web/harness.mjs";
+import { launch } from "../../../../fleet/test/e2e/web/harness.mjs";
 import { bundle } from "../../scripts/bundle.mjs";
 
 const seconds = Number(process.argv[2] ?? 10);

@@ -5,9 +5,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { chromiumFlags, chromiumPath } from "../../../../federation/e2e/web/harness.mjs";
+import { chromiumFlags, chromiumPath } from "../../../../fleet/test/e2e/web/harness.mjs";
 
-const e2e = new URL("../../../../federation/e2e/web/package.json", import.meta.url);
+const e2e = new URL("../../../../fleet/test/e2e/web/package.json", import.meta.url);
 const { chromium } = createRequire(e2e)("playwright-core");
 
 export async function launch() {

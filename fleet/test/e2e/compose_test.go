@@ -1,0 +1,215 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
+
+const composeDir = "../../compose"
+
+// A composition is the part of compose.yaml that the test reads. Its services run as processes
+// of this machine: each has a loopback address of its own instead of a container's.
+type composition struct {
+	Services map[string]composed `json:"services"`
+
+	dir       string
+	processes map[string]*process
+}
+
+type composed struct {
+	Image   string   `json:"image"`
+	Command []string `json:"command"`
+	Volumes []string `json:"volumes"`
+}
+
+var (
+	composeVariable = regexp.MustCompile(`\$\{\w+:-([^}]*)\}`)
+	composeHost     = regexp.MustCompile(`\b([a-z]+(?:-\d)?):(\d{4})\b`)
+	composeVoters   = regexp.MustCompile(`core-\d core-\d core-\d`)
+	composeAddress  = regexp.MustCompile(`open +(http://[0-9.:]+)/#token=(\S+)`)
+)
+
+func readComposition(t *testing.T) *composition {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(composeDir, "compose.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &composition{dir: t.TempDir(), processes: map[string]*process{}}
+	if err := yaml.Unmarshal(composeVariable.ReplaceAll(text, []byte("$1")), c); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func (c *composition) names() []string { return slices.Sorted(maps.Keys(c.Services)) }
+
+// address is where a service listens; localhost is the machine of the browser, on which
+// the balancer's port is published.
+func (c *composition) address(service string) string {
+	if service == "localhost" {
+		service = "balancer"
+	}
+	return fmt.Sprintf("127.88.0.%d", slices.Index(c.names(), service)+1)
+}
+
+// here rewrites addresses and folders for this machine.
+func (c *composition) here(text string, volumes []string) string {
+	text = composeHost.ReplaceAllStringFunc(text, func(at string) string {
+		name, port, _ := strings.Cut(at, ":")
+		if _, known := c.Services[name]; !known && name != "localhost" {
+			return at
+		}
+		return c.address(name) + ":" + port
+	})
+	for _, volume := range volumes {
+		parts := strings.Split(volume, ":")
+		text = strings.ReplaceAll(text, parts[1], filepath.Join(c.dir, parts[0]))
+	}
+	return text
+}
+
+func (c *composition) start(t *testing.T, name string) *process {
+	t.Helper()
+	service := c.Services[name]
+	var args []string
+	for _, arg := range service.Command {
+		args = append(args, c.here(arg, service.Volumes))
+	}
+	p := newProcess(t, name, barrage(t, ""), "", args...)
+	p.env = []string{"BARRAGE_OPS_LISTEN=" + c.address(name) + ":8090"} // a container has its own loopback
+	p.start(t)
+	c.processes[name] = p
+	return p
+}
+
+// balance runs HAProxy with the configuration that its container gets.
+func (c *composition) balance(t *testing.T) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(composeDir, "haproxy.cfg"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := strings.Replace(c.here(string(text), nil), "bind :8080", "bind "+c.address("balancer")+":8080", 1)
+	path := filepath.Join(c.dir, "haproxy.cfg")
+	if err := os.WriteFile(path, []byte(cfg), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p := newProcess(t, "balancer", need.Program(t, "haproxy"), "", "-db", "-f", path)
+	p.start(t)
+}
+
+// TestCompose runs the commands of compose.yaml, and connects to the address that they print.
+func TestCompose(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("SKIPPED: seven processes")
+	}
+	c := readComposition(t)
+	if keys := c.start(t, "keys"); !keys.wait(30*time.Second) || keys.err != nil {
+		t.Fatalf("keys ended with %v:\n%s", keys.err, keys.tail(10))
+	}
+	for _, name := range c.names() {
+		if name != "keys" && strings.HasPrefix(c.Services[name].Image, "barrage") {
+			c.start(t, name)
+		}
+	}
+	c.balance(t)
+
+	var base, access string
+	await.Success(t, "the page prints its address", func() error {
+		found := composeAddress.FindStringSubmatch(c.processes["page"].said(t))
+		if found == nil {
+			return fmt.Errorf("no address in %q", c.processes["page"].said(t))
+		}
+		base, access = found[1], found[2]
+		return nil
+	})
+	token := func(user string) func(context.Context) (string, error) {
+		return func(ctx context.Context) (string, error) {
+			return fetch(ctx, base+"/dev/token?user="+user, "Authorization", "Bearer "+access)
+		}
+	}
+	await.Success(t, "the balancer passes on the page and the SDK", func() error {
+		for path, want := range map[string]string{"/": "main.js", "/sdk/barrage.js": "createClient"} {
+			body, err := fetch(t.Context(), base+path)
+			if err != nil {
+				return err
+			}
+			if !strings.Contains(body, want) {
+				return fmt.Errorf("%s has no %s", path, want)
+			}
+		}
+		return nil
+	})
+
+	const shards = 2 // with the control shard
+	nodes := operator{bin: barrage(t, ""), server: c.address("core-2") + ":7000", dir: filepath.Join(c.dir, "keys", "operator")}
+	await.Success(t, "every shard is on three nodes", func() error {
+		out, err := nodes.try(t, "core", "status")
+		if n := len(composeVoters.FindAllString(out, -1)); err == nil && n != shards {
+			err = fmt.Errorf("only %d shards are:\n%s", n, out)
+		}
+		return err
+	})
+	endpoint := strings.Replace(base, "http", "ws", 1) + "/v1/ws"
+	edges := map[string]bool{}
+	await.Success(t, "the balancer sends clients to both edges", func() error {
+		conn, err := client.Dial(t.Context(), client.Config{Endpoints: []string{endpoint}, Token: token("early")})
+		if err != nil {
+			return err
+		}
+		t.Cleanup(func() { conn.Close() }) // until then the other edge has fewer
+		if edges[conn.Session().Edge] = true; len(edges) < 2 {
+			return fmt.Errorf("only to %v", edges)
+		}
+		return nil
+	})
+
+	heard := make(chan string, 16)
+	var rooms []*client.Room
+	for i := range 4 {
+		conn, err := client.Dial(t.Context(), client.Config{Endpoints: []string{endpoint}, Token: token(fmt.Sprintf("user-%d", i))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		room, err := conn.Join(t.Context(), "lobby", client.JoinOptions{}, client.Events{OnMessages: func(list []client.Message) {
+			for _, m := range list {
+				heard <- m.Text
+			}
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		rooms = append(rooms, room)
+	}
+	c.processes["edge-1"].kill()
+	c.processes["core-1"].kill() // the first leader of every room
+	for i, room := range rooms {
+		if _, err := room.Publish(t.Context(), client.Message{Text: fmt.Sprintf("after the loss %d", i)}); err != nil {
+			t.Errorf("client %d: %v", i, err)
+		}
+	}
+	for range len(rooms) * len(rooms) {
+		select {
+		case <-heard:
+		case <-time.After(settle):
+			t.Fatal("messages are missing")
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// A release is a published version. The working tree must open its data and serve its clients.
+type release struct {
+	name   string
+	commit string
+	level  uint32 // the highest that it supports
+
+	// No test here needs the libraries of Kubernetes and Flux, which take two thirds of the
+	// build time. main is a package that builds without them, once the matches of unused
+	// are cut from its main.go.
+	main   string
+	unused *regexp.Regexp // nil: nothing is cut
+}
+
+// releases lists all releases, oldest first. The last one runs in one cluster with the working
+// tree.
+var releases = []release{
+	{
+		name: "0.1.0", commit: "6c01972d2a9ade00b62781fd376422923d839fd5", level: 1, main: ".",
+		unused: regexp.MustCompile(
+			`(?m)^\t(\w+ )?"github.com/barrage-im/barrage/(fleet|predictor|predictor/cmd|protocol/canary)"\n` +
+				`|^\t\{"(fleet|predictor)", .*\n|^\t"predictor": .*\n|^// canaries are (.*\n)*?}\n`),
+	},
+	{name: "0.2.0", commit: "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6", level: 2, main: "./fleet/dev/trial"},
+}
+
+func (r release) String() string { return r.name }
+
+// releaseDir is where the programs of releases are kept: each is built once.
+const releaseDir = "../../../bin/releases"
+
+var releaseBuilds sync.Map // commit → func() (string, error), each run once
+
+// program is the release's own program, built from the project's history.
+func (r release) program(t *testing.T) string {
+	t.Helper()
+	build, _ := releaseBuilds.LoadOrStore(r.commit, sync.OnceValues(r.build))
+	path, err := build.(func() (string, error))()
+	if err != nil {
+		t.Fatalf("release %q: %v", r.name, err)
+	}
+	return path
+}
+
+func (r release) build() (string, error) {
+	dir, err := filepath.Abs(releaseDir)
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "barrage-"+r.commit[:12])
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	if out, err := r.git("", "cat-file", "-e", r.commit+"^{commit}"); err != nil {
+		return "", fmt.Errorf("its commit %s is not in this copy of the repository, from whose history it is built: %w\n%s"+
+			"Bring the whole history with: git fetch --unshallow", r.commit, err, out)
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	source, err := os.MkdirTemp(dir, "source-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
+	index := filepath.Join(source, ".index") // the repository's own stays as it is
+	for _, args := range [][]string{{"read-tree", r.commit}, {"checkout-index", "--all", "--prefix=" + source + "/"}} {
+		if out, err := r.git(index, args...); err != nil {
+			return "", fmt.Errorf("git %s: %w\n%s", args[0], err, out)
+		}
+	}
+	if r.unused != nil {
+		main := filepath.Join(source, r.main, "main.go")
+		text, err := os.ReadFile(main)
+		if err != nil {
+			return "", err
+		}
+		if err := os.WriteFile(main, r.unused.ReplaceAll(text, nil), 0o600); err != nil {
+			return "", err
+		}
+	}
+	// Build under another name, so that an interrupted build leaves no program behind.
+	built := filepath.Join(source, ".barrage")
+	cmd := exec.Command("go", "build", "-ldflags=-w", "-tags", "grpcnotrace", "-o", built, r.main) //nolint:noctx // shared by all tests
+	cmd.Dir = source
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build it: %w\n%s", err, out)
+	}
+	return path, os.Rename(built, path)
+}
+
+// git runs git at the root of the repository.
+func (r release) git(index string, args ...string) (string, error) {
+	cmd := exec.Command("git", args...) //nolint:noctx // shared by all tests
+	cmd.Dir = "../../.."
+	if index != "" {
+		cmd.Env = append(os.Environ(), "GIT_INDEX_FILE="+index)
+	}
+	out, err := cmd.CombinedOutput()
+	return strings.TrimLeft(string(out), "\n"), err
+}

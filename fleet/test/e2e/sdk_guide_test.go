@@ -1,0 +1,155 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
+
+const sdkDir = "../../../protocol/js"
+
+// TestSDKGuide follows docs/javascript.md from an empty folder to two browsers that chat.
+func TestSDKGuide(t *testing.T) {
+	node := browser(t)
+	need.Program(t, "npm")
+	d := startDev(t)
+	script(t, node, "--no-warnings", "sdk-guide.mjs", "http://"+d.pages[0])
+}
+
+// TestLongSDKInTheLifeOfAPage drives what happens to pages: background, sleep, back and
+// forward, a refresh, several tabs.
+func TestLongSDKInTheLifeOfAPage(t *testing.T) {
+	node := browser(t)
+	buildSDK(t)
+	d := startDev(t)
+	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/life.mjs", "http://"+d.pages[0]+"/")
+}
+
+// TestLongSDKInABusyRoom checks that a page keeps up, and counts how much it draws.
+func TestLongSDKInABusyRoom(t *testing.T) {
+	node := browser(t)
+	buildSDK(t)
+	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/busy.mjs", "4")
+}
+
+// buildSDK compiles what the scripts import.
+func buildSDK(t *testing.T) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), need.Program(t, "npm"), "run", "build")
+	cmd.Dir = sdkDir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("npm run build: %v\n%s", err, out)
+	}
+}
+
+// guideFile is a file that a page of docs shows.
+func guideFile(t *testing.T, page, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../../docs/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := regexp.MustCompile("(?ms)^```\\w+ " + regexp.QuoteMeta(name) + "\n(.*?)^```$").FindSubmatch(text)
+	if block == nil {
+		t.Fatalf("docs/%s has no file %s", page, name)
+	}
+	return string(block[1])
+}
+
+// guideProgram writes such a file beside the Node packages of the tests, and returns its path.
+func guideProgram(t *testing.T, page, name string) string {
+	t.Helper()
+	path := file(t, name, guideFile(t, page, name))
+	modules, err := filepath.Abs(filepath.Join(webDir, "node_modules"))
+	if err := errors.Join(err, os.Symlink(modules, filepath.Join(filepath.Dir(path), "node_modules"))); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// TestTokensOfBackEnds lets a real edge judge the tokens that the guide's Node, Python and
+// PHP make with a key of "barrage token new-key".
+func TestTokensOfBackEnds(t *testing.T) {
+	t.Parallel()
+	g := startTarget(t)
+	dir := t.TempDir()
+	key, err := os.ReadFile(g.keyFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	modules, err := filepath.Abs(filepath.Join(sdkDir, "node_modules"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, "tokens.pem"), key, 0o600), os.Symlink(modules, filepath.Join(dir, "node_modules"))); err != nil {
+		t.Fatal(err)
+	}
+	const name = "Ada Łovelace 😀"
+	for _, b := range []struct {
+		file string
+		run  []string
+	}{
+		{"token.mjs", []string{need.Program(t, "node"), "--input-type=module", "-e", `import { chatToken } from "./token.mjs"; console.log(await chatToken({ id: "ada", name: "` + name + `" }))`}},
+		{"chat_token.py", []string{debianPython(t), "-c", `import chat_token; print(chat_token.chat_token({"id": "ada", "name": "` + name + `"}))`}},
+		{"chat_token.php", []string{need.Program(t, "php"), "-r", `require "chat_token.php"; echo chat_token(["id" => "ada", "name" => "` + name + `"]);`}},
+	} {
+		t.Run(b.file, func(t *testing.T) {
+			if err := os.WriteFile(filepath.Join(dir, b.file), []byte(guideFile(t, "javascript.md", b.file)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			cmd := exec.CommandContext(t.Context(), b.run[0], b.run[1:]...)
+			cmd.Dir = dir
+			var diagnostics strings.Builder
+			cmd.Stderr = &diagnostics
+			out, err := cmd.Output()
+			if err != nil {
+				t.Fatalf("%v\n%s", err, diagnostics.String())
+			}
+			enterWith(t, g.endpoints[0], strings.TrimSpace(string(out)), name)
+		})
+	}
+}
+
+// enterWith uses a token: it is for rooms that begin with live: and for no others.
+func enterWith(t *testing.T, endpoint, token, name string) {
+	t.Helper()
+	conn, err := client.Dial(t.Context(), client.Config{
+		Endpoints: []string{endpoint}, Token: func(context.Context) (string, error) { return token, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if s := conn.Session(); s.User != "ada" || s.Name != name {
+		t.Errorf("the edge knows %q, named %q", s.User, s.Name)
+	}
+	room, err := conn.Join(t.Context(), "live:42", client.JoinOptions{}, client.Events{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := room.Publish(t.Context(), client.Message{Text: "hello"}); err != nil {
+		t.Error(err)
+	}
+	if _, err := conn.Join(t.Context(), "backstage", client.JoinOptions{}, client.Events{}); !errors.Is(err, &protocol.Error{Code: protocol.Forbidden}) {
+		t.Errorf("a room that the token does not name: %v", err)
+	}
+}
+
+// debianPython is the system's Python, with the packages that the guide names.
+func debianPython(t *testing.T) string {
+	t.Helper()
+	const python = "/usr/bin/python3"
+	if err := exec.CommandContext(t.Context(), python, "-c", "import jwt, cryptography").Run(); err != nil {
+		t.Skip("needs the modules jwt and cryptography for " + python)
+	}
+	return python
+}

@@ -1,0 +1,77 @@
+// Publishers and readers on the JavaScript SDK, half of them in Node and half in a page of Chromium, for a test that
+// kills servers meanwhile. It is told what to do on standard input, one line of JSON each:
+//
+//   {endpoints, module, members, pages, pause, seed, begin}   begin; module is the SDK's address at an edge
+//   {quiet: true}                                   stop publishing
+//   {heads: {ROOM: SEQ}, file}                      read to the end, write the history to file
+//
+// and answers each by a line, with counts of messages in between.
+import { readFile, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { createInterface } from "node:readline";
+import { createClient } from "../../../../protocol/js/barrage.js";
+import { launch } from "./harness.mjs";
+import { crowd } from "./sdk-crowd.mjs";
+
+const answer = (line) => console.log(JSON.stringify(line));
+const input = createInterface({ input: process.stdin });
+const lines = input[Symbol.asyncIterator]();
+const told = async () => JSON.parse((await lines.next()).value);
+
+const { begin, pages, module, members, ...options } = await told();
+// The history began between these two moments: what is sent is noted with the later one, so that it does not seem late.
+const [earliest, latest] = begin.map(BigInt);
+const clock = {
+  before: () => Number(process.hrtime.bigint() - latest),
+  after: () => Number(process.hrtime.bigint() - earliest),
+};
+const node = crowd(createClient, { ...options, members, clock });
+
+const source = await readFile(new URL("sdk-crowd.mjs", import.meta.url));
+const server = createServer(({ url }, response) => {
+  const script = url === "/sdk-crowd.mjs";
+  response.setHeader("Content-Type", script ? "text/javascript" : "text/html").end(script ? source : "<!doctype html>");
+});
+await new Promise((ready) => server.listen(0, "127.0.0.1", ready));
+const browser = await launch();
+input.on("close", async () => {
+  await browser.close();
+  process.exit(); // sockets and timers of the clients are of no use any more
+});
+const page = await browser.newPage();
+page.on("pageerror", (error) => console.error(error));
+await page.goto(`http://127.0.0.1:${server.address().port}/`);
+
+// The page's clock began at another moment. Of ten questions the quickest says best when that was.
+let start = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+for (let i = 0; i < 10; i++) {
+  const before = clock.before();
+  const there = (await page.evaluate(() => performance.now())) * 1e6;
+  const after = clock.after();
+  if (after - before < start[1] - start[0]) start = [before - there, after - there];
+}
+await page.evaluate(
+  async ({ module, start, options }) => {
+    const [{ createClient }, { crowd }] = await Promise.all([import(module), import("/sdk-crowd.mjs")]);
+    const [before, after] = start.map((zero) => () => zero + performance.now() * 1e6);
+    window.crowd = crowd(createClient, { ...options, clock: { before, after } });
+  },
+  { module, start, options: { ...options, members: pages, seed: options.seed + 1 } },
+);
+
+const timer = setInterval(async () => {
+  const there = await page.evaluate(() => window.crowd.counts());
+  const here = node.counts();
+  answer({ node: here.acked, page: there.acked, sent: here.sent + there.sent });
+}, 200);
+
+await told();
+await Promise.all([node.quiet(), page.evaluate(() => window.crowd.quiet())]);
+answer({ quiet: true });
+
+const { heads, file } = await told();
+const behind = await Promise.all([node.end(heads), page.evaluate((heads) => window.crowd.end(heads), heads)]);
+clearInterval(timer);
+const events = [...node.events(), ...(await page.evaluate(() => window.crowd.events()))];
+await writeFile(file, events.map((event) => `${JSON.stringify(event)}\n`).join(""));
+answer({ behind: behind.flat(), written: true });

@@ -1,0 +1,33 @@
+//go:build linux
+
+package addons
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/test/lab/plan"
+)
+
+// Templates call methods by name, so the compiler does not notice when one is gone.
+func TestTemplatesGetWhatTheyName(t *testing.T) {
+	lab, err := plan.New([]string{"eu", "us"}, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dns, err := DNS(lab, lab.Regions[0], "dns:v1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	storage, err := Storage(lab.Regions[0], func(n plan.Node, i int) string { return "/disks/" + n.Name() + "/" + strconv.Itoa(i) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	objects := string(dns) + string(storage)
+	for _, want := range []string{"clusterIP: 10.151.0.10", "us.lab", "10.200.2.1:30053 10.200.2.2:30053", `"/disks/eu-2/2"`} {
+		if !strings.Contains(objects, want) {
+			t.Errorf("no %q in\n%s", want, objects)
+		}
+	}
+}

@@ -1,0 +1,412 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/barrage-im/barrage/fleet/test/lab/netns"
+	"github.com/barrage-im/barrage/fleet/test/lab/plan"
+)
+
+// definitions are files in Go modules. They define the kinds of objects for which the lab
+// has no controllers.
+var definitions = map[string][]string{
+	"github.com/cert-manager/cert-manager@v1.21.3":               {"deploy/crds/cert-manager.io_certificates.yaml"},
+	"github.com/kedacore/keda/v2@v2.20.2":                        {"config/crd/bases/keda.sh_scaledobjects.yaml"},
+	"github.com/prometheus-operator/prometheus-operator@v0.93.0": {"example/prometheus-operator-crd/monitoring.coreos.com_podmonitors.yaml", "example/prometheus-operator-crd/monitoring.coreos.com_prometheusrules.yaml"},
+	"istio.io/api@v1.32.1":                                       {"kubernetes/customresourcedefinitions.gen.yaml"},
+}
+
+// everything has the options of a description that this fleet does not use.
+var everything = strings.NewReplacer(
+	"\npredictor:\n", "\noptions: {service_monitor: true, istio: true}\n"+
+		"secrets: {certificates: cert-manager, issuer: barrage, public_issuer: letsencrypt, decryption: sops-age}\n"+
+		"predictor:\n  prometheus: http://prometheus.monitoring:9090\n",
+	"autoscaler: adapter", "autoscaler: keda",
+	"timeout: 1m}", "timeout: 1m, images: true, policy: 1.x, pull: registry, webhook: hook, alerts: 'https://alerts.example.com/flux', alert_key: alerts}",
+)
+
+// A supply has what the fleet tests need from outside the lab. It is built before the
+// clusters start, because they would use half of the processor time.
+type supply struct {
+	planted     string   // a Barrage binary with planted bugs that can be switched on
+	definitions []string // of objects
+}
+
+func supplies(t *testing.T) (s supply) {
+	t.Helper()
+	dir := t.TempDir()
+	s.planted = filepath.Join(dir, "barrage")
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../../..", "-trimpath", "-tags", "grpcnotrace,plantedbugs", "-ldflags=-w", "-o", s.planted, ".")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", build, err, out)
+	}
+	for module, files := range definitions {
+		download := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", module)
+		download.Dir = dir // outside any module
+		out, err := download.Output()
+		var at struct{ Dir string }
+		if err != nil || json.Unmarshal(out, &at) != nil {
+			t.Fatalf("download %s: %v: %s", module, err, out)
+		}
+		for _, file := range files {
+			b, err := os.ReadFile(filepath.Join(at.Dir, file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.definitions = append(s.definitions, string(b))
+		}
+	}
+	return s
+}
+
+// strictly sends every object that can be rendered to an API server that has all
+// definitions. No field may be unknown or duplicated.
+func (f *fleet) strictly() {
+	f.t.Helper()
+	dir := f.t.TempDir()
+	text, err := os.ReadFile(filepath.Join(f.where(), "fleet/fleet.yaml"))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "all.yaml"), []byte(everything.Replace(string(text))), 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+	f.sh("barrage fleet render " + dir + "/all.yaml --out " + dir + "/all")
+	flux, err := os.ReadFile(filepath.Join(dir, "all/clusters/eu/eu-1/flux-system/gotk-components.yaml"))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	var needed []string
+	for _, object := range strings.Split(string(flux), "\n---\n") {
+		if strings.Contains(object, "\nkind: CustomResourceDefinition\n") && strings.Contains(object, "group: image.toolkit.fluxcd.io") {
+			needed = append(needed, object)
+		}
+	}
+	needed = append(needed, f.definitions...)
+	// The definitions are left in a cluster where they disturb no later step, because an
+	// API server may take minutes to remove new ones.
+	all := strings.Join(needed, "\n---\n")
+	f.kubectl("ap", all, "apply", "--server-side", "-f", "-")
+	f.kubectl("ap", all, "wait", "--for=condition=Established", "--timeout=60s", "-f", "-")
+	for rendered, at := range map[string]string{".": "eu-1", dir + "/all": "ap-1"} {
+		f.sh(`for part in ` + rendered + `/clusters/eu/eu-1 ` + rendered + `/clusters/eu/eu-1/*/; do
+  kubectl --context ` + at + ` apply --server-side --force-conflicts --dry-run=server --validate=strict -k $part > /dev/null
+done`)
+	}
+	// The predictor may set the deletion cost of pods, and nothing else.
+	pods := f.client("eu", "system:serviceaccount:barrage:predictor").Resource(schema.GroupVersionResource{Version: "v1", Resource: "pods"}).Namespace("barrage")
+	patch := func(text string) error {
+		_, err := pods.Patch(f.t.Context(), "core-eu-1-0", types.MergePatchType, []byte(text), metav1.PatchOptions{})
+		return err
+	}
+	if err := patch(`{"metadata":{"annotations":{"by":"predictor"}}}`); err != nil {
+		f.t.Error(err)
+	}
+	if err := patch(`{"spec":{"activeDeadlineSeconds":3600}}`); err == nil || !strings.Contains(err.Error(), "nothing else") {
+		f.t.Errorf("the predictor may end a pod: %v", err)
+	}
+}
+
+// reconciled asks Flux to reconcile a part now instead of in ten minutes.
+func (f *fleet) reconciled(region, part string) {
+	f.t.Helper()
+	f.kubectl(region, "", "-n", "flux-system", "annotate", "--overwrite", "kustomizations.kustomize.toolkit.fluxcd.io", part,
+		"reconcile.fluxcd.io/requestedAt="+time.Now().Format(time.RFC3339Nano))
+}
+
+// drifts changes a cluster by hand, and Flux must undo the change.
+func (f *fleet) drifts() {
+	f.t.Helper()
+	f.kubectl("us", "", "-n", "barrage", "delete", "poddisruptionbudget", "edge")
+	f.kubectl("us", "", "-n", "barrage", "label", "--overwrite", "service", "edge", "barrage.im/region=nowhere")
+	began := time.Now()
+	f.reconciled("us", "barrage-edge")
+	f.wait("what was changed by hand is as described", func() bool {
+		return f.read("us", "/apis/policy/v1/namespaces/barrage/poddisruptionbudgets/edge", "{.metadata.name}") != "" &&
+			f.read("us", "/api/v1/namespaces/barrage/services/edge", `{.metadata.labels.barrage\.im/region}`) == "us"
+	})
+	f.t.Logf("drift is put right %.1f s after Flux was asked to look", time.Since(began).Seconds())
+}
+
+// smuggles pushes an unsigned commit. No cluster may apply it.
+func (f *fleet) smuggles() {
+	f.t.Helper()
+	f.sh(`git checkout --quiet . && git pull --quiet origin main
+for c in clusters/*/*; do
+  printf -- '---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: smuggled, namespace: barrage}\n' >> $c/base/objects.yaml
+done
+git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:main`)
+	verified := func(region string) string {
+		return f.read(region, "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/gitrepositories/flux-system", `{.status.conditions[?(@.type=="SourceVerified")].status}`)
+	}
+	for _, r := range f.regions() {
+		f.wait(r+" refuses a commit without a signature", func() bool { return verified(r) == "False" })
+	}
+	out, err := f.try("barrage fleet status fleet/fleet.yaml")
+	if err != nil || !strings.Contains(out, "signature") {
+		f.t.Errorf("the status does not say that a commit is refused: %v", err)
+	}
+	for _, r := range f.regions() {
+		if got := f.kubectl(r, "", "-n", "barrage", "get", "configmap", "smuggled", "--ignore-not-found", "-o", "name"); got != "" {
+			f.t.Errorf("%s has applied what nobody has signed", r)
+		}
+	}
+	if out, err := f.try("barrage fleet pause fleet/fleet.yaml 'a match is on' --sign ../keys/signer --signers ../keys/signer.pub"); err == nil || !strings.Contains(out, "base/objects.yaml was changed without a signature") {
+		f.t.Errorf("the next commit would sign it too: %v", err)
+	}
+	head := strings.TrimSpace(f.sh("git revert --no-edit -S HEAD > /dev/null && git push --quiet origin HEAD:main && git rev-parse HEAD"))
+	for _, r := range f.regions() {
+		f.wait(r+" takes the next signed commit, in all parts", func() bool {
+			applied := strings.Fields(f.read(r, "/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations", "{.items[*].status.lastAppliedRevision}"))
+			return !slices.ContainsFunc(applied, func(revision string) bool { return revision != "main@sha1:"+head })
+		})
+	}
+}
+
+// describes rolls out a description that has changed, as section 6 says: without a
+// predictor, and with what section 7 needs.
+func (f *fleet) describes() {
+	f.t.Helper()
+	f.changes = []string{"mode: publish", "mode: off", "interval: 5s", "interval: 10m", "timeout: 1m}", "timeout: 3m, webhook: fleet-webhook, images: true, policy: 1.x}"}
+	f.sh(f.command("for c in eu-1 us-1 ap-1; do\n  kubectl --context $c -n flux-system create secret generic fleet-webhook"))
+	began, seen := time.Now(), f.applications()
+	f.follow("6. Roll out a version")
+	f.took(began, seen)
+	for _, r := range f.regions() {
+		if out := f.kubectl(r, "", "-n", "barrage", "get", "all", "-l", "app.kubernetes.io/name=predictor", "-o", "name"); out != "" {
+			f.t.Errorf("%s still has what the description dropped: %s", r, out)
+		}
+	}
+}
+
+// took reports the duration of each wave since the given time, from its commit until the
+// last part has applied it.
+func (f *fleet) took(began time.Time, seen *applications) {
+	f.t.Helper()
+	commits := strings.Fields(f.sh(`git fetch --quiet origin main && git log FETCH_HEAD --since=@` + strconv.FormatInt(began.Unix()-1, 10) + ` --grep='^Fleet-Wave: ' --reverse --format=%H:%ct`))
+	if len(commits) != len(f.regions()) {
+		f.t.Fatalf("%d waves were committed: %q", len(commits), commits)
+	}
+	var text []string
+	var first time.Time
+	for i, r := range f.regions() {
+		commit, at, _ := strings.Cut(commits[i], ":")
+		seconds, err := strconv.ParseInt(at, 10, 64)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		if i == 0 {
+			first = time.Unix(seconds, 0)
+		}
+		live := seen.when(r, commit)
+		if live.IsZero() {
+			f.t.Errorf("%s has never been at %s", r, commit)
+		}
+		text = append(text, fmt.Sprintf("%s live %.0f s after its commit", r, live.Sub(time.Unix(seconds, 0)).Seconds()))
+		if i == len(commits)-1 {
+			text = append(text, fmt.Sprintf("all waves after %.0f s", live.Sub(first).Seconds()))
+		}
+	}
+	f.t.Log(strings.Join(text, ", "))
+}
+
+// hooks makes the Git server notify every cluster of a push, as section 7 of the page
+// describes. It returns the command that the server runs.
+func (f *fleet) hooks() string {
+	f.t.Helper()
+	script := "#!/bin/sh\n"
+	for _, r := range f.regions() {
+		path := f.kubectl(r, "", "-n", "flux-system", "get", "receiver", "fleet", "-o", "jsonpath={.status.webhookPath}")
+		ip := f.kubectl(r, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
+		script += "curl --silent --show-error --max-time 5 --request POST http://" + ip + ":9292" + path + "\n"
+	}
+	hook := filepath.Join(f.harness.state, "git", "repositories", "fleet.git", "hooks", "post-receive")
+	if err := os.WriteFile(hook, []byte(script), 0o755); err != nil { //nolint:gosec // a hook is a program
+		f.t.Fatal(err)
+	}
+	return hook
+}
+
+// pushes pushes a new version to the registry, and waits until it has been rolled out
+// automatically.
+func (f *fleet) pushes(binary string) {
+	f.t.Helper()
+	hook := f.hooks()
+	watch := f.background(f.command("barrage fleet rollout fleet/fleet.yaml --watch"))
+	defer watch.stop()
+	began, seen := time.Now(), f.applications()
+	f.pack(binary, "1.9.0")
+	f.sh(hook) // as a registry with a webhook does
+	f.sh(`for second in $(seq 1200); do
+  git fetch --quiet origin main && git log -1 --format=%s FETCH_HEAD | grep '1.9.0 runs everywhere and is healthy' && exit
+  sleep 1
+done
+exit 1`)
+	f.t.Logf("an image is everywhere %.0f s after it was pushed", time.Since(began).Seconds())
+	f.took(began, seen)
+}
+
+// crowds connects many clients to one region and disconnects them again. The number of
+// edges must follow.
+func (f *fleet) crowds() {
+	f.t.Helper()
+	edges := func() int { return f.edges("us") }
+	f.suspend("us", "barrage-edge", true)
+	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", scaling("barrage_load"))
+	defer func() {
+		if f.t.Failed() {
+			f.t.Log(f.kubectl("us", "", "-n", "barrage", "describe", "horizontalpodautoscaler", "edge"))
+		}
+	}()
+	before := edges()
+	crowd := f.background("barrage bench soak --duration 10m --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json crowd.json --clients 40 --rate 2 --server wss://us.example.com/v1/ws")
+	began := time.Now()
+	f.within(2*time.Minute, "there are more edges", func() bool { return edges() >= before+2 })
+	f.t.Logf("%d edges are %d after %.0f s of a crowd", before, edges(), time.Since(began).Seconds())
+	// The clients that send messages connect now, to old and new edges, and stay when the
+	// crowd leaves.
+	f.clients = 30
+	f.underLoad("edges go with the crowd that they came with", func() {
+		crowd.stop()
+		began = time.Now()
+		f.within(3*time.Minute, "there are as many edges as before", func() bool { return edges() == before })
+		f.t.Logf("%d again %.0f s after it went", before, time.Since(began).Seconds())
+	})
+	f.clients = 6
+	f.suspend("us", "barrage-edge", false)
+}
+
+// A task is a command that the reader runs in the background.
+type task struct {
+	f   *fleet
+	cmd *exec.Cmd
+	log fmt.Stringer
+}
+
+func (f *fleet) background(command string) task {
+	f.t.Helper()
+	cmd, log := f.shell("exec " + f.names.Replace(command))
+	if err := netns.Do(plan.World, cmd.Start); err != nil {
+		f.t.Fatal(err)
+	}
+	return task{f, cmd, log}
+}
+
+// end interrupts it, as the reader would.
+func (k task) end() error {
+	if err := k.cmd.Process.Signal(os.Interrupt); err != nil {
+		return err
+	}
+	return k.cmd.Wait()
+}
+
+// stop ends the task and shows its output. An error fails the test.
+func (k task) stop() {
+	k.f.t.Helper()
+	err := k.end()
+	k.f.t.Logf("in the background:\n%s", indent(k.log.String()))
+	if err != nil {
+		k.f.t.Errorf("in the background: %v", err)
+	}
+}
+
+// applications records when all parts of a cluster had applied a commit.
+type applications struct {
+	mu sync.Mutex // guards at
+	at map[string]time.Time
+}
+
+func (a *applications) when(region, commit string) time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.at[region+" main@sha1:"+commit]
+}
+
+var kustomizations = schema.GroupVersionResource{Group: "kustomize.toolkit.fluxcd.io", Version: "v1", Resource: "kustomizations"}
+
+// client returns a client of a region's API server, which acts as the given user or as
+// the administrator.
+func (f *fleet) client(region, as string) dynamic.Interface {
+	f.t.Helper()
+	config, err := clientcmd.BuildConfigFromFlags("", strings.TrimSpace(f.lab("kubeconfig", region)))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	config.Impersonate.UserName = as
+	config.Dial = func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		err = netns.Do(plan.World, func() error {
+			conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address)
+			return err
+		})
+		return conn, err
+	}
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return client
+}
+
+// applications watches Flux in all clusters until the test ends.
+func (f *fleet) applications() *applications {
+	f.t.Helper()
+	a := &applications{at: map[string]time.Time{}}
+	for _, r := range f.regions() {
+		watch, err := f.client(r, "").Resource(kustomizations).Namespace("flux-system").Watch(f.t.Context(), metav1.ListOptions{})
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		go func() {
+			have := map[string]string{}
+			for event := range watch.ResultChan() {
+				o, is := event.Object.(*unstructured.Unstructured)
+				if !is {
+					continue
+				}
+				have[o.GetName()], _, _ = unstructured.NestedString(o.Object, "status", "lastAppliedRevision")
+				if event.Type == "DELETED" {
+					delete(have, o.GetName())
+				}
+				a.applied(r, have)
+			}
+		}()
+	}
+	return a
+}
+
+func (a *applications) applied(region string, have map[string]string) {
+	revision := ""
+	for _, r := range have {
+		if revision != "" && r != revision {
+			return
+		}
+		revision = r
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if key := region + " " + revision; a.at[key].IsZero() {
+		a.at[key] = time.Now()
+	}
+}

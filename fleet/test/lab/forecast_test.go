@@ -1,0 +1,92 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/test/lab/plan"
+)
+
+// prepared returns three days of load in promtool's format: ten clients, and 300 for one
+// hour at the same time each day. It continues for half an hour after now, without the
+// 300.
+func prepared(now, crowd time.Time) string {
+	const day = 24 * time.Hour
+	var b strings.Builder
+	b.WriteString("# TYPE barrage_edge_connections gauge\n")
+	for at := now.Add(-3 * day).Truncate(time.Minute); at.Before(now.Add(30 * time.Minute)); at = at.Add(time.Minute) {
+		people := 10
+		if since := (at.Sub(crowd)%day + day) % day; since < time.Hour && at.Before(now) {
+			people = 300
+		}
+		fmt.Fprintf(&b, "barrage_edge_connections{region=\"us\"} %d %d\n", people, at.Unix())
+	}
+	b.WriteString("# EOF\n")
+	return b.String()
+}
+
+// foresees gives a region's predictor three days of history with a crowd at the same time
+// each day. More edges must start before that time although no clients arrive, because
+// the forecast is the autoscaler's only metric.
+func (f *fleet) foresees() {
+	f.t.Helper()
+	dir := f.t.TempDir()
+	history := filepath.Join(dir, "history.txt")
+	if err := os.WriteFile(history, []byte(prepared(time.Now(), time.Now().Add(10*time.Minute))), 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "prometheus.yml"), nil, 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+	f.sh("promtool tsdb create-blocks-from openmetrics " + history + " " + dir + "/data > /dev/null")
+	address := plan.WorldIP + ":9090"
+	server := f.background("prometheus --log.level=error --config.file=" + dir + "/prometheus.yml --storage.tsdb.path=" + dir + "/data --web.listen-address=" + address)
+	defer server.stop()
+
+	for _, part := range []string{"barrage-edge", "barrage-predictor"} {
+		f.suspend("us", part, true)
+		defer f.suspend("us", part, false) // otherwise Flux would undo these changes
+	}
+	config := f.kubectl("us", "", "-n", "barrage", "get", "configmap", "predictor", "-o", `jsonpath={.data.predictor\.yaml}`)
+	config = strings.NewReplacer("  dns: edge-ops.barrage.svc:8090\n", "  prometheus: http://"+address+"\n", "  lead: 1m30s\n", "  lead: 12m\n", "  per_pod: 20000\n", "").Replace(config)
+	if !strings.Contains(config, address) || !strings.Contains(config, "lead: 12m") || strings.Contains(config, "per_pod") || !strings.Contains(config, "mode: publish") {
+		f.t.Fatalf("the predictor's configuration is not what this changes:\n%s", config)
+	}
+	f.kubectl("us", "", "-n", "barrage", "patch", "configmap", "predictor", "--type=merge", "-p", `{"data":{"predictor.yaml":`+strconv.Quote(config)+`}}`)
+	f.kubectl("us", "", "-n", "barrage", "rollout", "restart", "deployment/predictor")
+	f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
+	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", scaling("barrage_predicted_load"))
+	before, began := f.edges("us"), time.Now()
+	f.within(3*time.Minute, "there are more edges before the crowd", func() bool { return f.edges("us") > before })
+	f.t.Logf("%d edges are %d after %.0f s, told by the forecast; %s", before, f.edges("us"), time.Since(began).Seconds(),
+		f.read("us", "/apis/autoscaling/v2/namespaces/barrage/horizontalpodautoscalers/edge", "{.status.currentMetrics}"))
+}
+
+// scaling patches the edges' autoscaler to use only the given metric, with ten
+// connections per edge. The lab has no processor metrics, and an autoscaler with a
+// missing metric never scales down. The test also cannot wait the usual five minutes.
+func scaling(metric string) string {
+	return `{"spec":{"maxReplicas":5,
+"metrics":[{"type":"External","external":{"metric":{"name":"` + metric + `","selector":{"matchLabels":{"region":"us"}}},"target":{"type":"AverageValue","averageValue":"10"}}}],
+"behavior":{"scaleDown":{"stabilizationWindowSeconds":0,"policies":[{"type":"Percent","value":100,"periodSeconds":5}]}}}}`
+}
+
+// edges returns the number of ready edges.
+func (f *fleet) edges(region string) int {
+	f.t.Helper()
+	n, _ := strconv.Atoi(f.read(region, "/apis/apps/v1/namespaces/barrage/deployments/edge", "{.status.readyReplicas}"))
+	return n
+}
+
+// suspend stops Flux from reconciling a part, which would undo changes made with kubectl.
+// With false, it lets Flux continue.
+func (f *fleet) suspend(region, part string, is bool) {
+	f.t.Helper()
+	f.kubectl(region, "", "-n", "flux-system", "patch", "kustomizations.kustomize.toolkit.fluxcd.io", part, "--field-manager=flux", "--type=merge", "-p", fmt.Sprintf(`{"spec":{"suspend":%t}}`, is))
+}
