@@ -15,8 +15,8 @@ import (
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
-	"github.com/barrage-im/barrage/protocol/trace"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/signature"
+	"github.com/barrage-im/barrage/protocol/ops/signature"
 )
 
 // A backEnd is an application that receives events, and fails now and then.

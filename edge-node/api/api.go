@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/rest"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/session"
-	"github.com/barrage-im/barrage/protocol/rest"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

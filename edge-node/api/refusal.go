@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/rest"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 )
 
 // A Refusal is the body of every error: what a client gets in an error frame, and what to do.

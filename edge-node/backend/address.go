@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/barrage-im/barrage/protocol/ops/signature"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
-	"github.com/barrage-im/barrage/protocol/signature"
 )
 
 const (

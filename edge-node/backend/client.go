@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/signature"
+	"github.com/barrage-im/barrage/protocol/ops/signature"
 )
 
 const (

@@ -3,7 +3,7 @@ package heartbeat
 import (
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 // class is what an edge knows about one class of connections.

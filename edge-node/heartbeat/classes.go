@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 // Estimate is what a class tells its members about their network.

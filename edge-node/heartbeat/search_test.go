@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 // A walk is a tracker whose beats a test answers or not.

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
-	"github.com/barrage-im/barrage/protocol/trace"
 )
 
 // Config bounds the resources that sessions may use. Start from Default. A 0 means no

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 func TestNetworksGoByTheirNameOrPrefix(t *testing.T) {

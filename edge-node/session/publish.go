@@ -7,9 +7,9 @@ import (
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
-	"github.com/barrage-im/barrage/protocol/trace"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
-	"github.com/barrage-im/barrage/protocol/trace"
 )
 
 // chooseTrace decides whether a message is traced, and in which trace. A sender whose token

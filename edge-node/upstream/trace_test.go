@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/trace"
 )
 
 // A proposal says which of its commands are traced, also when they are sent again. The

@@ -6,7 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/rest"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 )
 
 // A route is one operation, and the role that it needs.

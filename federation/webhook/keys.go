@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/barrage-im/barrage/protocol/signature"
+	"github.com/barrage-im/barrage/protocol/ops/signature"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/barrage-im/barrage/protocol/ops/signature"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/signature"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/trace"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 )
 
 // Config is the configuration of "barrage dev".

@@ -222,7 +222,7 @@ func (x *Section) GetTraces() []*Trace {
 type Trace struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ordinal       uint64                 `protobuf:"varint,1,opt,name=ordinal,proto3" json:"ordinal,omitempty"` // of the command in its generation
-	Context       []byte                 `protobuf:"bytes,2,opt,name=context,proto3" json:"context,omitempty"`  // trace.Context of protocol/trace: whose children the spans are
+	Context       []byte                 `protobuf:"bytes,2,opt,name=context,proto3" json:"context,omitempty"`  // trace.Context of protocol/ops/trace: whose children the spans are
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
-	"github.com/barrage-im/barrage/protocol/trace"
 )
 
 // tracker is a core node that has the trace of message 42.

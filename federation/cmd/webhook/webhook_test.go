@@ -20,7 +20,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/signature"
+	"github.com/barrage-im/barrage/protocol/ops/signature"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -22,10 +22,8 @@ import (
 	corecmd "github.com/barrage-im/barrage/core/cmd"
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/federation"
-	"github.com/barrage-im/barrage/federation/cmd/cert"
 	"github.com/barrage-im/barrage/federation/cmd/region"
 	"github.com/barrage-im/barrage/federation/cmd/room"
-	"github.com/barrage-im/barrage/federation/cmd/token"
 	"github.com/barrage-im/barrage/federation/cmd/webhook"
 	filtercmd "github.com/barrage-im/barrage/filter/cmd"
 	"github.com/barrage-im/barrage/fleet/bench"
@@ -35,7 +33,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/dev"
 	"github.com/barrage-im/barrage/protocol/client/cmd/chat"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/cert"
 	"github.com/barrage-im/barrage/protocol/ops/cmd/config"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/token"
 	"github.com/barrage-im/barrage/protocol/ops/cmd/version"
 )
 

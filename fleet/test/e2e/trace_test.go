@@ -15,9 +15,9 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/ops/trace/tracetest"
 	"github.com/barrage-im/barrage/protocol/token"
-	"github.com/barrage-im/barrage/protocol/trace"
-	"github.com/barrage-im/barrage/protocol/trace/tracetest"
 )
 
 // collector receives the spans of all processes that the test starts from here on.

@@ -3,7 +3,7 @@ package simulate
 import (
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 // A Picture shows how rules search for the interval, and their costs.

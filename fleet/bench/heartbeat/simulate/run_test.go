@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 func TestAllBarsAreMet(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 var now = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)

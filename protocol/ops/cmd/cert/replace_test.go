@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/cmd/cert"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/cert"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
@@ -82,7 +82,7 @@ func TestTheRunbookReplacesTheAuthorityWithoutAPause(t *testing.T) {
 		t.Skip("SKIPPED with -short: waits for files to be read again")
 	}
 	need.Program(t, "sh")
-	page, err := os.ReadFile("../../../docs/runbooks/replace-authority.md")
+	page, err := os.ReadFile("../../../../docs/runbooks/replace-authority.md")
 	if err != nil {
 		t.Fatal(err)
 	}

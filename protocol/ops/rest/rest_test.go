@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/rest"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 )
 
 type order struct {

@@ -32,7 +32,7 @@ func resource(o Options, s settings) source {
 	all := map[string]string{attrService: o.Service, attrInstance: o.Instance, attrVersion: o.Version, attrRegion: o.Region}
 	maps.Copy(all, s.attributes)
 	all[attrService] = cmp.Or(s.service, all[attrService])
-	out := source{&otlpresource.Resource{}, &common.InstrumentationScope{Name: "github.com/barrage-im/barrage/protocol/trace", Version: o.Version}}
+	out := source{&otlpresource.Resource{}, &common.InstrumentationScope{Name: "github.com/barrage-im/barrage/protocol/ops/trace", Version: o.Version}}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if all[name] != "" {
 			out.resource.Attributes = append(out.resource.Attributes, attribute(name, all[name]))

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/federation/cmd/cert"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/cert"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 

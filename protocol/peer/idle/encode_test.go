@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/idle"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 func TestWhatIsWrittenIsRead(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/barrage-im/barrage/protocol/trace"
-	"github.com/barrage-im/barrage/protocol/trace/tracetest"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/ops/trace/tracetest"
 )
 
 const patience = 20 * time.Second

@@ -9,7 +9,7 @@ import (
 
 	official "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"github.com/barrage-im/barrage/protocol/signature"
+	"github.com/barrage-im/barrage/protocol/ops/signature"
 )
 
 func pair(letter string) signature.Pair {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	command "github.com/barrage-im/barrage/federation/cmd/token"
 	"github.com/barrage-im/barrage/protocol/ops"
+	command "github.com/barrage-im/barrage/protocol/ops/cmd/token"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
