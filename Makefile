@@ -107,8 +107,8 @@ test-faults: ## real processes under random faults, 40 s for each of SEEDS (defa
 	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" $(TEST) -run '^TestSearchForFaults$$' -count=1 -timeout 25m ./fleet/test/e2e | $(REPORT)
 
 .PHONY: test-series
-test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/predictor-results.md
-	@[ -f "$(SERIES)/config.json" ] || { echo "SERIES must name the folder of the public series; docs/predictor-results.md says what is in it"; exit 2; }
+test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/results/predictor.md
+	@[ -f "$(SERIES)/config.json" ] || { echo "SERIES must name the folder of the public series; docs/results/predictor.md says what is in it"; exit 2; }
 	BARRAGE_SERIES="$$(cd "$(SERIES)" && pwd)" $(TEST) -run '$(ON_SERIES)' ./predictor/... | $(REPORT)
 
 .PHONY: test-full
@@ -190,7 +190,7 @@ lab-down: bin/barrage-lab ## stop them, leave nothing behind
 	bin/barrage-lab down
 
 .PHONY: test-lab
-test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## docs/fleet.md on three real clusters, then faults under load (root)
+test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## docs/guide/fleet.md on three real clusters, then faults under load (root)
 	$(MAKE) --no-print-directory test-mesh
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
 	cd fleet/test/lab && go test -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image

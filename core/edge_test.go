@@ -16,7 +16,7 @@ import (
 )
 
 // testEdge is a simple edge with one lane. It keeps unanswered commands, and sends them again after a reset, as
-// docs/architecture.md describes.
+// docs/internals/architecture.md describes.
 type testEdge struct {
 	t       testing.TB
 	shard   uint32

@@ -106,7 +106,7 @@ func table(t *testing.T, page, header string) [][]string {
 
 func readPage(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("architecture.md")
+	page, err := os.ReadFile("internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}

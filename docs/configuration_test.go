@@ -21,7 +21,7 @@ import (
 var update = flag.Bool("update", false, "write the tables of configuration.md again")
 
 const (
-	configurationPage = "configuration.md"
+	configurationPage = "reference/configuration.md"
 	// Everything after this line of the page is generated.
 	generatedBelow = "<!-- Generated from the configuration structs by: go generate ./docs -->\n"
 	hostName       = "the host's name"

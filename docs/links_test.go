@@ -54,13 +54,15 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 // TestTheReadmeListsEveryPage keeps pages from being forgotten: the README has the only index.
 func TestTheReadmeListsEveryPage(t *testing.T) {
 	readme := readText(t, "../README.md")
-	pages, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range pages {
-		if !strings.Contains(readme, "(docs/"+page+")") {
-			t.Errorf("README.md does not list docs/%s", page)
+	for _, folder := range []string{"guide", "reference", "internals", "results"} {
+		pages, err := filepath.Glob(folder + "/*.md")
+		if err != nil || len(pages) == 0 {
+			t.Fatalf("no pages in %s: %v", folder, err)
+		}
+		for _, page := range pages {
+			if !strings.Contains(readme, "(docs/"+page+")") {
+				t.Errorf("README.md does not list docs/%s", page)
+			}
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestEveryKeyOfAPolicyIsDescribed(t *testing.T) {
-	page, err := os.ReadFile("policies.md")
+	page, err := os.ReadFile("reference/policies.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ var (
 	caseRange = regexp.MustCompile(`B(\d+)(?:–B(\d+))?`)
 )
 
-// TestSecurityTableNamesRealTests holds docs/security.md to the tree: every
+// TestSecurityTableNamesRealTests holds docs/reference/security.md to the tree: every
 // test that it names is there, subtests by their name's text, and every row of
 // its table names at least one.
 func TestSecurityTableNamesRealTests(t *testing.T) {
@@ -42,7 +42,7 @@ func TestSecurityTableNamesRealTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("security.md")
+	page, err := os.ReadFile("reference/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

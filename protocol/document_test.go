@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-const document = "../docs/protocol.md"
+const document = "../docs/reference/protocol.md"
 
 func TestTheDocumentHoldsEveryCode(t *testing.T) {
 	text := read(t, document)

@@ -65,4 +65,4 @@ jobs:
           source="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME"
           gh release create "$GITHUB_REF_NAME" release/* --repo "$GITHUB_REPOSITORY" --verify-tag --prerelease="$PRERELEASE" \
             --title "Barrage ${GITHUB_REF_NAME#v}" \
-            --notes "[What has changed]($source/CHANGELOG.md). [How to verify and install these files]($source/docs/install.md)."
+            --notes "[What has changed]($source/CHANGELOG.md). [How to verify and install these files]($source/docs/guide/install.md)."

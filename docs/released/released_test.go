@@ -49,9 +49,9 @@ func TestMembersOfATitleMustBeInOnePlace(t *testing.T) {
 
 func TestImportsOfPagesAreFound(t *testing.T) {
 	got := imported(map[string]string{
-		"README.md":            "The Go SDK is `a/sdk`. The model is in `a/model`.\n\n    go install " + module + "/a/tool@latest",
-		"docs/guide.md":        "import \"" + module + "/a/quoted\"\n\ngo get " + module + "/a/fetched\n\nImport\n`a/short` in Go.",
-		"docs/architecture.md": "Go code may import `a/own`.",
+		"README.md":                      "The Go SDK is `a/sdk`. The model is in `a/model`.\n\n    go install " + module + "/a/tool@latest",
+		"docs/guide.md":                  "import \"" + module + "/a/quoted\"\n\ngo get " + module + "/a/fetched\n\nImport\n`a/short` in Go.",
+		"docs/internals/architecture.md": "Go code may import `a/own`.",
 	})
 	if want := []string{"a/fetched", "a/quoted", "a/sdk", "a/short"}; !slices.Equal(slices.Sorted(maps.Keys(got)), want) {
 		t.Errorf("got %v, want %v", got, want)

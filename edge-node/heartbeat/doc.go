@@ -3,5 +3,5 @@
 //
 // A Tracker has the state of one connection. Classes has what is known about the clients'
 // networks. The caller reports events and their times to both; neither has a clock, a
-// timer or a socket. docs/heartbeat.md describes the algorithm.
+// timer or a socket. docs/internals/heartbeat.md describes the algorithm.
 package heartbeat

@@ -28,7 +28,7 @@ var subcommands = ops.Commands[tool]{
 	Unknown: func(word, _ string, names []string) error {
 		return ops.Usagef("filter %s: use one of %s", word, strings.Join(names, ", "))
 	},
-	Tail: "\nThe format of lists is in docs/filter.md. For the flags of a command, use \"barrage filter COMMAND --help\".\n",
+	Tail: "\nThe format of lists is in docs/guide/filter.md. For the flags of a command, use \"barrage filter COMMAND --help\".\n",
 	List: []ops.Command[tool]{
 		{Name: "key", Help: "make a pair of signing keys:\nbarrage filter key --out keys", Run: key},
 		{Name: "check", Help: "find mistakes in lists:\nbarrage filter check words.txt", Run: check},

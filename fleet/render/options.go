@@ -35,7 +35,7 @@ func (c *cluster) monitoring(running []part) (part, error) {
 	}}}, nil
 }
 
-// istio has the objects that a service mesh needs for Barrage. docs/fleet.md gives
+// istio has the objects that a service mesh needs for Barrage. docs/guide/fleet.md gives
 // the reasons.
 func (c *cluster) istio() part {
 	p := part{name: "istio", after: []string{"base"}}

@@ -30,7 +30,7 @@ type Bounds struct {
 	Reconnects float64       // percent of connections a minute
 }
 
-// serverFaults are the refusals that clients do not cause (docs/protocol.md).
+// serverFaults are the refusals that clients do not cause (docs/reference/protocol.md).
 var serverFaults = []string{"overloaded", "unavailable", "timeout", "corrupt", "disk_full", "keys_full"}
 
 // serverCloses are the reasons for which an edge closes connections that clients want to

@@ -9,7 +9,7 @@ import (
 // not start.
 var ErrLevel = errors.New("it cannot be rolled back")
 
-// Levels are the levels of the core nodes (docs/upgrading.md, Levels). A version
+// Levels are the levels of the core nodes (docs/guide/upgrading.md, Levels). A version
 // that understands less than the level in use does not start. Zero: no core node has
 // answered.
 type Levels struct {

@@ -51,7 +51,7 @@ type lineQuestion struct {
 // linesTool answers each line of JSON with one line, until the input ends. An invalid
 // line is answered with {"error": …} and changes nothing.
 func linesTool(ctx context.Context, s streams, args []string) error {
-	rest, err := ops.Flags("predictor serve-lines   (reads JSON lines, answers each with one; docs/predictor.md has them)", &struct{}{}, args)
+	rest, err := ops.Flags("predictor serve-lines   (reads JSON lines, answers each with one; docs/guide/predictor.md has them)", &struct{}{}, args)
 	if err != nil {
 		return err
 	}

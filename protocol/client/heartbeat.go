@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A pace is the state of a connection's adaptive heartbeat (docs/protocol.md, section 8).
+// A pace is the state of a connection's adaptive heartbeat (docs/reference/protocol.md, section 8).
 // The server sends a heartbeat before a silence gets too long for the network. If it does
 // not arrive, the client sends a ping.
 type pace struct {

@@ -2007,7 +2007,7 @@ func (x *Policies) GetPolicies() []*Policy {
 }
 
 // Policy says what the rooms whose name matches pattern are like. A zero means
-// the built-in default, which docs/policies.md lists.
+// the built-in default, which docs/reference/policies.md lists.
 type Policy struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Pattern        string                 `protobuf:"bytes,1,opt,name=pattern,proto3" json:"pattern,omitempty"`     // '*' matches any run of characters

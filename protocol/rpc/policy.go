@@ -63,7 +63,7 @@ type policyRule struct {
 }
 
 // policyRules has a row for each field with a default or with values that are refused.
-// docs/policies.md explains the fields.
+// docs/reference/policies.md explains the fields.
 var policyRules = []policyRule{
 	{name: "retain_messages", zero: 1000, most: MaxRetainMessages},
 	{name: "retain_bytes", zero: 1 << 20, most: MaxRetainBytes},

@@ -16,7 +16,7 @@ import (
 )
 
 // These tests check the contract of Conn and Handler for every transport. Numbers such as
-// B26 name rows of the table in docs/security.md.
+// B26 name rows of the table in docs/reference/security.md.
 
 func TestFramesArriveInOrderHoweverTheyAreCut(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {

@@ -1,4 +1,4 @@
-// The client protocol, version 1. docs/protocol.md is the normative text; this
+// The client protocol, version 1. docs/reference/protocol.md is the normative text; this
 // schema is its grammar. Both encodings, binary and JSON, are made from it.
 //
 // Field numbers and names are wire values: append only. Retired numbers are

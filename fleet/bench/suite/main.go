@@ -1,7 +1,7 @@
 // Command suite measures Barrage and comparable servers, in one run on one machine. It
 // starts three core processes and three edges with mutual TLS and signed tokens, with
 // data on disk, and the other servers of the module peers. They are measured in turns.
-// It prints the tables of docs/performance.md.
+// It prints the tables of docs/results/performance.md.
 //
 //	go run ./fleet/bench/suite --dir /var/tmp
 //

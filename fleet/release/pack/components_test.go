@@ -66,7 +66,7 @@ func TestEverythingInBarrageHasAKnownLicence(t *testing.T) {
 }
 
 func TestThePageOfThirdPartyDataNamesWhatIsPacked(t *testing.T) {
-	page, err := os.ReadFile(repository + "docs/third-party.md")
+	page, err := os.ReadFile(repository + "docs/reference/third-party.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 
 const barrage = "github.com/barrage-im/barrage/"
 
-// embedded is the data of others that packages contain. docs/third-party.md describes it.
+// embedded is the data of others that packages contain. docs/reference/third-party.md describes it.
 var embedded = []struct {
 	pkg, name, license string
 	text               string // file, relative to the package's module

@@ -18,12 +18,12 @@ func TestLongInstallFromAClone(t *testing.T) {
 	p.sh(p.block("README.md", "clone"))
 	reader := p.hello()
 
-	p.save("docs/install.md", "main.go")
-	p.sh(p.block("docs/install.md", "go"))
+	p.save("docs/guide/install.md", "main.go")
+	p.sh(p.block("docs/guide/install.md", "go"))
 	p.awaitOutput(reader, "hello from Go (sent)")
 }
 
-// TestLongInstallFromARelease follows docs/install.md with nothing but the files of a release.
+// TestLongInstallFromARelease follows docs/guide/install.md with nothing but the files of a release.
 func TestLongInstallFromARelease(t *testing.T) {
 	need.Program(t, "shasum")
 	p := newReaderProject(t)
@@ -31,8 +31,8 @@ func TestLongInstallFromARelease(t *testing.T) {
 		make -C barrage release VERSION=1.2.3 PLATFORMS=` + runtime.GOOS + "/" + runtime.GOARCH + `
 		mv barrage/bin/release/* .
 		rm -rf barrage`)
-	p.sh(p.block("docs/install.md", "verify"))
-	p.sh(p.block("docs/install.md", "release"))
+	p.sh(p.block("docs/guide/install.md", "verify"))
+	p.sh(p.block("docs/guide/install.md", "release"))
 	for _, command := range []string{"barrage version", "npm list @barrage-im/client"} {
 		if said := p.sh(command); !strings.Contains(said, "1.2.3") {
 			t.Errorf("%s does not show the version of the release: %s", command, said)

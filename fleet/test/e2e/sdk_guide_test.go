@@ -17,7 +17,7 @@ import (
 
 const sdkDir = "../../../protocol/js"
 
-// TestSDKGuide follows docs/javascript.md from an empty folder to two browsers that chat.
+// TestSDKGuide follows docs/guide/javascript.md from an empty folder to two browsers that chat.
 func TestSDKGuide(t *testing.T) {
 	node := browser(t)
 	need.Program(t, "npm")
@@ -103,7 +103,7 @@ func TestTokensOfBackEnds(t *testing.T) {
 		{"chat_token.php", []string{need.Program(t, "php"), "-r", `require "chat_token.php"; echo chat_token(["id" => "ada", "name" => "` + name + `"]);`}},
 	} {
 		t.Run(b.file, func(t *testing.T) {
-			if err := os.WriteFile(filepath.Join(dir, b.file), []byte(guideFile(t, "javascript.md", b.file)), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, b.file), []byte(guideFile(t, "guide/javascript.md", b.file)), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			cmd := exec.CommandContext(t.Context(), b.run[0], b.run[1:]...)

@@ -150,7 +150,7 @@ func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 		for name := range strings.SplitSeq(word, "+") {
 			i := slices.IndexFunc(searchFaults, func(f fault) bool { return f.name == name })
 			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == searchFaults[i].class }) {
-				t.Fatalf("%s: want a story, one fault, or faults of different classes; docs/fault-search.md lists them", word)
+				t.Fatalf("%s: want a story, one fault, or faults of different classes; docs/internals/fault-search.md lists them", word)
 			}
 			r.faults = append(r.faults, searchFaults[i])
 		}

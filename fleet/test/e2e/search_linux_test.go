@@ -25,7 +25,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// TestSearchForFaults is "make test-faults" (docs/fault-search.md). It runs each seed in a process and a network
+// TestSearchForFaults is "make test-faults" (docs/internals/fault-search.md). It runs each seed in a process and a network
 // namespace of its own, and skips the seeds that have passed before.
 func TestSearchForFaults(t *testing.T) {
 	if program := os.Getenv("BARRAGE_SEARCH_PROGRAM"); program != "" {

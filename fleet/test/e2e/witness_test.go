@@ -130,7 +130,7 @@ func (w *witness) session(ctx context.Context) error {
 	}
 }
 
-// hear handles one server frame and advances the position as in docs/protocol.md, section 4,
+// hear handles one server frame and advances the position as in docs/reference/protocol.md, section 4,
 // except that it stays connected if messages are missing.
 func (w *witness) hear(conn *transport.ClientConn, frame *wire.ServerFrame) error {
 	switch {

@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
-// Runs the commands of docs/fleet.md unchanged, from an empty repository to three regions
+// Runs the commands of docs/guide/fleet.md unchanged, from an empty repository to three regions
 // that serve one chat. Then it tests changes and failures of the fleet while clients keep
 // sending. The lab in state must be running.
 func testFleet(t *testing.T, state string, given supply) {
@@ -191,7 +191,7 @@ func newFleet(t *testing.T, lab string) *fleet {
 		pairs = append(pairs, r+".example.com", ip, r+"-1.example.com", r+".lab")
 	}
 	f := &fleet{harness: h, t: t, root: root, tag: "1.0.0", clients: 6, ended: map[string]bool{}, tutorial: tutorial{
-		t: t, commands: readTutorial(t, "../../../docs/fleet.md"), dir: t.TempDir(), state: state, names: strings.NewReplacer(pairs...),
+		t: t, commands: readTutorial(t, "../../../docs/guide/fleet.md"), dir: t.TempDir(), state: state, names: strings.NewReplacer(pairs...),
 		env: []string{"PATH=" + state + ":" + root + "/bin:" + os.Getenv("PATH"), "KUBECONFIG=" + config, "GIT_CONFIG_GLOBAL=" + state + "/gitconfig"},
 	}}
 	f.tutorial.edit = f.edit

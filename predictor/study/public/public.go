@@ -1,5 +1,5 @@
 // Package public reads the public time series for tests whose names end with OnPublicSeries.
-// The data is not in the repository: docs/predictor-results.md says where it comes from.
+// The data is not in the repository: docs/results/predictor.md says where it comes from.
 package public
 
 import (

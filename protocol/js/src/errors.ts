@@ -73,7 +73,7 @@ interface Refusal {
   retryAfter?: number;
 }
 
-/** Ranges tell a client what to do, also about a code of a later version (docs/protocol.md, section 10). */
+/** Ranges tell a client what to do, also about a code of a later version (docs/reference/protocol.md, section 10). */
 const firstTemporary = 200;
 export const firstCloseCode = 4000;
 const firstTokenCode = 4200;

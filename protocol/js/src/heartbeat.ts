@@ -1,4 +1,4 @@
-// The client's part in the adaptive heartbeat (docs/protocol.md, section 8.2). The server asks and the client answers, from
+// The client's part in the adaptive heartbeat (docs/reference/protocol.md, section 8.2). The server asks and the client answers, from
 // `onmessage`, which no browser throttles.
 import { now } from "./clock.js";
 import type * as wire from "./frames.js";

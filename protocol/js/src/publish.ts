@@ -1,5 +1,5 @@
 // Publishes on their way. Each is sent under its key until it is answered for good or its time is over, over however many
-// connections that takes; those to one room keep their order (docs/protocol.md, section 5).
+// connections that takes; those to one room keep their order (docs/reference/protocol.md, section 5).
 import { maxPending } from "./bounds.js";
 import { randomKey, size, toBase64 } from "./bytes.js";
 import { after, backOff, now } from "./clock.js";

@@ -1,4 +1,4 @@
-// Reactions of a room: totals instead of messages (docs/protocol.md, section 4.4).
+// Reactions of a room: totals instead of messages (docs/reference/protocol.md, section 4.4).
 import type { Extended } from "./extend.js";
 import type { Frame } from "./read.js";
 import type { Off, Room } from "./types.js";

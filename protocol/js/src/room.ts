@@ -1,4 +1,4 @@
-// A room of a client, however many handles it has: joining, resuming, and what arrives (docs/protocol.md, section 4).
+// A room of a client, however many handles it has: joining, resuming, and what arrives (docs/reference/protocol.md, section 4).
 import { backOff, between } from "./clock.js";
 import type { Core, Publish } from "./core.js";
 import { BarrageError, temporary } from "./errors.js";

@@ -121,7 +121,7 @@ class World {
     this.position = last;
     this.gaps.push({ first, last });
     this.list.arrive([{ gap: { first, last, reason: "slow", epoch: `e${this.epoch}` } }]);
-    // As docs/protocol.md asks: read again what is shown from before.
+    // As docs/reference/protocol.md asks: read again what is shown from before.
     const oldest = this.list.oldest;
     if (oldest && oldest < first) this.history(oldest, first - 1);
   }

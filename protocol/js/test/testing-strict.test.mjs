@@ -1,4 +1,4 @@
-// What a client does wrong has the consequences that docs/protocol.md names.
+// What a client does wrong has the consequences that docs/reference/protocol.md names.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";

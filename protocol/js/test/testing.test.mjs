@@ -1,4 +1,4 @@
-// The fake server keeps the rules of docs/protocol.md, and does what tests order.
+// The fake server keeps the rules of docs/reference/protocol.md, and does what tests order.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createServer } from "@barrage-im/client/testing";

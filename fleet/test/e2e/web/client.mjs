@@ -1,5 +1,5 @@
 // An independent client: Node's own WebSocket and nothing of Barrage, written
-// from docs/protocol.md alone. It joins, publishes, retries, loses its
+// from docs/reference/protocol.md alone. It joins, publishes, retries, loses its
 // connection, resumes and is refused; the first thing that is not as the
 // document says ends it with an error.
 //

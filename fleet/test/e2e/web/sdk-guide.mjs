@@ -1,4 +1,4 @@
-// Follows the first five minutes of docs/javascript.md from an empty folder to two browsers that chat. The commands
+// Follows the first five minutes of docs/guide/javascript.md from an empty folder to two browsers that chat. The commands
 // and files are those of the page; only the addresses differ.
 //
 //   node sdk-guide.mjs http://127.0.0.1:8080

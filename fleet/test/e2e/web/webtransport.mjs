@@ -1,4 +1,4 @@
-// Drives a real browser over WebTransport, written from docs/protocol.md alone:
+// Drives a real browser over WebTransport, written from docs/reference/protocol.md alone:
 // two people meet in a room, and what one says the other gets.
 //
 //   node webtransport.mjs http://127.0.0.1:8080/ https://127.0.0.1:8443/v1/wt FINGERPRINT

@@ -14,7 +14,7 @@ import (
 const rendered = "../../../render/testdata/options/clusters/eu/eu-1/"
 
 // An edge of the production binary follows a real istiod, with the objects and the
-// bootstrap from docs/mesh.md.
+// bootstrap from docs/guide/mesh.md.
 func TestIstiodSteersAnEdge(t *testing.T) {
 	w := newWorld(t)
 	m := startIstio(w)
@@ -81,10 +81,10 @@ spec: {address: 127.0.0.1, ports: {grpc: %s}, locality: %s, labels: {app.kuberne
 	})
 }
 
-// documented are the objects that docs/mesh.md gives for istiod.
+// documented are the objects that docs/guide/mesh.md gives for istiod.
 func documented(t *testing.T) string {
 	t.Helper()
-	b, err := os.ReadFile("../../../../docs/mesh.md")
+	b, err := os.ReadFile("../../../../docs/guide/mesh.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func documented(t *testing.T) string {
 			return yaml
 		}
 	}
-	t.Fatal("docs/mesh.md has no objects for core-nodes.barrage.mesh")
+	t.Fatal("docs/guide/mesh.md has no objects for core-nodes.barrage.mesh")
 	return ""
 }
 

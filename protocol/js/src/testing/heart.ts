@@ -1,4 +1,4 @@
-// The heartbeat of one connection, by both rules of docs/protocol.md, section 8.
+// The heartbeat of one connection, by both rules of docs/reference/protocol.md, section 8.
 import type { HeartbeatPolicy, ServerFrame } from "../frames.js";
 
 export interface Heart {

@@ -1,4 +1,4 @@
-// Joining and leaving rooms of the fake server: docs/protocol.md, section 4.1.
+// Joining and leaving rooms of the fake server: docs/reference/protocol.md, section 4.1.
 import type { Join, Leave, ServerFrame } from "../frames.js";
 import { maxRecent } from "../limits.js";
 import { badEpoch, badRoom, feedPrefix } from "./names.js";

@@ -1,4 +1,4 @@
-// What moderators do on the fake server: docs/protocol.md, section 7.
+// What moderators do on the fake server: docs/reference/protocol.md, section 7.
 import type { Message, Moderate, ServerFrame } from "../frames.js";
 import { maxReason, maxSanction, maxSlowMode } from "../limits.js";
 import { badUser, bytes, feedPrefix } from "./names.js";

@@ -1,4 +1,4 @@
-// What names, keys and kinds may be: docs/protocol.md, section 2.
+// What names, keys and kinds may be: docs/reference/protocol.md, section 2.
 import { maxRoomName } from "../limits.js";
 import { refusal, type Refusal } from "./refusal.js";
 

@@ -1,4 +1,4 @@
-// Publishing to the fake server: docs/protocol.md, section 5.
+// Publishing to the fake server: docs/reference/protocol.md, section 5.
 import type { Message, Publish, ServerFrame } from "../frames.js";
 import { maxPublishTimeout } from "../limits.js";
 import { badKey, badKind, badRoom, bytes, feedPrefix } from "./names.js";

@@ -1,4 +1,4 @@
-// Reactions on the fake server: docs/protocol.md, section 4.4. Every change is pushed at once.
+// Reactions on the fake server: docs/reference/protocol.md, section 4.4. Every change is pushed at once.
 import type { React, ServerFrame, WatchReactions } from "../frames.js";
 import { maxReactionCount } from "../limits.js";
 import { refusal } from "./refusal.js";

@@ -1,4 +1,4 @@
-// Reads what a client sends, as strictly as docs/protocol.md says in section 1.2.
+// Reads what a client sends, as strictly as docs/reference/protocol.md says in section 1.2.
 import { maxClientFrame } from "../limits.js";
 
 type Field = "text" | "bytes" | "number" | "flag" | Fields;

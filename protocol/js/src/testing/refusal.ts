@@ -1,4 +1,4 @@
-// The frames of errors and closes, by the codes of docs/protocol.md, section 10.
+// The frames of errors and closes, by the codes of docs/reference/protocol.md, section 10.
 import { type Code, codes } from "../codes.js";
 import type { Close, Error as Refused, Reconnect } from "../frames.js";
 
@@ -28,6 +28,6 @@ function nameOf(code: number): string {
 export function numberOf(code: Code | number, of: "error" | "close"): number {
   if (typeof code === "number") return code;
   const found = Object.keys(codes).find((n) => (codes as Record<string, string>)[n] === code && +n >= 4000 === (of === "close"));
-  if (!found) throw new TypeError(`there is no ${of} with the name ${code}; docs/protocol.md, section 10, has them all`);
+  if (!found) throw new TypeError(`there is no ${of} with the name ${code}; docs/reference/protocol.md, section 10, has them all`);
   return +found;
 }

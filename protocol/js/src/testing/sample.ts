@@ -1,4 +1,4 @@
-// Samples of the fake server: docs/protocol.md, section 4.5. What is published at one moment counts as one second.
+// Samples of the fake server: docs/reference/protocol.md, section 4.5. What is published at one moment counts as one second.
 import type { Batch, Message } from "../frames.js";
 
 export const deliverRates = [5, 10, 20, 50];

@@ -10,7 +10,7 @@ import type { Edges, Peer, Wire } from "./socket.js";
 /** A command that a client has sent. */
 export interface Sent {
   readonly command: Command | "unknown";
-  /** What the command holds, as docs/protocol.md has it. */
+  /** What the command holds, as docs/reference/protocol.md has it. */
   readonly body: any;
   /** The user, once it has connected. */
   readonly user?: string | undefined;
