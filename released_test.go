@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/barrage-im/barrage/docs/released"
+	"github.com/barrage-im/barrage/fleet/test/released"
 )
 
 var writeLists = flag.Bool("write-lists", false, "write the lists of docs/released for a new release")

@@ -1,5 +1,5 @@
 // Package docs_test holds the code to the tables of architecture.md.
-package docs_test
+package rules_test
 
 import (
 	"encoding/json"
@@ -35,7 +35,7 @@ func ours(path string) bool { return path == module || strings.HasPrefix(path, m
 func listPackages(t *testing.T) []pkg {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Dir,GoFiles,Imports,TestImports,XTestImports", "./...")
-	cmd.Dir = ".."
+	cmd.Dir = "../../.."
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -106,7 +106,7 @@ func table(t *testing.T, page, header string) [][]string {
 
 func readPage(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("internals/architecture.md")
+	page, err := os.ReadFile("../../../docs/internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package docs_test
+package rules_test
 
 import (
 	"go/ast"
@@ -18,7 +18,7 @@ func TestAllCodeCompilesForOtherPlatforms(t *testing.T) {
 	if testing.Short() {
 		t.Skip("reads the sources of all libraries")
 	}
-	top, err := filepath.Abs("..")
+	top, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
