@@ -1,3 +1,4 @@
+// Package docs_test checks the pages of the manual against the code.
 package docs_test
 
 import (

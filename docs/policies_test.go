@@ -2,6 +2,7 @@ package docs_test
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -13,10 +14,7 @@ func TestEveryKeyOfAPolicyIsDescribed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var keys string
-	for _, row := range table(t, string(page), "key | default |") {
-		keys += row[0]
-	}
+	keys := strings.Join(regexp.MustCompile(`(?m)^\| [^|]+`).FindAllString(string(page), -1), "") // the first cells of all rows
 	fields := (&rpc.Policy{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		if name := string(fields.Get(i).Name()); !strings.Contains(keys, "`"+name+"`") {

@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,21 +28,27 @@ var impureTime = map[string]bool{
 // given their seed. Its functions have one of their own.
 var seededRand = map[string]bool{"New": true, "NewPCG": true, "NewChaCha8": true, "Rand": true, "Source": true, "PCG": true, "ChaCha8": true}
 
+// pure are the packages that get time and randomness as arguments, and do no I/O.
+var pure = []string{
+	"protocol/peer/idle", "protocol/history", "core/machine", "core/room", "core/control", "edge-node/heartbeat",
+	"filter", "filter/fold", "filter/bundle", "filter/corpus", "federation/region", "fleet/spec", "fleet/render",
+	"predictor/series", "predictor/forecast", "predictor/emdarima", "predictor/emd", "predictor/arima", "predictor/capacity",
+	"predictor/signal", "predictor/study/backtest", "predictor/study/sim", "predictor/study/table",
+}
+
 func TestPurePackagesDoNoIO(t *testing.T) {
-	all := parts(t)
-	looked := 0
+	found := 0
 	for _, p := range listPackages(t) {
-		row, ok := partOf(all, p.folder())
-		if !ok || !row.pure || p.folder() != row.folder {
-			continue // folders below hold its test tools
+		if !slices.Contains(pure, p.folder()) {
+			continue
 		}
+		found++
 		for _, name := range p.GoFiles {
-			looked++
 			checkPure(t, filepath.Join(p.Dir, name), p.folder()+"/"+name)
 		}
 	}
-	if looked == 0 {
-		t.Fatal("no pure package was found; does the table still say Pure?")
+	if found != len(pure) {
+		t.Errorf("only %d of the %d pure packages exist", found, len(pure))
 	}
 }
 
@@ -105,10 +112,10 @@ func impurities(file *ast.File) (problems []string) {
 
 func TestImpuritiesAreSeen(t *testing.T) {
 	for source, want := range map[string]string{
-		`import "os"`:        "imports os",
-		`import "net/http"`:  "imports net/http",
-		`import "math/rand"`: "imports math/rand",
-		`import r "math/rand/v2"; var x = r.N(5)`:                    "uses rand.N",
+		`import "os"`:                             "imports os",
+		`import "net/http"`:                       "imports net/http",
+		`import "math/rand"`:                      "imports math/rand",
+		`import r "math/rand/v2"; var x = r.N(5)`: "uses rand.N",
 		`import "math/rand/v2"; var x = rand.New(rand.NewPCG(1, 2))`: "",
 		`import "time"; var x = time.Now()`:                          "uses time.Now",
 		`import c "time"; var x = c.Since`:                           "uses time.Since",
