@@ -56,8 +56,8 @@ packages = $$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -v /fleet/test/e
 	while read -r dir; do ! grep -qE '$(1)' "$$dir"/*.go || echo "$$dir"; done)
 
 .PHONY: run
-run: bin/barrage-trial ## build and start a dev server: everything in one process
-	bin/barrage-trial dev --data .data/dev
+run: bin/barrage-dev ## build and start a dev server: everything in one process
+	bin/barrage-dev dev --data .data/dev
 
 .PHONY: install
 install: bin/barrage ## build barrage and copy it to PREFIX/bin (~/.local, or /usr/local for root)
@@ -284,14 +284,17 @@ $(NODE_MODULES): %/node_modules/.package-lock.json: %/package-lock.json
 begin = go list -deps $(1) >/dev/null & GOGC=400 go build crypto/tls encoding/json text/template || true; wait
 
 # go build knows best whether a program is up to date.
-.PHONY: bin/barrage bin/barrage-trial
+.PHONY: bin/barrage bin/barrage-dev
 bin/barrage:
 	@[ -e $@ ] || { echo "compiling barrage; the first build takes a few minutes"; $(call begin,.); }
 	$(BUILD) -ldflags=-w -o $@ .
 
-bin/barrage-trial:
-	@[ -e $@ ] || { echo "downloading and compiling the dev server; the first build takes a minute or two"; $(call begin,./fleet/dev/trial); }
-	$(BUILD) -ldflags=-w -o $@ ./fleet/dev/trial
+# Without the commands that need Kubernetes, Flux or xDS, the first build is twice as fast.
+DEV_ONLY := -tags=grpcnotrace,devonly
+
+bin/barrage-dev:
+	@[ -e $@ ] || { echo "downloading and compiling the dev server; the first build takes a minute or two"; $(call begin,$(DEV_ONLY) .); }
+	$(BUILD) -ldflags=-w $(DEV_ONLY) -o $@ .
 
 $(LINT) $(ACTIONLINT) $(GOTESTSUM):
 	GOGC=400 GOBIN="$$PWD/$(TOOLS)" go install $(PACKAGE)@$(lastword $(subst @, ,$@))

@@ -1,28 +1,105 @@
-// Command barrage is Barrage: every process and every tool is one of its
-// subcommands.
+// Command barrage is Barrage: every server and every tool is one of its subcommands.
 package main
 
 import (
+	"context"
+	"io"
 	"os"
 
+	"google.golang.org/grpc/grpclog"
+
+	corecmd "github.com/barrage-im/barrage/core/cmd"
+	edgenode "github.com/barrage-im/barrage/edge-node"
+	"github.com/barrage-im/barrage/federation"
+	"github.com/barrage-im/barrage/federation/cmd/region"
+	"github.com/barrage-im/barrage/federation/cmd/room"
+	"github.com/barrage-im/barrage/federation/cmd/webhook"
+	filtercmd "github.com/barrage-im/barrage/filter/cmd"
+	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/fleet/bench/drill"
+	"github.com/barrage-im/barrage/fleet/bench/heartbeat"
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
-	fleetcmd "github.com/barrage-im/barrage/fleet/cmd"
-	"github.com/barrage-im/barrage/fleet/dev/program"
-	"github.com/barrage-im/barrage/predictor"
-	predictorcmd "github.com/barrage-im/barrage/predictor/cmd"
-	"github.com/barrage-im/barrage/predictor/study/plot"
-	_ "github.com/barrage-im/barrage/protocol/peer/mesh/xds" // core nodes may be named by a control plane
+	"github.com/barrage-im/barrage/fleet/dev"
+	"github.com/barrage-im/barrage/protocol/client/cmd/chat"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/cert"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/config"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/token"
+	"github.com/barrage-im/barrage/protocol/ops/cmd/version"
 )
 
-// whole is the program with all of its commands.
-var whole = program.New(program.Heavy{
-	Fleet:           fleetcmd.Run,
-	Predictor:       predictorcmd.Run,
-	PredictorConfig: func() any { c := predictor.Default(); return &c },
-	HeartbeatPlot: simulate.Plotter{
-		Check: plot.CheckName,
-		Draw:  func(file string, p simulate.Picture) error { return plot.Heartbeats(file, plot.HeartbeatData(p)) },
-	},
-})
+// commands returns the tree of all commands. Each part describes its own.
+func commands() *cli.Command {
+	root := &cli.Command{
+		Name: cli.Program, Summary: "Barrage: self-hosted messaging for live rooms",
+		About: `
+Exit codes: 0 success, 1 error, 2 invalid usage or configuration, 3 the data directory is
+damaged, 4 it belongs to another node, another cluster or a newer version.`,
+		Examples: `
+# Start a dev server, and chat in a second terminal:
+barrage dev
+barrage chat lobby`,
+	}
+	group := func(heading string, commands ...*cli.Command) {
+		for _, c := range commands {
+			c.Group = heading
+		}
+		root.Commands = append(root.Commands, commands...)
+	}
+	group("Get started",
+		cli.Raw("dev", "See its help", dev.Command),
+		cli.Raw("chat", "See its help", func(ctx context.Context, args []string, stdout, _ io.Writer) error {
+			return chat.Run(ctx, args, os.Stdin, stdout)
+		}),
+	)
+	group("Servers",
+		cli.Raw("core", "See its help", corecmd.Run),
+		cli.Raw("edge-node", "See its help", edgenode.Command),
+		cli.Raw("federation", "See its help", federation.Command),
+		predictorCommand(),
+	)
+	group("Rooms and moderation",
+		cli.Raw("room", "See its help", room.Run),
+		cli.Raw("filter", "See its help", filtercmd.Run),
+		cli.Raw("webhook", "See its help", webhook.Run),
+	)
+	group("Clusters",
+		cli.Raw("region", "See its help", region.Run),
+		fleetCommand(),
+	)
+	group("Credentials and settings",
+		cli.Raw("token", "See its help", token.Run),
+		cli.Raw("cert", "See its help", cert.Run),
+		cli.Contexts(),
+		config.Command(root),
+	)
+	group("Tests and measurements",
+		cli.Raw("bench", "See its help", bench.Run),
+		cli.Raw("drill", "See its help", drill.Run),
+		cli.Raw("heartbeat", "See its help", heartbeat.Command(simulate.Command(simulate.Plotter{}))),
+	)
+	group("Other commands",
+		cli.Completion(),
+		version.Command(),
+	)
+	return root
+}
 
-func main() { os.Exit(whole.Main()) }
+// run runs a command line, and returns the exit code.
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	if len(args) > 0 && args[0] == "--version" {
+		args = append([]string{"version"}, args[1:]...)
+	}
+	return commands().Main(ctx, args, stdout, stderr)
+}
+
+func main() {
+	// gRPC logs every attempt to connect. Our processes already report the peers that
+	// they cannot reach.
+	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, os.Stderr))
+	ctx, stop := ops.Signals(context.Background())
+	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+	stop()
+	os.Exit(code)
+}

@@ -64,7 +64,7 @@ func TestRenderedConfigurationsAreTaken(t *testing.T) {
 					}
 					var stderr bytes.Buffer
 					check := append([]string{"config", "check", "--for", args[0], "-f", at, "--", "--ops-listen=10.0.0.1:8090"}, args[1:]...)
-					if code := whole.Run(t.Context(), check, io.Discard, &stderr); code != 0 {
+					if code := run(t.Context(), check, io.Discard, &stderr); code != 0 {
 						t.Errorf("%s: %s: exit code %d: %s\n%s", what, file, code, &stderr, content)
 					}
 					taken++
@@ -81,18 +81,9 @@ func TestRenderedConfigurationsAreTaken(t *testing.T) {
 func TestEveryProcessShowsItsDefaults(t *testing.T) {
 	for _, name := range []string{"core", "dev", "edge-node", "federation", "predictor"} {
 		var out bytes.Buffer
-		whole.Run(t.Context(), []string{"config", "show", "--for", name}, &out, io.Discard)
+		run(t.Context(), []string{"config", "show", "--for", name}, &out, io.Discard)
 		if !strings.Contains(out.String(), "default") {
 			t.Errorf("%s: %s", name, out.String())
-		}
-	}
-}
-
-func TestTheWholeProgramHasEveryCommand(t *testing.T) {
-	for _, name := range []string{"fleet", "predictor"} {
-		var out bytes.Buffer
-		if code := whole.Run(t.Context(), []string{name, "--help"}, &out, io.Discard); code != 0 || out.Len() == 0 {
-			t.Errorf("%s --help: exit code %d, %q", name, code, out.String())
 		}
 	}
 }

@@ -12,5 +12,5 @@ var writeLists = flag.Bool("write-lists", false, "write the lists of docs/releas
 // Everything that a release offered is still there. The test is in this package because only
 // the whole program has all commands and types.
 func TestReleasedNamesAreKept(t *testing.T) {
-	released.Check(t, whole.Run, *writeLists)
+	released.Check(t, released.Program{Root: commands()}, *writeLists)
 }

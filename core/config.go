@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // Config is the configuration of a core node.
@@ -42,10 +43,10 @@ type Config struct {
 
 // Storage holds the limits of a node's disk and cache.
 type Storage struct {
-	Cache           ops.Bytes     `yaml:"cache" help:"memory for the block cache of the state store"`
+	Cache           config.Bytes  `yaml:"cache" help:"memory for the block cache of the state store"`
 	WriteTimeout    time.Duration `yaml:"write_timeout" help:"exit if a disk write takes longer, so that another node can lead"`
-	Ballast         ops.Bytes     `yaml:"ballast" help:"size of a reserve file that is deleted when the disk is nearly full"`
-	LogBytes        ops.Bytes     `yaml:"log_bytes" help:"disk space for older log entries, so that a node that was away needs no snapshot; at most a tenth of the disk is used; 0 means the default"`
+	Ballast         config.Bytes  `yaml:"ballast" help:"size of a reserve file that is deleted when the disk is nearly full"`
+	LogBytes        config.Bytes  `yaml:"log_bytes" help:"disk space for older log entries, so that a node that was away needs no snapshot; at most a tenth of the disk is used; 0 means the default"`
 	SnapshotEntries uint64        `yaml:"snapshot_entries" help:"log entries after which the log is truncated"`
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/federation"
 	"github.com/barrage-im/barrage/fleet/dev"
 	"github.com/barrage-im/barrage/predictor"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 //go:generate go test -run ^TestConfigurationPageIsCurrent$ . -update
@@ -61,7 +61,7 @@ func configurationTables() string {
 		cfg  any
 	}{{"core", &core}, {"edge-node", &edge}, {"federation", &federation}, {"predictor", &predictor}, {"dev", &trial}} {
 		fmt.Fprintf(&b, "\n## barrage %s\n\n| key | default | meaning |\n|---|---|---|\n", process.name)
-		for _, s := range ops.Settings(process.cfg, nil) {
+		for _, s := range config.Settings(process.cfg, nil) {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Key, shownDefault(s.Value), cell(s.Help))
 		}
 	}

@@ -17,7 +17,7 @@ var errNoPast = &demand.Error{Kind: demand.Empty, Err: demand.ErrNoHistory}
 
 // slowly is a configuration with few steps, which are learnt quickly.
 func slowly(t *testing.T) Config {
-	cfg := config()
+	cfg := testConfig()
 	cfg.Step, cfg.Ageing.Fresh = 5*time.Minute, 10*time.Minute
 	cfg.State, cfg.StateEvery = filepath.Join(t.TempDir(), "state"), time.Minute
 	return cfg

@@ -47,7 +47,7 @@ type cluster struct {
 
 func newCluster(t *testing.T, leads func() bool, pods ...*corev1.Pod) *cluster {
 	t.Helper()
-	s := serviceOf(t, config(), &fake{load: daily})
+	s := serviceOf(t, testConfig(), &fake{load: daily})
 	cfg := defaultDeletionCost()
 	cfg.Pods = "app=edge"
 	if err := cfg.Validate(); err != nil {
@@ -207,14 +207,14 @@ func TestADeletionCostThatCannotWork(t *testing.T) {
 		"every":  func(c *DeletionCost) { c.Every = time.Second },
 		"writes": func(c *DeletionCost) { c.Writes = 1000 },
 	} {
-		cfg := config()
+		cfg := testConfig()
 		cfg.DeletionCost.Pods = "app=edge"
 		change(&cfg.DeletionCost)
 		if _, err := openDeletion(cfg, nil, nil, nil); err == nil || !strings.HasPrefix(err.Error(), says+" ") {
 			t.Errorf("%s: %v", says, err)
 		}
 	}
-	cfg := config()
+	cfg := testConfig()
 	if d, err := openDeletion(cfg, nil, nil, nil); d != nil || err != nil {
 		t.Errorf("without pods: %v, %v", d, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // An Event is a scheduled stream.
@@ -34,7 +34,7 @@ func readSchedule(path string) (schedule, error) {
 	var file struct {
 		Events []Event `yaml:"events"`
 	}
-	if err := ops.ReadYAML(path, &file); err != nil {
+	if err := config.ReadYAML(path, &file); err != nil {
 		return schedule{}, err
 	}
 	if len(file.Events) > maxEvents {

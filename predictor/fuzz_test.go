@@ -139,7 +139,7 @@ func FuzzPlacedHistory(f *testing.F) {
 	f.Add(of(0, math.NaN(), 60, math.Inf(1), 120, -1, 180, 1e16, 240, 1e15))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const steps, knownAt, known = 64, 7, 42
-		cfg := config()
+		cfg := testConfig()
 		cfg.History = steps * time.Minute
 		s := serviceOf(t, cfg, &fake{load: daily})
 		from := time.Unix(60000, 0).UTC()

@@ -83,7 +83,7 @@ func daily(at time.Time) float64 {
 	return math.Round(1000 + 500*math.Sin(2*math.Pi*float64(at.Unix()%86400)/86400))
 }
 
-func config() Config {
+func testConfig() Config {
 	cfg := Default()
 	cfg.Mode = Publish
 	cfg.History = 3 * day
@@ -140,7 +140,7 @@ var errDown = &demand.Error{Kind: demand.Unreachable, Err: errors.New("down")}
 func TestAForecastIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := &fake{load: daily}
-		s, stop := begin(t, config(), source)
+		s, stop := begin(t, testConfig(), source)
 		defer stop()
 		pass(10 * time.Minute)
 		now := daily(time.Now())
@@ -167,7 +167,7 @@ func TestTheLoadOfNowIsKnownOrNot(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{load: daily}
-		s, stop := begin(t, config(), f)
+		s, stop := begin(t, testConfig(), f)
 		defer stop()
 		pass(5 * time.Minute)
 		if load, known := s.current(); !known || load < 500 {
@@ -183,7 +183,7 @@ func TestTheLoadOfNowIsKnownOrNot(t *testing.T) {
 
 func TestForecastOnlyTellsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config()
+		cfg := testConfig()
 		cfg.Mode = ForecastOnly
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
@@ -205,7 +205,7 @@ func TestMissingDataNeverLowersWhatIsTold(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				falling := func(at time.Time) float64 { return 2000 - at.Sub(at.Truncate(day)).Minutes() } // the forecast expects a falling load
 				source := &fake{load: falling}
-				cfg := config()
+				cfg := testConfig()
 				s, stop := begin(t, cfg, source)
 				defer stop()
 				pass(5 * time.Minute)
@@ -242,7 +242,7 @@ func TestWhatWasMissedIsReadLater(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		source := &fake{load: daily}
-		s, stop := begin(t, config(), source)
+		s, stop := begin(t, testConfig(), source)
 		defer stop()
 		pass(3 * time.Minute)
 		source.set(func() { source.err = errDown })
@@ -271,7 +271,7 @@ func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: learns a long history")
 	}
-	cfg := config()
+	cfg := testConfig()
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.Lead, cfg.History = time.Second, time.Second, time.Minute, time.Minute, 12*time.Hour
 	s := serviceOf(t, cfg, &fake{load: daily})
 	now := time.Now().Truncate(cfg.Step)
@@ -306,7 +306,7 @@ func TestItBeginsWithoutAHistory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := &fake{load: daily, past: c.past, err: errDown}
-				s, stop := begin(t, config(), source)
+				s, stop := begin(t, testConfig(), source)
 				defer stop()
 				pass(5 * time.Minute)
 				if s.published() != 0 || !math.IsInf(s.age(), 1) {
@@ -337,7 +337,7 @@ func TestAStateLastsOverARestart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	run := func(t *testing.T, source *fake) (samples int, errs float64) {
 		synctest.Test(t, func(t *testing.T) {
-			cfg := config()
+			cfg := testConfig()
 			cfg.State = path
 			s, stop := begin(t, cfg, source)
 			pass(10 * time.Minute)
@@ -400,7 +400,7 @@ func TestAScheduleIsAnInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "events.yaml")
 		writeFile(t, path, "events: []\n")
-		cfg := config()
+		cfg := testConfig()
 		cfg.Events = path
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
@@ -459,7 +459,7 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 		"plan.quantile":  func(c *Config) { c.Plan.Quantile = 95 },
 		"a single late ": func(c *Config) { c.Ageing.Fresh = 10 * time.Second },
 	} {
-		cfg := config()
+		cfg := testConfig()
 		if err := cfg.Validate(); err != nil {
 			t.Fatal(err)
 		}
@@ -473,7 +473,7 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 // With a step below five seconds, a week has too many steps to be a season. Then only the
 // day is used, also by the capacity policy.
 func TestAShortStepWorksWithALoadPerPod(t *testing.T) {
-	cfg := config()
+	cfg := testConfig()
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.PerPod = 2*time.Second, 2*time.Second, 2*time.Minute, 100
 	if err := cfg.Validate(); err != nil {
 		t.Error(err)
@@ -528,7 +528,7 @@ func TestWhatAPodCarriesIsLearnt(t *testing.T) {
 		t.Skip("SKIPPED with -short: learns a long history")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		cfg := config()
+		cfg := testConfig()
 		cfg.Plan.PerPod, cfg.Plan.Overloaded, cfg.Demand.Prometheus = 100, "overloaded", "http://127.0.0.1:1"
 		told := func(overloaded func(at time.Time) float64, err error) (service *service, wanted float64) {
 			f, open := openFleet(cfg)

@@ -27,8 +27,8 @@ func TestWhereClientsCanGo(t *testing.T) {
 		left        bool
 		own, others list
 	}{
-		"no other edge":               {edges: []*rpc.Edge{eu1}},
-		"all active":                  {edges: []*rpc.Edge{eu1, eu2, us, ap, stopping}, own: list{"ws://eu-2"}, others: list{"ws://ap", "ws://us"}},
+		"no other edge": {edges: []*rpc.Edge{eu1}},
+		"all active":    {edges: []*rpc.Edge{eu1, eu2, us, ap, stopping}, own: list{"ws://eu-2"}, others: list{"ws://ap", "ws://us"}},
 		"our earlier life": {
 			edges: []*rpc.Edge{named("a", edge(self, "eu", "ws://a")), named("a", edge(7, "eu", "ws://a")), eu2}, own: list{"ws://eu-2"},
 		},

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -19,7 +19,7 @@ type Size uint64
 
 // UnmarshalText reads a size from a file.
 func (s *Size) UnmarshalText(text []byte) error {
-	var b ops.Bytes
+	var b config.Bytes
 	if err := b.UnmarshalText(text); err != nil {
 		return err
 	}

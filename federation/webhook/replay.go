@@ -8,7 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -61,7 +61,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 	if !complete {
 		out.Missing = fmt.Sprintf("Earlier events cannot be replayed: the webhook was not on yet, or they are deleted. "+
 			"It keeps delivered events for %s, up to %s in a shard. Read earlier messages from the history of the rooms.",
-			time.Duration(w.GetReplayMs())*time.Millisecond, ops.Bytes(w.EventBytes()))
+			time.Duration(w.GetReplayMs())*time.Millisecond, config.Bytes(w.EventBytes()))
 	}
 	return out, nil
 }

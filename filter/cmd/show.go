@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
@@ -114,7 +115,7 @@ func describe(s streams, b *bundle.Bundle, state string) error {
 	}[state]
 	var text bytes.Buffer
 	fmt.Fprintf(&text, "set:       %s\nversion:   %d\ncreated:   %s\nmode:      %s\nsize:      %s\nsha-256:   %s\nsignature: %s\n\n",
-		v.Name, v.Version, ops.Time(v.Created), v.Mode, size(v.Size), v.Digest, signature)
+		v.Name, v.Version, human.Time(v.Created), v.Mode, size(v.Size), v.Digest, signature)
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "LIST\tLANGUAGE\tLICENSE\tENTRIES\tALLOWED")
 	for _, l := range v.Lists {

@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // Outcomes of a rollout.
@@ -104,7 +105,7 @@ func timeline(stdout io.Writer, list []historyRow, paused string) error {
 		if len(p.Evidence) > 1 {
 			evidence += fmt.Sprintf(" (and %d more lines: git show %s)", len(p.Evidence)-1, p.Commit[:12])
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", ops.Time(p.Waves[0]), p.Version, len(p.Waves), p.Of, p.Outcome, took, evidence)
+		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%s\t%s\t%s\n", human.Time(p.Waves[0]), p.Version, len(p.Waves), p.Of, p.Outcome, took, evidence)
 	}
 	err := w.Flush()
 	if err == nil && paused != "" {

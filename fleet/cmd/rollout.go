@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // remote has the flags for reading and writing the repository.
@@ -134,7 +135,7 @@ func (o rolloutFlags) once(ctx context.Context, repo *rollout.Repo, f *spec.Flee
 // say returns a function that prints a line with the current time.
 func say(stdout io.Writer) func(format string, args ...any) {
 	return func(format string, args ...any) {
-		_, _ = fmt.Fprintf(stdout, "%s  %s\n", ops.Time(time.Now()), fmt.Sprintf(format, args...)) // a rollout continues even if its output cannot be written
+		_, _ = fmt.Fprintf(stdout, "%s  %s\n", human.Time(time.Now()), fmt.Sprintf(format, args...)) // a rollout continues even if its output cannot be written
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // isLoopback reports whether a host, with or without a port, can only be reached from
@@ -65,7 +65,7 @@ func checkFree(ctx context.Context, addr, flag string) error {
 
 // avoidBusyPorts moves the addresses that the user has not chosen, if other programs use
 // their ports, and says so. An address that was chosen is obeyed or refused.
-func avoidBusyPorts(ctx context.Context, cfg Config, origins ops.Origins, stdout io.Writer) Config {
+func avoidBusyPorts(ctx context.Context, cfg Config, origins config.Origins, stdout io.Writer) Config {
 	move := func(key string, address *string, offsets ...int) {
 		if origins[key] != "default" {
 			return

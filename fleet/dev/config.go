@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 )
 
@@ -17,7 +18,7 @@ type Config struct {
 	HTTP    string        `yaml:"http" help:"address for the page and WebSocket, such as 0.0.0.0:8080 for access from other machines; with regions, the address of the first one; each further region adds 10 to the port"`
 	TCP     string        `yaml:"tcp" help:"address for raw TCP; with regions, the address of the first one"`
 	QUIC    string        `yaml:"quic" help:"address (UDP) for QUIC and WebTransport, with its own certificate; with regions, the address of the first one; empty: no QUIC"`
-	Access  ops.Secret    `yaml:"access_token" help:"token that visitors need; the printed address contains it. Empty: no token if only this machine can connect, otherwise a new one"`
+	Access  config.Secret `yaml:"access_token" help:"token that visitors need; the printed address contains it. Empty: no token if only this machine can connect, otherwise a new one"`
 	Regions []string      `yaml:"regions" help:"regions to simulate, such as eu,us,ap: a core node and an edge in each"`
 	Delay   time.Duration `yaml:"delay" help:"one-way delay between two regions; a round trip takes twice as long"`
 	Log     ops.LogConfig `yaml:"log"`

@@ -193,7 +193,7 @@ func TestTheImageRunsATrial(t *testing.T) {
 	need.Program(t, "ip")
 	need.Program(t, "chroot")
 	dir := filepath.Join(t.TempDir(), "image")
-	if _, err := build(t, "--program", "../dev/trial", "--platforms", "linux/"+runtime.GOARCH, "--out", dir); err != nil {
+	if _, err := build(t, "--program", "../..", "--platforms", "linux/"+runtime.GOARCH, "--out", dir); err != nil {
 		t.Fatal(err)
 	}
 	image, err := imageFor(dir, runtime.GOARCH)

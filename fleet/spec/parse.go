@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // Limits of a description.
@@ -47,7 +47,7 @@ var (
 func Parse(name string, text []byte) (*Fleet, error) {
 	f := defaults()
 	f.file = name
-	lines, err := ops.ParseYAML(name, text, &f)
+	lines, err := config.ParseYAML(name, text, &f)
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +188,7 @@ func (c *checker) core() {
 	}
 }
 
-func (c *checker) resources(key, cpu string, memory ops.Bytes) {
+func (c *checker) resources(key, cpu string, memory config.Bytes) {
 	if !quantity.MatchString(cpu) {
 		c.bad(key+".cpu", "%q: use cores, such as 2 or 500m", cpu)
 	}
@@ -425,7 +425,7 @@ func (c *checker) near(name string) string {
 	for _, r := range c.f.Regions {
 		names = append(names, r.Name)
 	}
-	if n := ops.Nearest(name, names); n != "" {
+	if n := config.Nearest(name, names); n != "" {
 		return fmt.Sprintf("; did you mean %s?", n)
 	}
 	return ""

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // A Fleet is the whole description.
@@ -29,7 +29,7 @@ type Fleet struct {
 	Regions []Region `yaml:"regions"`
 	Waves   []Wave   `yaml:"waves"`
 
-	lines ops.Lines
+	lines config.Lines
 	file  string
 }
 
@@ -71,21 +71,21 @@ type Secrets struct {
 
 // Core has the settings of all core nodes.
 type Core struct {
-	Shards       int       `yaml:"shards" help:"number of shards for rooms; it can never be changed"`
-	Survive      string    `yaml:"survive" help:"failure that the fleet must survive: region or zone"`
-	Home         string    `yaml:"home" help:"preferred region of the leaders; empty: none"`
-	Bootstrap    string    `yaml:"bootstrap" help:"node that creates the cluster, such as core-eu-1-0; empty: the cluster exists"`
-	Storage      ops.Bytes `yaml:"storage" help:"of each node"`
-	StorageClass string    `yaml:"storage_class" help:"empty: the cluster's default"`
-	CPU          string    `yaml:"cpu" help:"request of each node"`
-	Memory       ops.Bytes `yaml:"memory" help:"of each node: request and limit"`
+	Shards       int          `yaml:"shards" help:"number of shards for rooms; it can never be changed"`
+	Survive      string       `yaml:"survive" help:"failure that the fleet must survive: region or zone"`
+	Home         string       `yaml:"home" help:"preferred region of the leaders; empty: none"`
+	Bootstrap    string       `yaml:"bootstrap" help:"node that creates the cluster, such as core-eu-1-0; empty: the cluster exists"`
+	Storage      config.Bytes `yaml:"storage" help:"of each node"`
+	StorageClass string       `yaml:"storage_class" help:"empty: the cluster's default"`
+	CPU          string       `yaml:"cpu" help:"request of each node"`
+	Memory       config.Bytes `yaml:"memory" help:"of each node: request and limit"`
 }
 
 // Edge has the settings of all edges.
 type Edge struct {
 	PerPod  int           `yaml:"per_pod" help:"connections that one edge is meant to carry"`
 	CPU     string        `yaml:"cpu" help:"request of each edge"`
-	Memory  ops.Bytes     `yaml:"memory" help:"of each edge: request and limit"`
+	Memory  config.Bytes  `yaml:"memory" help:"of each edge: request and limit"`
 	Drain   time.Duration `yaml:"drain" help:"time over which clients are asked to move when an edge stops"`
 	TLS     bool          `yaml:"tls" help:"the edges have the public certificate; otherwise a load balancer in front of them has it"`
 	Origins []string      `yaml:"origins" help:"web pages that may connect"`

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 func (r backtestReport) print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	_, _ = fmt.Fprintf(w, "%s: %d samples of %s from %s, %d of them missing\n", base(r.Series), r.Samples, r.Step, ops.Time(r.Start), r.Missing)
+	_, _ = fmt.Fprintf(w, "%s: %d samples of %s from %s, %d of them missing\n", base(r.Series), r.Samples, r.Step, human.Time(r.Start), r.Missing)
 	_, _ = fmt.Fprintf(w, "the last %d are the test: %d origins, each %d steps ahead; seasons of %s steps\n\n", r.Test, r.Origins, r.Horizon, list(r.Seasons))
 	_, _ = fmt.Fprintln(out, "method\tMASE\tsMAPE\tpinball\tpinball95\tin 80 %\tin 95 %\tCPU\t")
 	for _, row := range r.Rows {

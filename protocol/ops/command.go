@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // Run runs a command. Its arguments begin after its name.
@@ -46,7 +48,10 @@ func (c *Commands[R]) Find(args []string) (run R, rest []string, err error) {
 		}
 		names = append(names, one.Name)
 	}
-	similar := suggestion(args[0], names)
+	similar := config.Nearest(args[0], names)
+	if similar != "" {
+		similar = "; did you mean " + similar + "?"
+	}
 	if c.Unknown != nil {
 		return run, nil, c.Unknown(args[0], similar, names)
 	}

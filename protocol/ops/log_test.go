@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // hostile values that a peer may send as a user, room or client name.
@@ -94,13 +95,13 @@ func TestLevels(t *testing.T) {
 // B84: no way of printing reveals a secret.
 func TestSecretIsRedactedEverywhere(t *testing.T) {
 	const value = "hunter2"
-	s := ops.Secret(value)
+	s := config.Secret(value)
 	var out bytes.Buffer
-	ops.NewLogger(&out, ops.LogConfig{}).Info("m", "s", s, "in", struct{ S ops.Secret }{s})
-	ops.NewLogger(&out, ops.LogConfig{Format: "json"}).Info("m", "s", s, "in", struct{ S ops.Secret }{s})
+	ops.NewLogger(&out, ops.LogConfig{}).Info("m", "s", s, "in", struct{ S config.Secret }{s})
+	ops.NewLogger(&out, ops.LogConfig{Format: "json"}).Info("m", "s", s, "in", struct{ S config.Secret }{s})
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d"} {
-		fmt.Fprintf(&out, verb+" "+verb+"\n", s, struct{ S *ops.Secret }{&s})
-		fmt.Fprintf(&out, verb+"\n", struct{ S ops.Secret }{s})
+		fmt.Fprintf(&out, verb+" "+verb+"\n", s, struct{ S *config.Secret }{&s})
+		fmt.Fprintf(&out, verb+"\n", struct{ S config.Secret }{s})
 	}
 	b, err := json.Marshal(map[string]any{"s": s, "p": &s})
 	if err != nil {
@@ -116,7 +117,7 @@ func TestSecretIsRedactedEverywhere(t *testing.T) {
 			t.Errorf("the secret is visible as %s:\n%s", form, out.String())
 		}
 	}
-	if !strings.Contains(out.String(), "[redacted]") || s.Reveal() != value || ops.Secret("").String() != "" {
+	if !strings.Contains(out.String(), "[redacted]") || s.Reveal() != value || config.Secret("").String() != "" {
 		t.Errorf("wrong placeholder:\n%s", out.String())
 	}
 }

@@ -1,7 +1,6 @@
-// Package ops gives every Barrage process its operational interface: structured logs, one
-// typed configuration that records the origin of each key, and a separate ops listener
-// with health, readiness, metrics and profiles. It does not depend on rooms, edges or
-// core.
+// Package ops gives every Barrage process its operational interface: structured logs, signals,
+// and a separate ops listener with health, readiness, metrics and profiles. It does not depend on
+// rooms, edges or core. The folders below it hold what else our own processes share. None of them is API.
 package ops
 
 import (

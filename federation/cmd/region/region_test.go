@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/region"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
@@ -112,7 +113,7 @@ func TestRegionsAreShown(t *testing.T) {
 	out, err := run(t, flags, "list")
 	want := []string{
 		"REGION STATE SINCE NODES LEADS EDGES SESSIONS REASON",
-		"ap lost " + ops.Time(time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)) + ` 0 0 0 0 flood\x1b[2J`,
+		"ap lost " + human.Time(time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)) + ` 0 0 0 0 flood\x1b[2J`,
 		"eu active - 1 2 2 4 -",
 		"us active - 1 0 1 7 -",
 	}

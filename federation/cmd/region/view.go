@@ -10,7 +10,7 @@ import (
 	"time"
 
 	regions "github.com/barrage-im/barrage/federation/region"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -107,7 +107,7 @@ func since(v regionView) string {
 	if v.Since == nil {
 		return "-"
 	}
-	return ops.Time(*v.Since)
+	return human.Time(*v.Since)
 }
 
 func writeRegion(w io.Writer, v regionView) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -38,7 +39,7 @@ func writeAudit(w io.Writer, views []view.Audit, more bool) error {
 		if v.Shard != 0 {
 			where = fmt.Sprint("shard ", v.Shard)
 		}
-		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", ops.Time(v.Time), where, operator.Printable(v.Actor), operator.Printable(v.Action), operator.Printable(v.Detail))
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", human.Time(v.Time), where, operator.Printable(v.Actor), operator.Printable(v.Action), operator.Printable(v.Detail))
 	}
 	return flushList(t, w, more)
 }

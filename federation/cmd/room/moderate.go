@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -35,7 +36,7 @@ func sanction(action string) func(*client, context.Context, []string) error {
 		}[action]
 		end := ""
 		if m.DurationMs > 0 {
-			end = " until " + ops.Time(time.UnixMilli(res.GetTimeMs()+int64(m.DurationMs)))
+			end = " until " + human.Time(time.UnixMilli(res.GetTimeMs()+int64(m.DurationMs)))
 		}
 		if _, err = fmt.Fprintf(c.stdout, "%s %s in %s%s\n", operator.Printable(m.User), said, operator.Printable(m.Room), end); err != nil || !m.Purge {
 			return err
@@ -141,7 +142,7 @@ func writeSanctions(w io.Writer, m view.Moderation) error {
 	for _, s := range m.Sanctions {
 		until := "no end"
 		if s.Until != nil {
-			until = ops.Time(*s.Until)
+			until = human.Time(*s.Until)
 		}
 		action := operator.Printable(s.Action)
 		if s.Rooms != "" {

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
@@ -72,7 +73,7 @@ func TestModeratingAsOperator(t *testing.T) {
 		want *rpc.Moderate
 		says string
 	}{
-		{[]string{"mute", "lobby", "ann", "--for", "10m", "--reason", "spam"}, &rpc.Moderate{Action: "mute", User: "ann", DurationMs: 600_000, Reason: "spam"}, "ann can no longer publish in lobby until " + ops.Time(noon.Add(10*time.Minute)) + "\n"},
+		{[]string{"mute", "lobby", "ann", "--for", "10m", "--reason", "spam"}, &rpc.Moderate{Action: "mute", User: "ann", DurationMs: 600_000, Reason: "spam"}, "ann can no longer publish in lobby until " + human.Time(noon.Add(10*time.Minute)) + "\n"},
 		{[]string{"mute", "lobby", "ann"}, &rpc.Moderate{Action: "mute", User: "ann"}, "ann can no longer publish in lobby\n"},
 		{[]string{"unmute", "lobby", "ann"}, &rpc.Moderate{Action: "unmute", User: "ann"}, "ann may publish in lobby\n"},
 		{[]string{"ban", "lobby", "auth0|eve", "--reason", "enough"}, &rpc.Moderate{Action: "ban", User: "auth0|eve", Reason: "enough"}, "auth0|eve is banned in lobby\n"},
@@ -195,7 +196,7 @@ func TestSanctionsAreListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"ann", ops.Time(noon), "mia (moderator)", "(operator)", "no end", "in 5s"} {
+	for _, want := range []string{"ann", human.Time(noon), "mia (moderator)", "(operator)", "no end", "in 5s"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing:\n%s", want, out)
 		}

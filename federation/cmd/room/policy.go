@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -55,7 +56,7 @@ func (c *client) showPolicies(ctx context.Context) error {
 // the table has not been changed since that version.
 func (c *client) setPolicies(ctx context.Context, path string) error {
 	file := policyFile{Version: noVersion}
-	if err := ops.ReadYAML(path, &file); err != nil {
+	if err := config.ReadYAML(path, &file); err != nil {
 		return &ops.UsageError{Err: err}
 	}
 	if file.Policies == nil { // the file is empty or incomplete

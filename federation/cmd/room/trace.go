@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -65,7 +66,7 @@ func writeTrace(w io.Writer, parts []trace.Part) error {
 	for _, p := range parts {
 		if p.Trace != last {
 			began, last = p.Start, p.Trace
-			_, _ = fmt.Fprintf(t, "trace %s, %s\nAT\tTOOK\tNODE\tREGION\tWHAT\n", p.Trace, ops.Time(p.Start)) // Flush returns any error
+			_, _ = fmt.Fprintf(t, "trace %s, %s\nAT\tTOOK\tNODE\tREGION\tWHAT\n", p.Trace, human.Time(p.Start)) // Flush returns any error
 		}
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", short(p.Start.Sub(began)), short(p.End.Sub(p.Start)),
 			operator.Printable(p.Node), operator.Printable(p.Region), operator.Printable(describe(p)))

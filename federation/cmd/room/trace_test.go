@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
@@ -68,7 +68,7 @@ func TestTheWayOfAMessageIsShown(t *testing.T) {
 		lines = append(lines, strings.Join(strings.Fields(line), " "))
 	}
 	want := []string{
-		"trace " + publish.ID() + ", " + ops.Time(noon),
+		"trace " + publish.ID() + ", " + human.Time(noon),
 		"AT TOOK NODE REGION WHAT",
 		"0.0ms 90.0ms e1 eu publish live:*, sent after 1.0ms",
 		`2.0ms 48.0ms c1 eu commit, FAILED: leadership lost\x1b[2J, together 17`,

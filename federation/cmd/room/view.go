@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -19,7 +19,7 @@ func writeRooms(w io.Writer, rooms []view.Room, more bool) error {
 	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tBYTES\tACTIVE\tSURVIVE") // Flush returns any error
 	for _, r := range rooms {
 		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, r.Bytes,
-			ops.Time(r.Active), r.Survive)
+			human.Time(r.Active), r.Survive)
 	}
 	return flushList(t, w, more)
 }
@@ -43,8 +43,8 @@ func writeRoom(w io.Writer, r view.Room) error {
 	row("epoch", "%s", r.Epoch)
 	row("history", "%d to %d, %d bytes", r.First, r.Head, r.Bytes)
 	row("members", "%d", r.Members)
-	row("created", "%s", ops.Time(r.Created))
-	row("active", "%s", ops.Time(r.Active))
+	row("created", "%s", human.Time(r.Created))
+	row("active", "%s", human.Time(r.Active))
 	row("survives the loss of", "a %s", r.Survive)
 	row("recovery point", "%s", milliseconds(r.RecoveryPointMS))
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
@@ -100,7 +100,7 @@ func writeMessages(w io.Writer, messages []view.Message) error {
 		case m.Shadow:
 			text += " (shadow)"
 		}
-		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, ops.Time(m.Time), operator.Printable(m.Sender), operator.Printable(m.Kind), text)
+		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, human.Time(m.Time), operator.Printable(m.Sender), operator.Printable(m.Kind), text)
 	}
 	return t.Flush()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -141,7 +142,7 @@ func (r *receiver) print(raw json.RawMessage) error {
 		return ""
 	}
 	at, _ := time.Parse(time.RFC3339, text("time")) // an event without a time shows the year 1
-	line := []string{ops.Time(at), fmt.Sprintf("%-17s", text("type")), text("room")}
+	line := []string{human.Time(at), fmt.Sprintf("%-17s", text("type")), text("room")}
 	for _, key := range []string{"seq", "first", "last", "user", "members", "region", "state", "previous", "action", "until", "by", "reason"} {
 		if v, has := e[key]; has {
 			line = append(line, key+"="+operator.Printable(fmt.Sprint(v)))

@@ -14,6 +14,8 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -69,7 +71,7 @@ func (c *call) print(h view.Webhook) error {
 	}
 	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "name\t%s\nurl\t%s\nrooms\t%s\nevents\t%s\n", h.Name, operator.Printable(h.URL), roomsOf(h), eventsOf(h))
-	fmt.Fprintf(w, "keep bytes\t%s\nreplay for\t%s\n", ops.Bytes(h.KeepBytes), time.Duration(h.ReplayMS)*time.Millisecond)
+	fmt.Fprintf(w, "keep bytes\t%s\nreplay for\t%s\n", config.Bytes(h.KeepBytes), time.Duration(h.ReplayMS)*time.Millisecond)
 	if h.Off != "" {
 		fmt.Fprintf(w, "off\t%s\n", operator.Printable(h.Off))
 	}
@@ -189,7 +191,7 @@ func (c *call) replay(ctx context.Context, args []string) error {
 	if c.JSON {
 		return c.json(r)
 	}
-	text := fmt.Sprintf("The events since %s are sent again, with the same ids.", ops.Time(r.Since))
+	text := fmt.Sprintf("The events since %s are sent again, with the same ids.", human.Time(r.Since))
 	if !r.Complete {
 		text += "\n" + operator.Printable(r.Missing)
 	}
@@ -213,7 +215,7 @@ func (c *call) deliveries(ctx context.Context, args []string) error {
 			status = fmt.Sprint(a.Status)
 		}
 		took := time.Duration(a.TookMS) * time.Millisecond
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", ops.Time(a.Time), status, took, a.Events, cmp.Or(operator.Printable(a.Error), "-"))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", human.Time(a.Time), status, took, a.Events, cmp.Or(operator.Printable(a.Error), "-"))
 	}
 	return w.Flush()
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 var commands = ops.Commands[ops.Run]{Of: "webhook", List: []ops.Command[ops.Run]{
@@ -50,8 +51,8 @@ type setOptions struct {
 	NewKey bool     `yaml:"new_key" help:"replace the key that signs; the old one signs too until the key is replaced again"`
 	Off    string   `yaml:"off" help:"deliver nothing, for this reason; without the flag, the webhook is switched on"`
 
-	KeepBytes ops.Bytes `yaml:"keep_bytes" help:"how much of its events a shard keeps, 1MiB to 16GiB; absent: as before, or 256MiB"`
-	ReplayFor string    `yaml:"replay_for" help:"up to which age delivered events are kept for a replay, 0s to 24h; absent: as before, or 1h"`
+	KeepBytes config.Bytes `yaml:"keep_bytes" help:"how much of its events a shard keeps, 1MiB to 16GiB; absent: as before, or 256MiB"`
+	ReplayFor string       `yaml:"replay_for" help:"up to which age delivered events are kept for a replay, 0s to 24h; absent: as before, or 1h"`
 }
 
 type listenOptions struct {

@@ -9,66 +9,50 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-var (
-	flagRow    = regexp.MustCompile(`(?m)^ +(?:(-[a-z]), )?(--[a-z0-9-]+)( [A-Z]\S*)?$`)
-	commandRow = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) `)
-	word       = regexp.MustCompile(`[a-z][a-z-]+`)
-	choice     = regexp.MustCompile(`(\S+ )?\[?([a-z]+(?:\|[a-z]+)+)`)
-	settingKey = regexp.MustCompile(`"key": "(.*)"`)
-)
+var settingKey = regexp.MustCompile(`"key": "(.*)"`)
 
-// commands lists the commands with their flags, and the variables that stand for flags
-// of processes.
+// commands lists the commands with the flags and fixed words that they accept, and the variables
+// that stand for flags of servers.
 func (p Program) commands(t *testing.T) (lines []string) {
 	promised := read(t, "commands")
-	help, _ := p.run(t, "help")
-	for _, row := range commandRow.FindAllStringSubmatch(help, -1) {
-		name := row[1]
-		page, _ := p.run(t, name, "--help")
-		lines = slices.Concat(lines, options(name, page), p.variables(t, name))
-
-		// Any word of the help, or of the answer to an unknown word, may be a subcommand. So may
-		// a word of the list, since some subcommands appear in neither.
-		refusal, _ := p.run(t, name, "unknown", "--help")
-		words := word.FindAllString(page+refusal, -1)
-		for _, line := range promised {
-			if sub, ok := strings.CutPrefix(line, name+" "); ok && word.FindString(sub) == sub {
-				words = append(words, sub)
-			}
+	for path := range p.Root.All() {
+		if len(path) == 1 {
+			continue
 		}
-		slices.Sort(words)
-		for _, sub := range slices.Compact(words) {
-			own, code := p.run(t, name, sub, "--help")
-			named := regexp.MustCompile(`^Usage: barrage ` + name + ` ` + sub + `\s`).MatchString(own)
-			if code == 0 && (named || strings.Contains(page, "\n  "+sub+" ")) {
-				lines = append(lines, options(name+" "+sub, own)...)
+		name := strings.TrimPrefix(path.String(), cli.Program+" ")
+		lines = append(lines, name)
+		lines = append(lines, flagsOf(name, path)...)
+		for _, word := range path.Command().Choices() {
+			lines = append(lines, name+" takes "+word)
+		}
+		if path.Command().Config() != nil {
+			lines = append(lines, p.variables(t, name)...)
+		}
+		// Some groups used to list the flags of the commands below them.
+		for _, sub := range path.Command().Commands {
+			for _, line := range flagsOf(name, append(slices.Clip(path), sub)) {
+				if path.Flags() == nil && slices.Contains(promised, line) {
+					lines = append(lines, line)
+				}
 			}
 		}
 	}
 	return lines
 }
 
-// options lists a command with the flags and the fixed words that its help shows.
-func options(command, help string) []string {
-	lines := []string{command}
-	for _, f := range flagRow.FindAllStringSubmatch(help, -1) {
+func flagsOf(command string, path cli.Path) (lines []string) {
+	for _, f := range path.Accepted() {
 		value := ""
-		if f[3] != "" {
+		if f.Value != "" {
 			value = " VALUE"
 		}
-		lines = append(lines, command+" "+f[2]+value)
-		if f[1] != "" {
-			lines = append(lines, command+" "+f[1]+value)
-		}
-	}
-	usage, _, _ := strings.Cut(help, "\n")
-	for _, c := range choice.FindAllStringSubmatch(usage, -1) {
-		if !strings.HasPrefix(strings.TrimPrefix(c[1], "["), "-") { // skips the values of a flag, such as -o table|json
-			for w := range strings.SplitSeq(c[2], "|") {
-				lines = append(lines, command+" takes "+w)
-			}
+		lines = append(lines, command+" "+"--"[:min(2, len(f.Name))]+f.Name+value)
+		if f.Short != "" {
+			lines = append(lines, command+" -"+f.Short+value)
 		}
 	}
 	return lines
@@ -78,7 +62,7 @@ func options(command, help string) []string {
 // runs "config show", which names a real variable as the origin of its key or in an error.
 func (p Program) variables(t *testing.T, process string) (lines []string) {
 	show := []string{"config", "show", "--for", process, "-o", "json"}
-	settings, _ := p.run(t, show...) // a command that is no process has none
+	settings, _ := p.run(t, show...)
 	names := []string{"BARRAGE_CONFIG"}
 	for _, key := range settingKey.FindAllStringSubmatch(settings, -1) {
 		name := "BARRAGE_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key[1]))

@@ -23,7 +23,7 @@ import (
 	"github.com/barrage-im/barrage/core"
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/federation"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // metrics starts each process with its optional parts, and lists its metrics and their labels.
@@ -34,7 +34,7 @@ func (p Program) metrics(t *testing.T) []string {
 	secret := filepath.Join(dir, "secret")
 	check(t, os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 11)), 0o600))
 	load := func(process string, cfg any, flags ...string) {
-		_, _, err := ops.Load(process, cfg, flags, nil)
+		_, _, err := config.Load(cfg, flags, nil)
 		check(t, err)
 	}
 	ofCore, ofEdge, ofFederation := prometheus.NewRegistry(), prometheus.NewRegistry(), startOps(t)

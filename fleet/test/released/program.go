@@ -18,7 +18,7 @@ const anyPort = "127.0.0.1:0"
 // run returns all that a command prints, and its exit code.
 func (p Program) run(t *testing.T, args ...string) (output string, code int) {
 	var b bytes.Buffer
-	code = p(t.Context(), args, &b, &b)
+	code = p.Root.Main(t.Context(), args, &b, &b)
 	return b.String(), code
 }
 
@@ -26,7 +26,7 @@ func (p Program) run(t *testing.T, args ...string) (output string, code int) {
 func (p Program) must(t *testing.T, args ...string) string {
 	t.Helper()
 	var stdout bytes.Buffer
-	if code := p(t.Context(), args, &stdout, t.Output()); code != 0 {
+	if code := p.Root.Main(t.Context(), args, &stdout, t.Output()); code != 0 {
 		t.Fatalf("barrage %s: exit code %d\n%s", strings.Join(args, " "), code, &stdout)
 	}
 	return stdout.String()
@@ -41,7 +41,7 @@ func (p Program) start(t *testing.T, ready *regexp.Regexp, args ...string) (outp
 	var running sync.WaitGroup
 	t.Cleanup(func() { stop(); running.Wait() })
 	running.Go(func() {
-		p(ctx, args, w, w)
+		p.Root.Main(ctx, args, w, w)
 		_ = w.Close() // closing a pipe cannot fail
 	})
 	for lines := bufio.NewScanner(r); lines.Scan(); {

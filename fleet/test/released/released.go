@@ -1,17 +1,17 @@
 // Package released checks that the program still offers what its releases offered. The text
-// files beside it list those promises. It asks the program for the same lists, and compares.
-// README.md is the manual.
+// files in docs/released list those promises, and the README there is the manual. It asks the
+// program for the same lists, and compares.
 package released
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
 const (
@@ -22,8 +22,8 @@ const (
 	corrections = "corrections"
 )
 
-// A Program runs a command of barrage in this process, and returns its exit code.
-type Program func(ctx context.Context, args []string, stdout, stderr io.Writer) int
+// A Program runs the commands of barrage in this process.
+type Program struct{ Root *cli.Command }
 
 // Check fails for every line of a list that is no longer true. With write, it then replaces
 // the lists by what the program offers now, unless a check has failed.

@@ -15,7 +15,7 @@ var localTimes = map[string]string{
 }
 
 // Operators compare times of several machines, and read them in other countries: what
-// shows one says its zone, as ops.Time does.
+// shows one says its zone, as human.Time does.
 func TestTimesAreShownWithTheirZone(t *testing.T) {
 	formats := 0
 	for _, p := range listPackages(t) {
@@ -39,7 +39,7 @@ func TestTimesAreShownWithTheirZone(t *testing.T) {
 				case !withoutZone(call.Args[0]):
 				case localTimes[at] != "": // on purpose
 				default:
-					t.Errorf("%s, line %d: a time without its zone; use ops.Time", at, set.Position(call.Pos()).Line)
+					t.Errorf("%s, line %d: a time without its zone; use human.Time", at, set.Position(call.Pos()).Line)
 				}
 				return true
 			})

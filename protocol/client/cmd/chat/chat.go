@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -32,13 +33,13 @@ const (
 )
 
 type options struct {
-	Server    string     `yaml:"server" help:"URLs of edges, separated by commas: ws, wss, tcp, tcps, quic, or https for WebTransport"`
-	Room      string     `yaml:"room" help:"room to join"`
-	Name      string     `yaml:"name" help:"your name, on servers that allow anonymous users (barrage dev)"`
-	Token     ops.Secret `yaml:"token" help:"your token; other users of this machine may be able to see it"`
-	TokenFile string     `yaml:"token_file" help:"file with your token; it is read again for every connection"`
-	CA        string     `yaml:"ca" help:"file with the authorities of the servers' certificates; empty: the system's"`
-	Plain     bool       `yaml:"plain" help:"plain lines, even in a terminal"`
+	Server    string        `yaml:"server" help:"URLs of edges, separated by commas: ws, wss, tcp, tcps, quic, or https for WebTransport"`
+	Room      string        `yaml:"room" help:"room to join"`
+	Name      string        `yaml:"name" help:"your name, on servers that allow anonymous users (barrage dev)"`
+	Token     config.Secret `yaml:"token" help:"your token; other users of this machine may be able to see it"`
+	TokenFile string        `yaml:"token_file" help:"file with your token; it is read again for every connection"`
+	CA        string        `yaml:"ca" help:"file with the authorities of the servers' certificates; empty: the system's"`
+	Plain     bool          `yaml:"plain" help:"plain lines, even in a terminal"`
 }
 
 // Run joins a room and chats until the input ends, ctx ends, or the user types /quit. A

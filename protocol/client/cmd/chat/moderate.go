@@ -10,7 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // moderate executes a moderator's command in the current room. In a moderation feed it
@@ -116,7 +116,7 @@ func untilText(end time.Time) string {
 	if end.IsZero() {
 		return ""
 	}
-	return " until " + ops.Time(end)
+	return " until " + human.Time(end)
 }
 
 func because(reason string) string {

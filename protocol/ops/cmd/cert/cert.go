@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -102,7 +103,7 @@ func issue(args []string, stdout io.Writer) error {
 	if pki.Role(o.Role) == pki.Public {
 		id = "certificate of " + strings.Join(o.Host, ", ")
 	}
-	_, err = fmt.Fprintf(stdout, "%s written to %s, valid until %s\n", id, o.Out, ops.Time(time.Now().Add(o.TTL)))
+	_, err = fmt.Fprintf(stdout, "%s written to %s, valid until %s\n", id, o.Out, human.Time(time.Now().Add(o.TTL)))
 	return err
 }
 

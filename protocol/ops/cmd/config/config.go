@@ -1,5 +1,5 @@
-// Package config is the command "barrage config". It reads the configuration of a process
-// exactly as that process would, and prints what is wrong with it or where each value
+// Package config is the command "barrage config". It reads the configuration of a server
+// exactly as that server would, and prints what is wrong with it or where each value
 // comes from.
 package config
 
@@ -7,92 +7,85 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
-// Prototypes has a function for each process, by name. It returns a pointer to the
-// configuration with its defaults.
-type Prototypes map[string]func() any
-
-const usage = `Usage: barrage config check|show --for PROCESS [-f FILE] [-o table|json] [-- FLAGS]
-
-  check  says whether PROCESS would start with this configuration
-  show   prints the effective configuration and where each value comes from
-
-FLAGS are those of the process. Variables BARRAGE_… count as they would for it.
-
-`
-
 type options struct {
-	For    string `yaml:"for" help:"process that the configuration is for"`
-	File   string `yaml:"file" short:"f" help:"YAML file to read"`
-	Output string `yaml:"output" short:"o" help:"output of config show: table or json"`
+	For  string `yaml:"for" value:"SERVER" help:"server that the configuration is for, such as core or edge-node"`
+	File string `yaml:"file" short:"f" value:"FILE" help:"YAML file to read"`
 }
 
-// Command makes the command for the processes of this program.
-func Command(known Prototypes) func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	return func(_ context.Context, args []string, stdout, _ io.Writer) error {
-		return run(known, args, os.Environ(), stdout)
-	}
+// Command returns the command for the servers directly below root.
+func Command(root *cli.Command) *cli.Command {
+	const about = "Put the server's own flags after --. BARRAGE_ variables count as they would for the server."
+	return &cli.Command{Name: "config", Summary: "Check or show the configuration of a server", Commands: []*cli.Command{
+		{
+			Name: "check", Args: "[FLAG...]", Summary: "Check whether a server would start with a configuration", About: about,
+			Examples: "barrage config check --for edge-node -f edge.yaml",
+			Action: cli.Do(nil, func(_ context.Context, c *cli.Call, o *options) error {
+				if _, err := o.load(root, c.Args); err != nil {
+					return err
+				}
+				return c.Printf(map[string]any{"server": o.For, "valid": true}, "the configuration of %s is valid", o.For)
+			}),
+		},
+		{
+			Name: "show", Args: "[FLAG...]", Summary: "Print the effective configuration, and where each value comes from", About: about,
+			Examples: "barrage config show --for core -f core.yaml -- --region eu",
+			Action: cli.Do(nil, func(_ context.Context, c *cli.Call, o *options) error {
+				settings, refusal := o.load(root, c.Args)
+				if settings != nil { // print the values even if the server would refuse them
+					if err := c.Print(settings, func(w io.Writer) error { return write(w, settings) }); err != nil {
+						return err
+					}
+				}
+				return refusal
+			}),
+		},
+	}}
 }
 
-func run(known Prototypes, args, environ []string, stdout io.Writer) error {
-	names := strings.Join(slices.Sorted(maps.Keys(known)), " or ")
-	if len(args) == 0 || args[0] == "-h" || args[0] == "--help" {
-		return &ops.HelpRequested{Text: usage + "PROCESS is " + names + ".\n"}
+// load reads the configuration. It returns settings unless a value could not be read at all.
+func (o *options) load(root *cli.Command, flags []string) (settings []config.Setting, err error) {
+	var cfg any
+	var servers []string
+	for _, c := range root.Commands {
+		if defaults := c.Config(); defaults != nil {
+			if servers = append(servers, c.Name); c.Name == o.For {
+				cfg = defaults
+			}
+		}
 	}
-	verb := args[0]
-	if verb != "check" && verb != "show" {
-		return ops.Usagef("config %s: use check or show", verb)
-	}
-	o := options{Output: "table"}
-	rest, err := ops.Flags("config "+verb+" --for PROCESS [-f FILE] [-- FLAGS]", &o, args[1:])
-	if err != nil {
-		return err
-	}
-	prototype, ok := known[o.For]
-	if !ok {
-		return ops.Usagef("--for %q: use %s", o.For, names)
+	if cfg == nil {
+		return nil, ops.Usagef("--for %q: use one of %s", o.For, strings.Join(servers, ", "))
 	}
 	if o.File != "" {
-		rest = append([]string{"--config", o.File}, rest...)
+		flags = append([]string{"--config", o.File}, flags...)
 	}
-	cfg := prototype()
-	origins, extra, err := ops.Load(o.For, cfg, rest, environ)
+	origins, extra, err := config.Load(cfg, flags, os.Environ())
 	if err == nil && len(extra) > 0 {
-		err = ops.Usagef("unexpected argument %q", extra[0])
+		err = fmt.Errorf("unexpected argument %q", extra[0])
 	}
-	if verb == "show" && origins != nil { // print the values even if the process would refuse them
-		if werr := write(stdout, o.Output, ops.Settings(cfg, origins)); werr != nil {
-			return werr
-		}
+	if origins != nil {
+		settings = config.Settings(cfg, origins)
 	}
 	if err != nil {
-		return fmt.Errorf("%s would not start: %w", o.For, err)
+		return settings, ops.Usagef("%s would not start: %w", o.For, err)
 	}
-	if verb == "check" {
-		_, err = fmt.Fprintf(stdout, "the configuration of %s is valid\n", o.For)
-	}
-	return err
+	return settings, nil
 }
 
-func write(w io.Writer, format string, settings []ops.Setting) error {
-	switch format {
-	case "json":
-		return ops.WriteJSON(w, settings)
-	case "table":
-		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		_, _ = fmt.Fprintln(t, "KEY\tVALUE\tFROM") // Flush returns any error
-		for _, s := range settings {
-			_, _ = fmt.Fprintf(t, "%s\t%s\t%s\n", s.Key, s.Value, s.Origin)
-		}
-		return t.Flush()
+func write(w io.Writer, settings []config.Setting) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(t, "KEY\tVALUE\tFROM") // Flush returns any error
+	for _, s := range settings {
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\n", s.Key, s.Value, s.Origin)
 	}
-	return ops.Usagef("--output %q: use table or json", format)
+	return t.Flush()
 }

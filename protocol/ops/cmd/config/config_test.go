@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 type sample struct {
@@ -18,26 +21,31 @@ type sample struct {
 	Limits struct {
 		Idle time.Duration `yaml:"idle"`
 	} `yaml:"limits"`
-	Secret ops.Secret `yaml:"secret"`
+	Secret config.Secret `yaml:"secret"`
 }
 
-var known = Prototypes{"core": func() any { return &sample{Listen: ":7000"} }}
+func run(t *testing.T, args []string, out io.Writer) error {
+	t.Helper()
+	core := &cli.Command{Name: "core", Action: cli.Serve(func() sample { return sample{Listen: ":7000"} }, nil)}
+	return Command(&cli.Command{Commands: []*cli.Command{core}}).Run(t.Context(), args, out, io.Discard)
+}
 
 func TestShowNamesOrigins(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "core.yaml")
 	if err := os.WriteFile(file, []byte("limits:\n  idle: 10s\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	t.Setenv("BARRAGE_SECRET", "hunter2")
 	var out bytes.Buffer
-	err := run(known, []string{"show", "--for", "core", "-f", file, "-o", "json", "--", "--listen=:1"}, []string{"BARRAGE_SECRET=hunter2"}, &out)
+	err := run(t, []string{"show", "--for", "core", "-f", file, "-o", "json", "--", "--listen=:1"}, &out)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var settings []ops.Setting
+	var settings []config.Setting
 	if err := json.Unmarshal(out.Bytes(), &settings); err != nil {
 		t.Fatal(err)
 	}
-	want := []ops.Setting{
+	want := []config.Setting{
 		{Key: "listen", Value: ":1", Origin: "--listen"},
 		{Key: "limits.idle", Value: "10s", Origin: file + ":2"},
 		{Key: "secret", Value: "[redacted]", Origin: "BARRAGE_SECRET"},
@@ -48,7 +56,7 @@ func TestShowNamesOrigins(t *testing.T) {
 		}
 	}
 	out.Reset()
-	if err := run(known, []string{"show", "--for", "core"}, nil, &out); err != nil || !strings.Contains(out.String(), "default") {
+	if err := run(t, []string{"show", "--for", "core"}, &out); err != nil || !strings.Contains(out.String(), "default") {
 		t.Errorf("got %v:\n%s", err, out.String())
 	}
 }
@@ -65,14 +73,14 @@ func TestCheckRefusesWhatTheProcessWould(t *testing.T) {
 		{"verify", "--for", "core"},
 		{"check", "--for", "core", "--", "extra"},
 	} {
-		err := run(known, args, nil, &bytes.Buffer{})
+		err := run(t, args, &bytes.Buffer{})
 		var usage *ops.UsageError
 		if !errors.As(err, &usage) {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}
 	var out bytes.Buffer
-	if err := run(known, []string{"check", "--for", "core"}, nil, &out); err != nil || !strings.Contains(out.String(), "valid") {
+	if err := run(t, []string{"check", "--for", "core"}, &out); err != nil || !strings.Contains(out.String(), "valid") {
 		t.Errorf("got %v: %s", err, out.String())
 	}
 }

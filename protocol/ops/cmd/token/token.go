@@ -19,6 +19,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -217,9 +218,9 @@ func validity(claims map[string]any, now time.Time) string {
 	}
 	at := time.Unix(int64(seconds), 0)
 	if left := at.Sub(now); left > 0 {
-		return fmt.Sprintf(" It expires in %s, at %s.", left.Round(time.Second), ops.Time(at))
+		return fmt.Sprintf(" It expires in %s, at %s.", left.Round(time.Second), human.Time(at))
 	}
-	return fmt.Sprintf(" It expired at %s.", ops.Time(at))
+	return fmt.Sprintf(" It expired at %s.", human.Time(at))
 }
 
 func noArguments(rest []string, err error) error {

@@ -1,4 +1,4 @@
-package ops
+package config
 
 import (
 	"encoding"
@@ -13,8 +13,7 @@ import (
 // field is one key of a configuration.
 type field struct {
 	key    string // section.key
-	short  string // one-letter flag
-	help   string
+	tag    reflect.StructTag
 	value  reflect.Value // settable
 	secret bool          // the flag and the variable …_FILE name a file with the value
 	signed bool          // tag negative:"ok"
@@ -30,7 +29,7 @@ var (
 func fieldsOf(cfg any) []field {
 	v := reflect.ValueOf(cfg)
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
-		panic(fmt.Sprintf("ops: configuration is a %T, want a pointer to a struct", cfg))
+		panic(fmt.Sprintf("config: configuration is a %T, want a pointer to a struct", cfg))
 	}
 	fields := appendFields(nil, v.Elem(), "")
 	keys := map[string]bool{}
@@ -44,7 +43,7 @@ func fieldsOf(cfg any) []field {
 			f.secret = false
 		}
 		if other, twice := flags[f.flag()]; twice {
-			panic(fmt.Sprintf("ops: %s and %s are both --%s", other, f.key, f.flag()))
+			panic(fmt.Sprintf("config: %s and %s are both --%s", other, f.key, f.flag()))
 		}
 		flags[f.flag()] = f.key
 	}
@@ -59,7 +58,7 @@ func appendFields(fields []field, v reflect.Value, prefix string) []field {
 			continue
 		}
 		fields = append(fields, field{
-			key: key, short: s.tag.Get("short"), help: s.tag.Get("help"), value: s.value,
+			key: key, tag: s.tag, value: s.value,
 			secret: s.value.Type() == secretType, signed: s.tag.Get("negative") == "ok",
 		})
 	}

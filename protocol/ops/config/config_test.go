@@ -1,4 +1,4 @@
-package ops_test
+package config_test
 
 import (
 	"errors"
@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 type limits struct {
-	Frame ops.Bytes     `yaml:"frame" help:"largest frame"`
+	Frame config.Bytes  `yaml:"frame" help:"largest frame"`
 	Rate  float64       `yaml:"rate"`
 	Rooms int           `yaml:"rooms"`
 	Idle  time.Duration `yaml:"idle"`
@@ -40,9 +40,9 @@ type testConfig struct {
 	Origins []string          `yaml:"origins"`
 	Labels  map[string]string `yaml:"labels"`
 	Peers   []peer            `yaml:"peers"`
-	Secret  ops.Secret        `yaml:"secret"`
+	Secret  config.Secret     `yaml:"secret"`
 	Auth    struct {
-		Password ops.Secret `yaml:"password"`
+		Password config.Secret `yaml:"password"`
 	} `yaml:"auth"`
 	Injected func()
 }
@@ -74,7 +74,7 @@ peers:
   - name: p2
 `)
 	cfg := defaults()
-	origins, rest, err := ops.Load("test", cfg,
+	origins, rest, err := config.Load(cfg,
 		[]string{"lobby", "--config=" + file, "--limits-rooms", "40", "--public", "--labels", "a=1,b=2", "--", "--not-a-flag"},
 		[]string{"BARRAGE_LIMITS_ROOMS=30", "BARRAGE_LIMITS_IDLE=45s", "PATH=/bin", "BARRAGE_UNRELATED=1"})
 	if err != nil {
@@ -155,10 +155,9 @@ func TestBadConfigurationIsRefused(t *testing.T) {
 			if c.file != "" {
 				args = append(args, "--config", write(t, "c.yaml", c.file))
 			}
-			_, _, err := ops.Load("test", defaults(), args, c.env)
-			var usage *ops.UsageError
-			if !errors.As(err, &usage) || usage.ExitCode() != 2 {
-				t.Fatalf("got %v, want a usage error", err)
+			_, _, err := config.Load(defaults(), args, c.env)
+			if err == nil {
+				t.Fatal("it was accepted")
 			}
 			for _, want := range c.want {
 				if !strings.Contains(err.Error(), want) {
@@ -173,7 +172,7 @@ func TestValuesThatAreFine(t *testing.T) {
 	file := write(t, "c.yaml", "limits:\n  idle: 0\n  shift: -5s\n  frame: 0\nauth:\norigins: []\nlisten: 0123\n")
 	cfg := defaults()
 	cfg.Origins = []string{"default"}
-	if _, _, err := ops.Load("test", cfg, []string{"-l", "short", "--origins=a", "--origins=b,c", "--peers=[{name: n}]"},
+	if _, _, err := config.Load(cfg, []string{"-l", "short", "--origins=a", "--origins=b,c", "--peers=[{name: n}]"},
 		[]string{"BARRAGE_CONFIG=" + file}); err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +180,7 @@ func TestValuesThatAreFine(t *testing.T) {
 		!slices.Equal(cfg.Origins, []string{"a", "b", "c"}) || cfg.Peers[0].Name != "n" {
 		t.Errorf("wrong configuration: %+v", cfg)
 	}
-	if _, _, err := ops.Load("test", defaults(), []string{"--config", write(t, "empty.yaml", "# nothing\n")}, nil); err != nil {
+	if _, _, err := config.Load(defaults(), []string{"--config", write(t, "empty.yaml", "# nothing\n")}, nil); err != nil {
 		t.Errorf("an empty file: %v", err)
 	}
 }
@@ -202,7 +201,7 @@ func TestSecretsAreReadAndNotShown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := defaults()
-			origins, _, err := ops.Load("test", cfg, c.args, c.env)
+			origins, _, err := config.Load(cfg, c.args, c.env)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -212,7 +211,7 @@ func TestSecretsAreReadAndNotShown(t *testing.T) {
 			if c.want != "" && origins["auth.password"] != c.want {
 				t.Errorf("origin is %q", origins["auth.password"])
 			}
-			shown := fmt.Sprintf("%v %+v %#v", cfg.Auth, ops.Settings(cfg, origins), cfg.Auth)
+			shown := fmt.Sprintf("%v %+v %#v", cfg.Auth, config.Settings(cfg, origins), cfg.Auth)
 			if strings.Contains(shown, value) {
 				t.Errorf("the secret is visible: %s", shown)
 			}
@@ -222,7 +221,7 @@ func TestSecretsAreReadAndNotShown(t *testing.T) {
 
 func TestRefusedByValidationIsStillShown(t *testing.T) {
 	cfg := defaults()
-	origins, _, err := ops.Load("test", cfg, []string{"--limits-rooms=300"}, nil)
+	origins, _, err := config.Load(cfg, []string{"--limits-rooms=300"}, nil)
 	if err == nil || origins["limits.rooms"] != "--limits-rooms" || cfg.Limits.Rooms != 300 {
 		t.Errorf("got %v %v %+v", err, origins, cfg)
 	}
@@ -231,12 +230,12 @@ func TestRefusedByValidationIsStillShown(t *testing.T) {
 func TestSettingsAreInOrder(t *testing.T) {
 	cfg := defaults()
 	cfg.Labels = map[string]string{"b": "2", "a": "1"}
-	origins, _, err := ops.Load("test", cfg, nil, nil)
+	origins, _, err := config.Load(cfg, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, s := range ops.Settings(cfg, origins) {
+	for _, s := range config.Settings(cfg, origins) {
 		got = append(got, s.Key+"="+s.Value)
 	}
 	want := []string{
@@ -248,28 +247,32 @@ func TestSettingsAreInOrder(t *testing.T) {
 	}
 }
 
-func TestHelpNamesEveryFlag(t *testing.T) {
-	_, _, err := ops.Load("test", defaults(), []string{"--help"}, nil)
-	var help *ops.HelpRequested
-	if !errors.As(err, &help) {
-		t.Fatal(err)
+func TestFlagsAreDescribed(t *testing.T) {
+	var all string
+	for _, f := range config.Flags(defaults()) {
+		all += fmt.Sprintf("%s|%s|%s|%s|%s|%s\n", f.Short, f.Name, f.Value, f.Default, f.Section, f.Help)
 	}
-	for _, want := range []string{
-		"Usage: barrage test", "--config FILE", "-l, --listen TEXT", "(default :8080)", "--limits-frame SIZE", "largest frame",
-		"--auth-password-file FILE", "BARRAGE_LIMITS_FRAME",
-	} {
-		if !strings.Contains(help.Text, want) {
-			t.Errorf("help does not hold %q:\n%s", want, help.Text)
+	for _, want := range []string{"l|listen|TEXT|:8080||", "|limits-frame|SIZE|", "|limits|largest frame", "|auth-password-file|FILE||"} {
+		if !strings.Contains(all, want) {
+			t.Errorf("no %q in:\n%s", want, all)
 		}
 	}
 }
 
+func set(opts any, args ...string) (rest []string, err error) {
+	given, rest, err := config.Parse(config.Flags(opts), args)
+	if err != nil {
+		return nil, err
+	}
+	return rest, config.Set(opts, given)
+}
+
 func TestSecretWithAFileKeyOfItsOwnHasAFlag(t *testing.T) {
 	o := struct {
-		Token ops.Secret `yaml:"token"`
-		File  string     `yaml:"token_file"`
+		Token config.Secret `yaml:"token"`
+		File  string        `yaml:"token_file"`
 	}{}
-	if _, err := ops.Flags("chat", &o, []string{"--token", "t", "--token-file", "f"}); err != nil || o.Token.Reveal() != "t" || o.File != "f" {
+	if _, err := set(&o, "--token", "t", "--token-file", "f"); err != nil || o.Token.Reveal() != "t" || o.File != "f" {
 		t.Errorf("got %q %q %v", o.Token.Reveal(), o.File, err)
 	}
 }
@@ -278,14 +281,14 @@ func TestFlagsOfACommand(t *testing.T) {
 	o := struct {
 		Limit uint32 `yaml:"limit" short:"n"`
 	}{Limit: 5}
-	rest, err := ops.Flags("room list [flags]", &o, []string{"a", "-n", "7", "b"})
+	rest, err := set(&o, "a", "-n", "7", "b")
 	if err != nil || o.Limit != 7 || !slices.Equal(rest, []string{"a", "b"}) {
 		t.Errorf("got %v %v %v", o, rest, err)
 	}
-	if _, err := ops.Flags("room list [flags]", &o, []string{"--config=x"}); err == nil || !strings.Contains(err.Error(), "usage: barrage room list") {
+	if _, err := set(&o, "--config=x"); err == nil || !strings.Contains(err.Error(), "unknown flag --config") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := ops.Flags("room list", &o, []string{"-n=-1"}); err == nil {
+	if _, err := set(&o, "-n=-1"); err == nil {
 		t.Error("a negative uint was accepted")
 	}
 }
@@ -300,11 +303,7 @@ func FuzzConfigFile(f *testing.F) {
 			t.Fatal(err)
 		}
 		cfg := defaults()
-		_, _, err := ops.Load("test", cfg, []string{"--config", path}, nil)
-		var usage *ops.UsageError
-		if err != nil && !errors.As(err, &usage) {
-			t.Errorf("not a usage error: %v", err)
-		}
+		_, _, err := config.Load(cfg, []string{"--config", path}, nil)
 		if err == nil && (cfg.Limits.Rooms < 0 || cfg.Limits.Idle < 0 || cfg.Limits.Rooms > 256) {
 			t.Errorf("taken: %+v", cfg)
 		}

@@ -1,10 +1,10 @@
-package ops_test
+package config_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 type written struct {
@@ -32,7 +32,7 @@ func TestEditorsSaveYAMLInManyWays(t *testing.T) {
 		"a comment, and a document": "# for all\n---\n" + text + "...\n",
 	} {
 		var v written
-		if _, err := ops.ParseYAML("f.yaml", []byte(raw), &v); err != nil || v.Region != "eu" || !v.Public || v.Log.Format != "json" {
+		if _, err := config.ParseYAML("f.yaml", []byte(raw), &v); err != nil || v.Region != "eu" || !v.Public || v.Log.Format != "json" {
 			t.Errorf("%s: %+v, %v", name, v, err)
 		}
 	}
@@ -56,7 +56,7 @@ func TestYAMLThatCannotBeReadSaysWhereAndWhy(t *testing.T) {
 		"public: maybe\n":                           `f.yaml:1: public: "maybe" is not true or false`,
 	} {
 		var v written
-		if _, err := ops.ParseYAML("f.yaml", []byte(text), &v); err == nil || !strings.HasPrefix(err.Error(), want) {
+		if _, err := config.ParseYAML("f.yaml", []byte(text), &v); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}

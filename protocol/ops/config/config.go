@@ -1,4 +1,6 @@
-package ops
+// Package config fills a struct from flags, variables and a YAML file, and records where each
+// value came from. It also reads the other YAML files that users write.
+package config
 
 import (
 	"errors"
@@ -23,24 +25,8 @@ const (
 // "config.yaml:12", "BARRAGE_LIMITS_FRAME" or "--limits-frame".
 type Origins map[string]string
 
-// UsageError is an error in the command line, the environment or a configuration file.
-// The program ends with exit code 2.
-type UsageError struct{ Err error }
-
-func (e *UsageError) Error() string { return e.Err.Error() }
-func (e *UsageError) Unwrap() error { return e.Err }
-
-// ExitCode returns 2, the exit code for usage errors.
-func (e *UsageError) ExitCode() int { return 2 }
-
-// Usagef makes a UsageError.
-func Usagef(format string, args ...any) error { return &UsageError{fmt.Errorf(format, args...)} }
-
-// HelpRequested is returned for --help; Text is what to print to standard
-// output. The program ends with exit code 0.
-type HelpRequested struct{ Text string }
-
-func (*HelpRequested) Error() string { return "help requested" }
+// FileFlag names the YAML file of Load.
+var FileFlag = Flag{Name: "config", Short: "f", Value: "FILE", Help: "YAML file with any of these keys", Tag: `env:"BARRAGE_CONFIG"`}
 
 // Load fills cfg, a pointer to a struct that already holds the defaults. Flags override
 // the environment, the environment overrides the YAML file named by --config or
@@ -60,26 +46,27 @@ func (*HelpRequested) Error() string { return "help requested" }
 // Load never guesses. It reports all errors at once, with file and line where possible:
 // unknown and repeated keys, durations without a unit, negative numbers, and BARRAGE_
 // variables in cfg's sections that match no key. If there are none, it calls the
-// Validate() error method of each section that has one, and then that of cfg. Every error
-// is a *UsageError, or *HelpRequested. If only a Validate method failed, cfg is filled,
-// and origins and rest are returned together with the error.
-func Load(name string, cfg any, args, environ []string) (Origins, []string, error) {
+// Validate() error method of each section that has one, and then that of cfg. If only a
+// Validate method failed, cfg is filled, and origins and rest are returned with the error.
+func Load(cfg any, args, environ []string) (origins Origins, rest []string, err error) {
+	given, rest, err := Parse(append(Flags(cfg), FileFlag), args)
+	if err == nil {
+		origins, err = Fill(cfg, given, environ)
+	}
+	return origins, rest, err
+}
+
+// Fill is Load for flags that have been parsed.
+func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 	fields := fieldsOf(cfg)
 	origins := Origins{}
 	for _, f := range fields {
 		origins[f.key] = "default"
 	}
 	var file struct {
-		Path string `yaml:"config" short:"f" help:"YAML file with any of these keys"`
+		Path string `yaml:"config"`
 	}
 	own := fieldsOf(&file)
-	flags, rest, err := parseFlags(append(own, fields...), args)
-	if err != nil {
-		if errors.Is(err, errHelp) {
-			return nil, nil, &HelpRequested{helpText(name, append(own, fields...))}
-		}
-		return nil, nil, &UsageError{fmt.Errorf("%w; try: barrage %s --help", err, name)}
-	}
 	env := environment(environ)
 	file.Path = env[envPrefix+"CONFIG"]
 	problems := loadFlags(own, flags, Origins{})
@@ -89,12 +76,9 @@ func Load(name string, cfg any, args, environ []string) (Origins, []string, erro
 	problems = append(problems, loadEnv(fields, env, origins)...)
 	problems = append(problems, loadFlags(fields, flags, origins)...)
 	if len(problems) > 0 {
-		return nil, nil, &UsageError{errors.Join(problems...)}
+		return nil, errors.Join(problems...)
 	}
-	if problems = validate(reflect.ValueOf(cfg), ""); len(problems) > 0 {
-		return origins, rest, &UsageError{errors.Join(problems...)}
-	}
-	return origins, rest, nil
+	return origins, errors.Join(validate(reflect.ValueOf(cfg), "")...)
 }
 
 // environment returns the BARRAGE_ variables.
@@ -157,7 +141,7 @@ func loadEnv(fields []field, env map[string]string, origins Origins) (problems [
 	return problems
 }
 
-func loadFlags(fields []field, flags map[string][]string, origins Origins) (problems []error) {
+func loadFlags(fields []field, flags Given, origins Origins) (problems []error) {
 	for _, f := range fields {
 		given := flags[f.flag()]
 		if len(given) == 0 {

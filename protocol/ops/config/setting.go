@@ -1,4 +1,4 @@
-package ops
+package config
 
 import (
 	"encoding"
@@ -22,7 +22,7 @@ type Setting struct {
 func Settings(cfg any, origins Origins) []Setting {
 	var settings []Setting
 	for _, f := range fieldsOf(cfg) {
-		settings = append(settings, Setting{f.key, f.text(), origins[f.key], f.help})
+		settings = append(settings, Setting{f.key, f.text(), origins[f.key], f.tag.Get("help")})
 	}
 	return settings
 }

@@ -1,4 +1,4 @@
-package program
+package main
 
 import (
 	"bufio"
@@ -19,7 +19,7 @@ const asProgram = "TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
-		os.Exit(trial.Main()) //nolint:forbidigo // this is its main
+		main()
 	}
 	m.Run()
 }

@@ -1,4 +1,5 @@
-package federation_test
+// Package adminapi_test tests the admin API of a federation process against the regions of a dev server.
+package adminapi_test
 
 import (
 	"bytes"

@@ -1,0 +1,269 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
+)
+
+var (
+	outputFlag = config.Flag{Name: "output", Short: "o", Value: "FORMAT", Help: "table or json", Default: "table"}
+	jsonFlag   = config.Flag{Name: "json"} // the older spelling of -o json
+)
+
+// Run runs the command that args name, below c. It returns the command's error unchanged.
+func (c *Command) Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	_, err := c.run(ctx, args, stdout, stderr)
+	return err
+}
+
+func (c *Command) run(ctx context.Context, args []string, stdout, stderr io.Writer) (Path, error) {
+	if len(args) > 0 && args[0] == completeWord {
+		return Path{c}, c.complete(args[1:], stdout)
+	}
+	p, args, err := c.find(args)
+	var call *Call
+	if err == nil {
+		call = &Call{In: os.Stdin, Out: stdout, Err: stderr, path: p}
+		err = p.start(ctx, call, args)
+	}
+	if errors.Is(err, config.ErrHelp) {
+		_, err = io.WriteString(stdout, p.Help())
+	}
+	return p, err
+}
+
+// reportTimeout is how long a process waits until its last error has been written.
+const reportTimeout = 5 * time.Second
+
+// Main is Run for a process: it prints the error and returns the exit code. That is 1, unless
+// the error has a method ExitCode.
+func (c *Command) Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	p, err := c.run(ctx, args, stdout, stderr)
+	if err == nil {
+		return 0
+	}
+	// The reader of stderr may have stalled. The process must end anyway, because
+	// only then can it be restarted.
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		for line := range strings.SplitSeq(err.Error(), "\n") {
+			_, _ = fmt.Fprintf(stderr, "%s: %s\n", p, line)
+		}
+		if errors.As(err, new(syntaxError)) {
+			_, _ = fmt.Fprintf(stderr, "Run \"%s --help\" for usage.\n", p)
+		}
+	}()
+	select {
+	case <-written:
+	case <-time.After(reportTimeout):
+	}
+	var coded interface{ ExitCode() int }
+	if errors.As(err, &coded) {
+		return coded.ExitCode()
+	}
+	return 1
+}
+
+// A syntaxError is a mistake in the command line that the help explains.
+type syntaxError struct{ error }
+
+func (e syntaxError) Unwrap() error { return &ops.UsageError{Err: e.error} }
+
+// find returns the command that args name, and the remaining arguments. Flags may come before
+// the name of a subcommand. The word help may come before or after any name.
+func (c *Command) find(args []string) (p Path, rest []string, err error) {
+	p, help := Path{c}, false
+	for len(args) > 0 && len(p.Command().Commands) > 0 {
+		at, runs := 0, p.Command().Action.run != nil
+		if strings.HasPrefix(args[0], "-") {
+			if at = p.subcommandAmong(args); at < 0 {
+				break
+			}
+		}
+		switch word := args[at]; {
+		case p.child(word) != nil:
+			p = p.child(word)
+		case word == "help":
+			help = true
+		case runs && p.Command().Args != "" && !help:
+			return p, args, nil
+		default:
+			return p, nil, p.unknown(word)
+		}
+		args = slices.Delete(slices.Clone(args), at, at+1)
+	}
+	switch {
+	case help || p.Command().Action.run == nil && (len(args) == 0 || slices.Contains(args, "--help") || slices.Contains(args, "-h")):
+		return p, nil, config.ErrHelp
+	case p.Command().Action.run == nil:
+		return p, nil, syntaxError{fmt.Errorf("a command is missing; use %s", oneOf(p.Command().Choices()))}
+	}
+	return p, args, nil
+}
+
+// subcommandAmong returns the index of the first argument that is neither a flag nor the value
+// of one, or -1.
+func (p Path) subcommandAmong(args []string) int {
+	var flags []config.Flag
+	for below := range p.Command().All() {
+		flags = append(flags, append(slices.Clip(p[:len(p)-1]), below...).Accepted()...)
+	}
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		name, isFlag := strings.CutPrefix(args[i], "-")
+		if !isFlag {
+			return i
+		}
+		name = strings.TrimPrefix(name, "-")
+		known := slices.IndexFunc(flags, func(f config.Flag) bool { return f.Name == name || f.Short == name })
+		switch {
+		case known >= 0 && flags[known].Value != "":
+			i++
+		case known < 0 && !strings.Contains(name, "=") && p.Command().Action.run != nil:
+			return -1 // what follows may be the value of this unknown flag
+		}
+	}
+	return -1
+}
+
+func (p Path) unknown(word string) error {
+	names := p.Command().Choices()
+	if similar := config.Nearest(word, names); similar != "" {
+		return syntaxError{fmt.Errorf("unknown command %.80q; did you mean %s?", word, similar)} //nolint:staticcheck // it is a question
+	}
+	for below := range p.Command().All() { // such as "barrage mute"
+		if len(below) > 1 && below.Command().Name == word {
+			return syntaxError{fmt.Errorf("unknown command %.80q; did you mean \"%s\"?", word, append(slices.Clip(p[:len(p)-1]), below...))} //nolint:staticcheck // it is a question
+		}
+	}
+	return syntaxError{fmt.Errorf("unknown command %.80q; use %s", word, oneOf(names))}
+}
+
+func oneOf(words []string) string {
+	last := len(words) - 1
+	if last < 1 {
+		return strings.Join(words, "")
+	}
+	return strings.Join(words[:last], ", ") + " or " + words[last]
+}
+
+// start reads the flags and runs the action.
+func (p Path) start(ctx context.Context, call *Call, args []string) error {
+	a := p.Command().Action
+	if a.raw != nil {
+		return a.raw(ctx, args, call.Out, call.Err)
+	}
+	if a.refusal != "" {
+		return ops.Usagef("%s", a.refusal)
+	}
+	given, err := p.parse(call, args)
+	if err != nil {
+		return err
+	}
+	options := a.options()
+	call.given = given
+	switch {
+	case a.server:
+		call.Origins, err = config.Fill(options, given, os.Environ())
+	case a.lenient:
+		err = config.SetLeniently(options, given)
+	default:
+		if given, err = withFallbacks(p.Flags(), given); err == nil {
+			err = config.Set(options, given)
+		}
+	}
+	if err != nil {
+		return &ops.UsageError{Err: err}
+	}
+	defer call.endProgress()
+	return a.run(ctx, call, options)
+}
+
+// parse checks a command line. It sets the arguments and the format of call, and returns the flags.
+func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
+	if given, call.Args, err = config.Parse(p.Accepted(), args); err != nil {
+		return nil, syntaxError{err}
+	}
+	if err := p.checkArguments(call.Args); err != nil {
+		return nil, syntaxError{err}
+	}
+	own := config.Flags(p.Command().Action.options())
+	if err := p.chooseFormat(call, own, given); err != nil {
+		return nil, syntaxError{err}
+	}
+	for _, f := range p.former() {
+		if dashes := "--"[:min(2, len(f.Name))]; given[f.Name] != nil && !has(own, f.Name) {
+			call.Warnf("%s%s has no effect on this command", dashes, f.Name)
+		}
+	}
+	return given, nil
+}
+
+// Check returns the error that a command line would get before its values are read.
+func (c *Command) Check(args []string) error {
+	p, args, err := c.find(args)
+	if err == nil {
+		var warnings strings.Builder
+		if _, err = p.parse(&Call{Err: &warnings, path: p}, args); warnings.Len() > 0 {
+			err = errors.New(warnings.String())
+		}
+	}
+	if errors.Is(err, config.ErrHelp) {
+		return nil
+	}
+	return err
+}
+
+func (p Path) checkArguments(args []string) error {
+	names := strings.Fields(p.Command().Args)
+	for i, name := range names {
+		if i >= len(args) && !strings.HasPrefix(name, "[") {
+			return fmt.Errorf("%s is missing; usage: %s", strings.TrimSuffix(name, "..."), p.usage())
+		}
+	}
+	if len(args) > len(names) && !strings.Contains(p.Command().Args, "...") {
+		return fmt.Errorf("unexpected argument %.80q; usage: %s", args[len(names)], p.usage())
+	}
+	return nil
+}
+
+// chooseFormat reads -o and --json, unless they are among the command's own flags.
+func (p Path) chooseFormat(call *Call, own []config.Flag, given config.Given) error {
+	formats := given[outputFlag.Name]
+	if !has(own, jsonFlag.Name) {
+		for _, on := range given[jsonFlag.Name] {
+			switch strings.ToLower(on) {
+			case "true":
+				formats = append(formats, "json")
+			case "false":
+			default:
+				return fmt.Errorf("--json: %.80q is neither true nor false", on)
+			}
+		}
+	}
+	if formats = slices.Compact(formats); len(formats) == 0 {
+		return nil
+	} else if len(formats) > 1 {
+		return fmt.Errorf("the output cannot be both %.80q and %.80q", formats[0], formats[1])
+	}
+	call.JSON = formats[0] == "json"
+	switch {
+	case has(own, outputFlag.Name):
+		given[outputFlag.Name] = formats
+	case !call.JSON && formats[0] != "table" && formats[0] != "text":
+		return fmt.Errorf("--output %.80q: use table or json", formats[0])
+	case p.Command().Action.server:
+		given["log-format"] = append(given["log-format"], cmp.Or(map[string]string{"table": "text"}[formats[0]], formats[0]))
+	}
+	return nil
+}

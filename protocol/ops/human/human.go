@@ -1,0 +1,29 @@
+// Package human formats times, durations and sizes for people, in the same way in all commands.
+package human
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Time formats a time of day: local time with its offset, as in RFC 3339.
+func Time(t time.Time) string { return t.Local().Format(time.RFC3339) }
+
+// Duration formats d exactly and without parts that are zero: 24h, 1h30m, 1.5s. Flags accept the result.
+func Duration(d time.Duration) string {
+	text := d.String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	return strings.Replace(text, "h0m", "h", 1)
+}
+
+// Size formats a number of bytes with at most one decimal: 512 B, 64 KiB, 1.5 GiB.
+func Size[N int | int64 | uint32 | uint64](bytes N) string {
+	value, units := float64(bytes), []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	for value >= 1023.95 && len(units) > 1 {
+		value, units = value/1024, units[1:]
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", value), ".0") + " " + units[0]
+}
