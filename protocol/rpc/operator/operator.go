@@ -4,13 +4,11 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"strings"
 	"time"
 
@@ -23,25 +21,21 @@ import (
 
 // Options are the flags of every command that calls a core node; inline them.
 type Options struct {
-	Server  string        `yaml:"server" help:"host:port of a core node"`
-	TLS     string        `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key"`
-	Timeout time.Duration `yaml:"timeout" help:"how long to wait for an answer"`
+	Server  string        `yaml:"server" value:"HOST:PORT" env:"BARRAGE_CORE_SERVER" context:"server" help:"address of a core node"`
+	TLS     string        `yaml:"tls" value:"DIR" env:"BARRAGE_OPERATOR_TLS" context:"tls" help:"directory with the operator's ca.crt, tls.crt and tls.key"`
+	Timeout time.Duration `yaml:"timeout" help:"timeout for each request"`
 }
 
-// Defaults returns the options that apply without flags: BARRAGE_CORE_SERVER and
-// BARRAGE_OPERATOR_TLS, or a core node on this machine and the directory ./operator.
+// Defaults returns the options that apply without flags, variables or a saved context: a core
+// node on this machine, and the directory ./operator.
 func Defaults() Options {
-	return Options{
-		Server:  cmp.Or(os.Getenv("BARRAGE_CORE_SERVER"), "127.0.0.1:7000"),
-		TLS:     cmp.Or(os.Getenv("BARRAGE_OPERATOR_TLS"), "operator"),
-		Timeout: 10 * time.Second,
-	}
+	return Options{Server: "127.0.0.1:7000", TLS: "operator", Timeout: 10 * time.Second}
 }
 
 // Validate returns an error if the options cannot work.
 func (o Options) Validate() error {
 	if o.Timeout <= 0 {
-		return errors.New("timeout must be more than 0")
+		return errors.New("--timeout must be greater than 0")
 	}
 	return nil
 }
@@ -63,7 +57,7 @@ func (o Options) Call(ctx context.Context, log io.Writer, f func(context.Context
 func (o Options) Dial(log io.Writer) (*grpc.ClientConn, error) {
 	creds, err := pki.Load(o.TLS, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
-		return nil, fmt.Errorf("%w; name the operator's directory with --tls, or make one: barrage cert issue --role operator", err)
+		return nil, fmt.Errorf("%w; name the operator's directory with --tls, or create one: barrage cert issue --role operator", err)
 	}
 	conn, err := grpc.NewClient("passthrough:///"+o.Server, grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(credentials.NewTLS(creds.ClientConfig(pki.Core, "h2"))))
