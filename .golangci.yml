@@ -36,6 +36,7 @@ linters:
       no-mixed-args: true
       static-msg: true
       key-naming-case: snake
+      forbidden-keys: [err] # errors are logged as "error" in all processes
     staticcheck:
       checks:
         - all

@@ -356,7 +356,7 @@ func (e *Edge) Close() {
 		}
 		if e.hook != nil {
 			if err := e.hook.Close(); err != nil {
-				e.log.Warn("could not close the connection to the external check", "err", err)
+				e.log.Warn("could not close the connection to the external check", "error", err)
 			}
 		}
 		if e.rules != nil {

@@ -161,7 +161,7 @@ func (s *service) loadStored(due time.Time) *history {
 		return nil
 	case err != nil:
 		s.m.errors.WithLabelValues(errorState).Inc()
-		s.log.Warn("could not use the stored state; reading the history again", "path", s.cfg.State, "err", err)
+		s.log.Warn("could not use the stored state; reading the history again", "path", s.cfg.State, "error", err)
 		return nil
 	case h.next.Sub(due) > maxOff && !s.clockKnown:
 		s.stateDeferred = true
@@ -202,7 +202,7 @@ func (s *service) readEvents() {
 	changed, err := s.calendar.look()
 	if err != nil {
 		s.m.errors.WithLabelValues(errorEvents).Inc()
-		s.log.Warn("could not read the schedule; the previous one stays in force", "err", err)
+		s.log.Warn("could not read the schedule; the previous one stays in force", "error", err)
 	}
 	if changed {
 		s.log.Info("schedule", "path", s.cfg.Events, "events", len(s.calendar.schedule.events))
@@ -282,7 +282,7 @@ func (s *service) recall(ctx context.Context) {
 func (s *service) fleetFailed(err error) {
 	s.m.errors.WithLabelValues(errorFleet).Inc()
 	if s.fleetBad++; s.fleetBad&(s.fleetBad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		s.log.Warn("cannot estimate the load per pod; check plan.ready and plan.overloaded", "failures", s.fleetBad, "err", err)
+		s.log.Warn("cannot estimate the load per pod; check plan.ready and plan.overloaded", "failures", s.fleetBad, "error", err)
 	}
 }
 
@@ -337,7 +337,7 @@ func (s *service) failed(at time.Time, err error) {
 	wait := max(min(s.cfg.Tick<<min(s.failures-1, 16), s.cfg.Step, longestPause), s.cfg.Tick)
 	s.retryAt = at.Add(wait - time.Duration(rand.Int64N(int64(wait/2)+1)))
 	if s.failures&(s.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		s.log.Warn("could not read the demand; the published forecast is getting older", "kind", string(kind), "failures", s.failures, "err", err)
+		s.log.Warn("could not read the demand; the published forecast is getting older", "kind", string(kind), "failures", s.failures, "error", err)
 	}
 }
 
@@ -352,7 +352,7 @@ func (s *service) publish(at time.Time, y float64) {
 		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}
 	}
 	if err := f.Check(); err != nil {
-		s.log.Error("ignored an invalid forecast", "err", err)
+		s.log.Error("ignored an invalid forecast", "error", err)
 		return
 	}
 	s.newest = f
@@ -387,12 +387,12 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 		switch {
 		case errors.Is(err, demand.ErrNoHistory):
 		case demand.KindOf(err) == demand.Empty && err != nil:
-			s.log.Info("no history to learn from", "from", from, "err", err)
+			s.log.Info("no history to learn from", "from", from, "error", err)
 		case err != nil:
 			if ctx.Err() == nil {
 				s.refillAt = now.Add(refillEvery * s.cfg.Step)
 				s.m.errors.WithLabelValues(string(demand.KindOf(err))).Inc()
-				s.log.Warn("could not read the history; retrying later", "from", from, "err", err)
+				s.log.Warn("could not read the history; retrying later", "from", from, "error", err)
 			}
 			if !s.learnt {
 				s.learn() // learn from the samples that exist
@@ -433,7 +433,7 @@ func (s *service) learn() {
 	begun := time.Now()
 	s.history.trim()
 	if err := s.engine.fit(s.history, s.calendar.schedule); err != nil {
-		s.log.Error("could not learn from the history", "err", err)
+		s.log.Error("could not learn from the history", "error", err)
 		return
 	}
 	s.learnt = true
@@ -458,6 +458,6 @@ func (s *service) store(now time.Time) {
 	s.history.trim()
 	if err := durable.Write(s.cfg.State, 0o600, s.history.encode(s.sourceID())); err != nil {
 		s.m.errors.WithLabelValues(errorState).Inc()
-		s.log.Warn("could not store the state", "path", s.cfg.State, "err", err)
+		s.log.Warn("could not store the state", "path", s.cfg.State, "error", err)
 	}
 }

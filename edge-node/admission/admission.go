@@ -161,7 +161,7 @@ func (c *Check) Failed(reason string, err error) {
 	c.met.failures.WithLabelValues(reason).Inc()
 	if err != nil {
 		c.complaint.Do(func() {
-			c.log.Warn("no valid answer to whether a client may enter, so admission.connect or the room's policy decides", "reason", reason, "err", err)
+			c.log.Warn("no valid answer to whether a client may enter, so admission.connect or the room's policy decides", "reason", reason, "error", err)
 		})
 	}
 }
@@ -169,7 +169,7 @@ func (c *Check) Failed(reason string, err error) {
 // Paused implements backend.Observer.
 func (c *Check) Paused(err error) {
 	c.met.open.Set(1)
-	c.log.Error("the admission check is not responding; pausing requests to it. Until then admission.connect and the rooms' policies decide", "err", err)
+	c.log.Error("the admission check is not responding; pausing requests to it. Until then admission.connect and the rooms' policies decide", "error", err)
 }
 
 // Resumed implements backend.Observer.

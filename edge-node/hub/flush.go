@@ -137,7 +137,7 @@ func (r *Room) flush() {
 			}
 			image, err := batchImage(transport.Format(format), r.name, f.epoch, records, omitted{})
 			if err != nil { // sendBacklog serves each member of this format instead
-				r.hub.log.Error("could not encode records", "err", err)
+				r.hub.log.Error("could not encode records", "error", err)
 				continue
 			}
 			f.images[format] = image

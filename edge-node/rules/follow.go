@@ -119,7 +119,7 @@ func (s *Enforcer) drop(w *setState) {
 	s.met.forget(w.name)
 	if s.copies != nil {
 		if err := s.copies.discard(s.copies.path(w.name)); err != nil {
-			s.log.Error("could not remove a copy of filter rules", "set", w.name, "err", err)
+			s.log.Error("could not remove a copy of filter rules", "set", w.name, "error", err)
 		}
 	}
 }

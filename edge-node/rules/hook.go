@@ -151,7 +151,7 @@ func (h *Hook) Failed(reason string, err error) {
 	h.met.failures.WithLabelValues(reason).Inc()
 	if err != nil {
 		h.complaint.Do(func() {
-			h.log.Warn("a message has no valid answer from the external check, so the room's hook policy decides", "reason", reason, "err", err)
+			h.log.Warn("a message has no valid answer from the external check, so the room's hook policy decides", "reason", reason, "error", err)
 		})
 	}
 }
@@ -159,7 +159,7 @@ func (h *Hook) Failed(reason string, err error) {
 // Paused implements backend.Observer.
 func (h *Hook) Paused(err error) {
 	h.met.open.Set(1)
-	h.log.Error("the external check is not responding; pausing requests to it. Until then each room's hook policy decides", "err", err)
+	h.log.Error("the external check is not responding; pausing requests to it. Until then each room's hook policy decides", "error", err)
 }
 
 // Resumed implements backend.Observer.

@@ -158,11 +158,11 @@ func (s *Enforcer) finish(r loadResult) {
 		w.refused, w.problem = w.stage, brief(r.err)
 		s.met.refused.WithLabelValues(no.reason).Inc()
 		s.log.Error("refused new filter rules; the previous ones stay in force", "set", w.name, "version", w.stage.GetVersion(),
-			"in_force", w.force.version(), "reason", no.reason, "err", r.err)
+			"in_force", w.force.version(), "reason", no.reason, "error", r.err)
 	default:
 		wait := min(minRetry<<min(w.tries, 10), maxRetry)
 		if w.tries++; w.tries == 1 || wait == maxRetry {
-			s.log.Warn("could not fetch the filter rules; retrying", "set", w.name, "version", w.stage.GetVersion(), "err", r.err)
+			s.log.Warn("could not fetch the filter rules; retrying", "set", w.name, "version", w.stage.GetVersion(), "error", r.err)
 		}
 		s.met.fetchErrors.Inc()
 		w.problem, w.retryAt = brief(r.err), time.Now().Add(wait)

@@ -11,7 +11,7 @@ import (
 func (s *Enforcer) restore() {
 	files, err := s.copies.files()
 	if err != nil {
-		s.log.Error("could not list the copies of filter rules", "dir", s.copies.dir, "err", err)
+		s.log.Error("could not list the copies of filter rules", "dir", s.copies.dir, "error", err)
 		return
 	}
 	if len(files) > 0 && len(s.keys) == 0 {
@@ -25,7 +25,7 @@ func (s *Enforcer) restore() {
 				reason = no.reason
 			}
 			s.met.refused.WithLabelValues(reason).Inc()
-			s.log.Error("removed an unusable copy of filter rules", "path", path, "reason", reason, "err", errors.Join(err, s.copies.discard(path)))
+			s.log.Error("removed an unusable copy of filter rules", "path", path, "reason", reason, "error", errors.Join(err, s.copies.discard(path)))
 		}
 	}
 	s.enforce()
@@ -59,13 +59,13 @@ func (s *Enforcer) keep(of *set, data []byte) {
 	if data == nil {
 		var err error
 		if _, data, err = readCopy(s.copies.path(of.name)); err != nil {
-			s.log.Error("could not update the copy of filter rules", "set", of.name, "err", err)
+			s.log.Error("could not update the copy of filter rules", "set", of.name, "error", err)
 			return
 		}
 	}
 	err := s.copies.write(&rpc.FilterSet{Name: of.name, Rooms: of.rooms, Stages: []*rpc.FilterStage{of.stage}}, data)
 	if err != nil {
 		s.met.copyErrors.Inc()
-		s.log.Error("could not write the copy of filter rules; they are in force only until this edge stops", "set", of.name, "dir", s.copies.dir, "err", err)
+		s.log.Error("could not write the copy of filter rules; they are in force only until this edge stops", "set", of.name, "dir", s.copies.dir, "error", err)
 	}
 }

@@ -52,7 +52,7 @@ func (s *Server) shareNetworks() {
 		wait = shareEvery + rand.N(shareEvery)
 		err := sh.exchange(s.ctx, time.Now())
 		if err != nil && status.Code(err) != codes.Unimplemented && s.ctx.Err() == nil { // an older core node does not support this
-			s.log.Debug("could not share the measurements of clients' networks; retrying", "err", err)
+			s.log.Debug("could not share the measurements of clients' networks; retrying", "error", err)
 		}
 	}
 }

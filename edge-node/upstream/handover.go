@@ -53,7 +53,7 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 		if linkCtx.Err() != nil {
 			return nil, err
 		}
-		c.log.Warn("could not open a new connection to core; keeping the old one", "node", target, "err", err)
+		c.log.Warn("could not open a new connection to core; keeping the old one", "node", target, "error", err)
 		if c.cfg.Age > 0 {
 			age.Reset(min(handoverRetry, c.age()))
 		}
@@ -78,7 +78,7 @@ func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, logged 
 	}
 	if linkCtx.Err() == nil && time.Since(*logged) > logEvery {
 		*logged = time.Now()
-		c.log.Warn("no better core node can be reached; staying", "reason", v.leave, "err", err)
+		c.log.Warn("no better core node can be reached; staying", "reason", v.leave, "error", err)
 	}
 	sleep(linkCtx, searchEvery+rand.N(searchEvery/2))
 	return nil

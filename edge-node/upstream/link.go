@@ -108,7 +108,7 @@ func (c *Client) run(ctx context.Context) {
 			if ofOtherCluster(err) {
 				level = slog.LevelError
 			}
-			c.log.Log(ctx, level, "no connection to core; retrying", "err", err)
+			c.log.Log(ctx, level, "no connection to core; retrying", "error", err)
 		}
 		sleep(ctx, pause/2+rand.N(pause))
 		pause = min(2*pause, maxPause)

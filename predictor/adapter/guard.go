@@ -65,7 +65,7 @@ func (g *guard) admit(r *http.Request, namespace, metric string) error {
 // unavailable returns the refusal for the case that the Kubernetes API does not answer.
 func (g *guard) unavailable(err error) error {
 	g.outage.Do(func() {
-		g.log.Error("refusing requests for external metrics, because the Kubernetes API does not answer who may read them", "err", err)
+		g.log.Error("refusing requests for external metrics, because the Kubernetes API does not answer who may read them", "error", err)
 	})
 	return refusal(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "the Kubernetes API does not answer whether this is allowed; try again")
 }

@@ -49,7 +49,7 @@ func (g *guard) identify(r *http.Request) (user, error) {
 	}
 	if unproven != nil {
 		g.strangers.Do(func() {
-			g.log.Warn("refused a request for external metrics: its certificate or token is not valid", "address", r.RemoteAddr, "err", unproven)
+			g.log.Warn("refused a request for external metrics: its certificate or token is not valid", "address", r.RemoteAddr, "error", unproven)
 		})
 		return user{}, refusal(http.StatusUnauthorized, metav1.StatusReasonUnauthorized, "this cluster does not accept the certificate or token")
 	}

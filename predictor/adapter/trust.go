@@ -105,7 +105,7 @@ func (g *guard) follow(ctx context.Context) {
 		}
 		if err != nil {
 			g.outage.Do(func() {
-				g.log.Error("could not read the cluster's trusted authorities; still using the previous ones", "err", err)
+				g.log.Error("could not read the cluster's trusted authorities; still using the previous ones", "error", err)
 			})
 		}
 		select {

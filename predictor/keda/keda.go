@@ -262,6 +262,6 @@ func (s *Server) countStream(srv any, stream grpc.ServerStream, info *grpc.Strea
 func (s *Server) counted(method string, err error) {
 	s.requests.WithLabelValues(method[len("/"+ExternalScaler_ServiceDesc.ServiceName+"/"):], status.Code(err).String()).Inc()
 	if status.Code(err) == codes.InvalidArgument {
-		s.log.Warn("refused an invalid request of KEDA", "err", err)
+		s.log.Warn("refused an invalid request of KEDA", "error", err)
 	}
 }

@@ -64,7 +64,7 @@ func (e *Elector) turn(ctx context.Context) {
 		return
 	}
 	if e.bad++; e.bad&(e.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		e.log.Warn("could not read or write the Lease", "lease", e.cfg.Name, "turns", e.bad, "err", err)
+		e.log.Warn("could not read or write the Lease", "lease", e.cfg.Name, "turns", e.bad, "error", err)
 	}
 }
 
@@ -123,7 +123,7 @@ func (e *Elector) release(ctx context.Context) {
 		err = e.write(ctx, lease)
 	}
 	if err != nil {
-		e.log.Info("could not release the Lease; it will expire", "lease", e.cfg.Name, "err", err)
+		e.log.Info("could not release the Lease; it will expire", "lease", e.cfg.Name, "error", err)
 	}
 }
 

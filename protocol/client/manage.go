@@ -154,7 +154,7 @@ func (c *Client) dialLocked(endpoint string, round bool, limit int) {
 		case err == nil:
 			c.adoptLocked(l)
 		case c.err == nil:
-			c.log.Debug("connection attempt failed", "endpoint", endpoint, "err", err)
+			c.log.Debug("connection attempt failed", "endpoint", endpoint, "error", err)
 			c.redialLocked(endpoint, err, !round)
 		}
 	})
@@ -325,7 +325,7 @@ func (c *Client) lostLocked(l *connection) {
 			c.promoteLocked(time.Now())
 			return
 		}
-		c.log.Debug("connection lost", "endpoint", l.endpoint, "err", l.err)
+		c.log.Debug("connection lost", "endpoint", l.endpoint, "error", l.err)
 		c.redialLocked(l.endpoint, l.err, false)
 	}
 }
@@ -411,7 +411,7 @@ func (c *Client) renew(l *connection) {
 		return
 	}
 	if err != nil {
-		c.log.Warn("token refresh failed; retrying", "err", err)
+		c.log.Warn("token refresh failed; retrying", "error", err)
 		c.renewAt = time.Now().Add(renewRetry)
 		c.wake()
 		return

@@ -43,7 +43,7 @@ func (c *Client) startTrialLocked(l *connection, silence time.Duration) {
 func (c *Client) testSilence(endpoint string, silence time.Duration) (outlived, known bool) {
 	l, err := c.connect(c.ctx, endpoint, "", silence, func() {})
 	if err != nil {
-		c.log.Debug("could not test a silence", "endpoint", endpoint, "err", err)
+		c.log.Debug("could not test a silence", "endpoint", endpoint, "error", err)
 		return false, false
 	}
 	defer l.conn.Close()

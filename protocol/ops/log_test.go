@@ -37,7 +37,7 @@ func TestOneRecordIsOnePrintableLine(t *testing.T) {
 			var out bytes.Buffer
 			log := ops.NewLogger(&out, ops.LogConfig{Format: format})
 			log.With("user", value).WithGroup("g").Info("msg "+value, //nolint:sloglint // the test is about a message that is not constant
-				"room", value, value, 1, "err", errors.New(value), "any", []string{value})
+				"room", value, value, 1, "error", errors.New(value), "any", []string{value})
 			line := out.String()
 			if strings.Count(line, "\n") != 1 || !strings.HasSuffix(line, "\n") {
 				t.Errorf("%s: %q made several lines: %q", format, value, line)
