@@ -62,6 +62,16 @@ func (c *Call) Warnf(format string, args ...any) {
 	_, _ = fmt.Fprintf(c.Err, "%s: warning: %s\n", c.path, fmt.Sprintf(format, args...))
 }
 
+// Ignoref warns of each of the flags that is on the command line. The format completes the
+// sentence "--flag has no effect …".
+func (c *Call) Ignoref(flags []string, format string, args ...any) {
+	for _, flag := range flags {
+		if c.Given(flag) {
+			c.Warnf("--%s has no effect %s", flag, fmt.Sprintf(format, args...))
+		}
+	}
+}
+
 // Progressf shows how far long work has come, in one line that the next call replaces. It
 // shows nothing unless Err is a terminal. Print, Warnf and the end of the command remove the
 // line; before other output, call it with an empty format. Calls must not overlap.

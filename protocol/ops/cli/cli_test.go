@@ -50,6 +50,7 @@ func tree() *cli.Command {
 		}},
 		{Name: "kitchen", Summary: "Work in the kitchen", Former: []string{"for VALUE", "n VALUE"}, Commands: []*cli.Command{
 			{Name: "cook", Args: "DISH [SIDE]", Summary: "Cook a meal", Examples: "barrage kitchen cook soup", Action: cook},
+			{Name: "slice", Args: "DISH", Summary: "Slice it", Action: cook, Without: []string{"for"}},
 			{Name: "wash", Args: "[cups|pots] [MORE...]", Summary: "Wash up", Action: fail(nil)},
 			{Name: "burn", Summary: "Burn it", Action: fail(errors.New("smoke\nfire"))},
 		}},
@@ -117,7 +118,7 @@ func TestMistakesHaveOneForm(t *testing.T) {
 	isolate(t)
 	expect(t,
 		"kitchen cock", "2||barrage kitchen: unknown command \"cock\"; did you mean cook?\nRun \"barrage kitchen --help\" for usage.\n",
-		"kitchen sing", "use cook, wash or burn",
+		"kitchen dance", "use cook, slice, wash or burn",
 		"cook", `did you mean "barrage kitchen cook"?`,
 		"oven brake", "2||barrage oven: unknown command \"brake\"",
 		"oven --heat 1 brake", "2||barrage oven: unknown command \"brake\"",
@@ -143,6 +144,8 @@ func TestFlagsAndFormats(t *testing.T) {
 		"kitchen cook -- -x help", "0|[-x help] ",
 		"kitchen cook a -o json", json, "kitchen cook a --json", json, "-o json kitchen cook a --json", json, "kitchen cook a --json=false", "0|[a]",
 		"kitchen wash a b c d", "0||",
+		"kitchen slice a --for 1m", "|barrage kitchen slice: warning: --for has no effect on this command\n",
+		"__complete kitchen slice --f", "0||",
 		"kitchen wash --for 1m -n 3", "0||barrage kitchen wash: warning: --for has no effect on this command\nbarrage kitchen wash: warning: -n has no effect",
 		"oven", "0|200 BARRAGE_HEAT text\n", "oven --heat 9 -o json", "0|9 --heat json\n")
 }

@@ -42,6 +42,9 @@ type Command struct {
 	// "for VALUE", "n VALUE" or "purge". A command that does not have one of them still accepts it,
 	// and warns that it has no effect.
 	Former []string
+	// Without names flags of the action that do not apply to this command, if several commands share
+	// one struct. They are treated like Former.
+	Without []string
 }
 
 // An Action is what a command does. Make one with Do or Serve.
@@ -145,7 +148,7 @@ func (p Path) Flags() []config.Flag {
 	if a.run == nil {
 		return nil
 	}
-	flags := config.Flags(a.options())
+	flags := slices.DeleteFunc(config.Flags(a.options()), func(f config.Flag) bool { return slices.Contains(p.Command().Without, f.Name) })
 	if a.server {
 		return slices.Insert(flags, 0, config.FileFlag)
 	}
@@ -168,7 +171,7 @@ func (p Path) Accepted() []config.Flag {
 	if flags == nil {
 		return nil
 	}
-	for _, f := range append([]config.Flag{outputFlag, jsonFlag}, p.former()...) {
+	for _, f := range slices.Concat(config.Flags(p.Command().Action.options()), []config.Flag{outputFlag, jsonFlag}, p.former()) {
 		if !has(flags, f.Name) {
 			flags = append(flags, f)
 		}

@@ -22,18 +22,23 @@ var (
 
 // Run runs the command that args name, below c. It returns the command's error unchanged.
 func (c *Command) Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	_, err := c.run(ctx, args, stdout, stderr)
+	return c.RunWithInput(ctx, args, os.Stdin, stdout, stderr)
+}
+
+// RunWithInput is Run with another standard input.
+func (c *Command) RunWithInput(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	_, err := c.run(ctx, args, stdin, stdout, stderr)
 	return err
 }
 
-func (c *Command) run(ctx context.Context, args []string, stdout, stderr io.Writer) (Path, error) {
+func (c *Command) run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (Path, error) {
 	if len(args) > 0 && args[0] == completeWord {
 		return Path{c}, c.complete(args[1:], stdout)
 	}
 	p, args, err := c.find(args)
 	var call *Call
 	if err == nil {
-		call = &Call{In: os.Stdin, Out: stdout, Err: stderr, path: p}
+		call = &Call{In: stdin, Out: stdout, Err: stderr, path: p}
 		err = p.start(ctx, call, args)
 	}
 	if errors.Is(err, config.ErrHelp) {
@@ -48,7 +53,7 @@ const reportTimeout = 5 * time.Second
 // Main is Run for a process: it prints the error and returns the exit code. That is 1, unless
 // the error has a method ExitCode.
 func (c *Command) Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	p, err := c.run(ctx, args, stdout, stderr)
+	p, err := c.run(ctx, args, os.Stdin, stdout, stderr)
 	if err == nil {
 		return 0
 	}
@@ -171,7 +176,6 @@ func (p Path) start(ctx context.Context, call *Call, args []string) error {
 		return err
 	}
 	options := a.options()
-	call.given = given
 	switch {
 	case a.server:
 		call.Origins, err = config.Fill(options, given, os.Environ())
@@ -206,6 +210,8 @@ func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
 			call.Warnf("%s%s has no effect on this command", dashes, f.Name)
 		}
 	}
+	call.given = given
+	call.Ignoref(p.Command().Without, "on this command")
 	return given, nil
 }
 
