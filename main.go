@@ -48,7 +48,7 @@ barrage chat lobby`,
 		root.Commands = append(root.Commands, commands...)
 	}
 	group("Get started",
-		cli.Raw("dev", "See its help", dev.Command),
+		dev.Command(),
 		cli.Raw("chat", "See its help", func(ctx context.Context, args []string, stdout, _ io.Writer) error {
 			return chat.Run(ctx, args, os.Stdin, stdout)
 		}),
@@ -61,7 +61,7 @@ barrage chat lobby`,
 	)
 	group("Rooms and moderation",
 		cli.Raw("room", "See its help", room.Run),
-		cli.Raw("filter", "See its help", filtercmd.Run),
+		filtercmd.Command(),
 		cli.Raw("webhook", "See its help", webhook.Run),
 	)
 	group("Clusters",
@@ -75,7 +75,7 @@ barrage chat lobby`,
 		config.Command(root),
 	)
 	group("Tests and measurements",
-		cli.Raw("bench", "See its help", bench.Run),
+		bench.Command(),
 		cli.Raw("drill", "See its help", drill.Run),
 		cli.Raw("heartbeat", "See its help", heartbeat.Command(simulate.Command(simulate.Plotter{}))),
 	)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/klog/v2"
@@ -20,19 +19,6 @@ import (
 	"github.com/barrage-im/barrage/predictor/lease"
 	"github.com/barrage-im/barrage/protocol/ops"
 )
-
-// Command runs the command "barrage predictor".
-func Command(ctx context.Context, args []string, stdout, _ io.Writer) error {
-	cfg := Default()
-	_, rest, err := ops.Load("predictor", &cfg, args, os.Environ())
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q; try: barrage predictor --help", rest[0])
-	}
-	return Run(ctx, cfg, stdout)
-}
 
 // Run runs a predictor until ctx ends.
 func Run(ctx context.Context, cfg Config, stdout io.Writer) error {

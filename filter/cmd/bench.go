@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
@@ -30,7 +31,7 @@ type benchOptions struct {
 	Engines []string `yaml:"engines" help:"engines to measure: folded, dfa (a plain byte automaton, 0.4 GB for 100,000 words) and cloudflare"`
 	Seconds float64  `yaml:"seconds" help:"seconds of measuring for each list"`
 	Clean   int      `yaml:"clean" help:"number of ordinary messages, in which no match is expected"`
-	Output  string   `yaml:"output" short:"o" help:"table, markdown or json"`
+	Output  string   `yaml:"output" short:"o" value:"FORMAT" help:"table, markdown or json"`
 
 	sizes []int
 }
@@ -73,7 +74,7 @@ type benchList struct {
 type benchResult struct {
 	Machine  string    `json:"machine"`
 	Time     time.Time `json:"time"`
-	Busy     *float64  `json:"busy_percent,omitempty"`   // share of the machine's processor time that was in use
+	Busy     *float64  `json:"busy_percent,omitempty"`   // share of the machine's CPU time that was in use
 	Stolen   *float64  `json:"stolen_percent,omitempty"` // share that other virtual machines on the host used
 	Messages int       `json:"messages"`
 	Bytes    int       `json:"bytes"`
@@ -99,40 +100,43 @@ type falseResult struct {
 	Hits     int    `json:"hits"`
 }
 
-func bench(ctx context.Context, s streams, args []string) error {
-	o := benchOptions{
+func defaultBench() benchOptions {
+	return benchOptions{
 		Words: []string{"1000", "10000", "100000"}, Engines: []string{benchFolded, benchReference, benchCloudflare},
 		Seconds: 5, Clean: benchClean, Output: "table",
 	}
-	paths, err := ops.Flags("filter bench [flags] [LIST...|BUNDLE]   (without a list: the built-in ones)", &o, args)
-	if err != nil {
-		return err
+}
+
+func bench(ctx context.Context, c *cli.Call, options *benchOptions) error {
+	o, paths := *options, c.Args
+	if len(paths) > 0 {
+		c.Ignoref([]string{"words"}, "if you name a list")
 	}
-	lists, err := benchLists(s, o, paths)
+	lists, err := benchLists(c, o, paths)
 	if err != nil {
 		return err
 	}
 	r := benchResult{Machine: proc.Machine(), Time: time.Now(), Messages: benchMessages}
 	before := proc.Processors()
 	for _, l := range lists {
-		result, err := measureList(ctx, s, o, l, &r)
+		result, err := measureList(ctx, c, o, l, &r)
 		if err != nil {
 			return err
 		}
 		r.Lists = append(r.Lists, result)
 	}
-	if err := measureFinds(ctx, s, o, lists, paths, &r); err != nil {
+	if err := measureFinds(ctx, c, o, lists, paths, &r); err != nil {
 		return err
 	}
 	if busy, stolen, ok := proc.Processors().Since(before); ok {
 		r.Busy, r.Stolen = &busy, &stolen
 	}
-	return r.write(s.out, o.Output)
+	return r.write(c.Out, o.Output)
 }
 
 // benchLists returns the lists to measure: the given ones as one list, or the built-in
 // ones.
-func benchLists(s streams, o benchOptions, paths []string) ([]benchList, error) {
+func benchLists(c *cli.Call, o benchOptions, paths []string) ([]benchList, error) {
 	var lists []benchList
 	if len(paths) == 0 {
 		for _, n := range o.sizes {
@@ -148,7 +152,7 @@ func benchLists(s streams, o benchOptions, paths []string) ([]benchList, error) 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := all.compileOnly(s.err); err != nil {
+	if _, err := all.compileOnly(c.Err); err != nil {
 		return nil, err
 	}
 	if len(benchWordsOf(all.entries)) == 0 {
@@ -179,7 +183,7 @@ func benchWordsOf(entries []filter.Entry) (words []string) {
 	return words
 }
 
-func measureList(ctx context.Context, s streams, o benchOptions, l benchList, r *benchResult) (listResult, error) {
+func measureList(ctx context.Context, c *cli.Call, o benchOptions, l benchList, r *benchResult) (listResult, error) {
 	words := benchWordsOf(l.entries)
 	texts := corpus.Messages(benchMessages, benchSeed, words, benchDirty)
 	clean := corpus.Clean(benchMessages, benchSeed)
@@ -195,11 +199,11 @@ func measureList(ctx context.Context, s streams, o benchOptions, l benchList, r 
 			lower, _ := lowered(l.entries)
 			slices.Sort(lower)
 			states, width := referenceShape(lower)
-			remark(s, "%d words: the automaton that they are compared with takes %s", len(words), megabytes(4*states*width))
+			remark(c, "%d words: the automaton that they are compared with takes %s", len(words), megabytes(4*states*width))
 		}
 		out.Engines = append(out.Engines, build(engine, l.entries, o.Seconds))
 	}
-	remark(s, "%d words: measuring", len(words))
+	remark(c, "%d words: measuring", len(words))
 	if err := race(ctx, out.Engines, texts, o.Seconds); err != nil {
 		return out, err
 	}
@@ -239,8 +243,8 @@ func (l *listResult) engine(name string) *contestant {
 }
 
 // measureFinds measures the detection rate of evaded words, and the false hits.
-func measureFinds(ctx context.Context, s streams, o benchOptions, lists []benchList, paths []string, r *benchResult) error {
-	remark(s, "evasions and false hits")
+func measureFinds(ctx context.Context, c *cli.Call, o benchOptions, lists []benchList, paths []string, r *benchResult) error {
+	remark(c, "evasions and false hits")
 	name, entries := "evaluation list", corpus.List()
 	more, err := builtinList(benchEvaded)
 	if err != nil {
@@ -266,6 +270,6 @@ func measureFinds(ctx context.Context, s streams, o benchOptions, lists []benchL
 }
 
 // remark reports progress. Errors are ignored, because the result does not depend on it.
-func remark(s streams, format string, args ...any) {
-	_, _ = fmt.Fprintf(s.err, format+"\n", args...)
+func remark(c *cli.Call, format string, args ...any) {
+	_, _ = fmt.Fprintf(c.Err, format+"\n", args...)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// watch measures the processor time of this process. Unlike wall-clock time, it does not
+// watch measures the CPU time of this process. Unlike wall-clock time, it does not
 // include the time of other processes. If the system does not report it, watch uses
 // wall-clock time.
 type watch struct {

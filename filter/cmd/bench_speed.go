@@ -176,7 +176,7 @@ func race(ctx context.Context, all []*contestant, texts [][]byte, seconds float6
 }
 
 // shorter returns the shortest of the previous best (0: none) and two passes. The first
-// pass also loads the engine's tables into the processor's caches.
+// pass also loads the engine's tables into the CPU's caches.
 func shorter(best time.Duration, texts [][]byte, pass func([][]byte)) time.Duration {
 	for range 2 {
 		start := startWatch()

@@ -22,9 +22,9 @@ func (r *benchResult) write(w io.Writer, format string) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s. %s.", r.Machine, r.Time.Format("2006-01-02"))
 	if r.Busy != nil && r.Stolen != nil {
-		fmt.Fprintf(&b, " Processors busy %.0f %% of the time; other virtual machines on the host used %.1f %%.", *r.Busy, *r.Stolen)
+		fmt.Fprintf(&b, " CPUs busy %.0f %% of the time; other virtual machines on the host used %.1f %%.", *r.Busy, *r.Stolen)
 	}
-	fmt.Fprintf(&b, "\n%d messages of %.0f bytes on average, %g %% of them with a listed word. MB are 10^6 bytes, times are processor time.\n",
+	fmt.Fprintf(&b, "\n%d messages of %.0f bytes on average, %g %% of them with a listed word. MB are 10^6 bytes, times are CPU time.\n",
 		r.Messages, float64(r.Bytes)/float64(r.Messages), 100*benchDirty)
 	for _, sh := range []sheet{r.speed(), r.weight(), r.latencies(), r.worst(), r.evasions()} {
 		if format == "markdown" {
@@ -41,7 +41,7 @@ func (r *benchResult) write(w io.Writer, format string) error {
 
 func (r *benchResult) speed() sheet {
 	sh := sheet{
-		title: "Speed on one processor",
+		title: "Speed on one CPU",
 		note: "folded includes folding and the choice of the longest match. cloudflare searches in text that we folded. dfa does neither. decode only reads UTF-8.\n" +
 			"Best of many passes, with the engines in turns. The last column is the speed of folded divided by that of the engine: above 1, folded is faster.",
 		heads: []string{"words", "engine", "MB/s", "ns a message", "verdict, ns", "allocations", "matches", "folded / engine"},

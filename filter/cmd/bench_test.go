@@ -74,7 +74,7 @@ func TestBenchTables(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs the benchmark")
 	}
-	for format, want := range map[string]string{"table": "Speed on one processor\nwords  engine", "markdown": "### Speed on one processor\n\n| words | engine |"} {
+	for format, want := range map[string]string{"table": "Speed on one CPU\nwords  engine", "markdown": "### Speed on one CPU\n\n| words | engine |"} {
 		out := quickly(t, "--words", "100", "--engines", "folded", "-o", format)
 		contains(t, out, want, "Memory and building", "The slowest texts", "leetspeak", "zero-width characters", "False hits: ", " of 500 ordinary messages")
 		if strings.Contains(out, "dfa  ") || strings.Contains(out, "NaN") || strings.Contains(out, "Inf") {

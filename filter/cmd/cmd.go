@@ -3,56 +3,70 @@
 package cmd
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"os"
 	"strings"
+	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// streams are the inputs and outputs of a sub-command. Results go to out; remarks and
-// warnings go to err.
-type streams struct {
-	in       io.Reader
-	out, err io.Writer
-}
-
-type tool = func(ctx context.Context, s streams, args []string) error
-
-// subcommands, in the order in which an operator needs them.
-var subcommands = ops.Commands[tool]{
-	Of: "filter",
-	Unknown: func(word, _ string, names []string) error {
-		return ops.Usagef("filter %s: use one of %s", word, strings.Join(names, ", "))
-	},
-	Tail: "\nThe format of lists is in docs/guide/filter.md. For the flags of a command, use \"barrage filter COMMAND --help\".\n",
-	List: []ops.Command[tool]{
-		{Name: "key", Help: "make a pair of signing keys:\nbarrage filter key --out keys", Run: key},
-		{Name: "check", Help: "find mistakes in lists:\nbarrage filter check words.txt", Run: check},
-		{Name: "test", Help: "show what the rules do with a text:\nbarrage filter test words.txt 'some text'", Run: test},
-		{Name: "bench", Help: "measure speed, memory and detection rate:\nbarrage filter bench --words 1000,10000", Run: bench},
-		{Name: "compile", Help: "make a signed bundle from lists:\nbarrage filter compile words.txt --key keys/filter.key -o rules.bundle", Run: compile},
-		{Name: "show", Help: "show what a bundle contains:\nbarrage filter show rules.bundle --pub keys/filter.pub", Run: show},
-		{Name: "push", Help: "roll rules out and wait until the edges apply them:\nbarrage filter push rules.bundle --mode report", Run: push},
-		{Name: "status", Help: "show which rules are in force on which edges:\nbarrage filter status", Run: status},
-		{Name: "remove", Help: "remove a set of rules:\nbarrage filter remove default", Run: remove},
-	},
-}
-
-// Run runs one of the sub-commands.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	return run(ctx, streams{os.Stdin, stdout, stderr}, args)
-}
-
-func run(ctx context.Context, s streams, args []string) error {
-	do, rest, err := subcommands.Find(args)
-	if err != nil {
-		return err
+// Command returns the command. Its subcommands are in the order in which an operator needs them.
+func Command() *cli.Command {
+	return &cli.Command{
+		Name: "filter", Summary: "Check, sign and roll out word lists",
+		About: "The format of word lists is described in docs/guide/filter.md.",
+		Commands: []*cli.Command{
+			{
+				Name: "key", Summary: "Create a pair of keys for signing word lists",
+				Examples: "barrage filter key --out keys",
+				Action:   cli.Do(func() keyOptions { return keyOptions{Out: "."} }, key),
+			},
+			{
+				Name: "check", Args: "FILE...", Summary: "Find mistakes in word lists or in a bundle",
+				Examples: "barrage filter check words.txt more.txt\nbarrage filter check rules.bundle --pub keys/filter.pub",
+				Action:   cli.Do(func() checkOptions { return checkOptions{MaxHits: defaultMaxHits} }, check),
+			},
+			{
+				Name: "test", Args: "FILE [TEXT...]", Summary: "Show what a word list or a bundle does with a text",
+				About:    "Without a text, it checks each line of standard input.",
+				Examples: "barrage filter test words.txt 'some text'\nbarrage filter test rules.bundle -o json < messages.txt",
+				Action:   cli.Do(func() testOptions { return testOptions{Severity: filter.MinSeverity} }, test),
+			},
+			{
+				Name: "compile", Args: "LIST...", Summary: "Build a signed bundle from word lists",
+				Examples: "barrage filter compile words.txt --key keys/filter.key --out rules.bundle",
+				Action:   cli.Do(defaultCompile, compile),
+			},
+			{
+				Name: "show", Args: "BUNDLE", Summary: "Show what a bundle contains",
+				Examples: "barrage filter show rules.bundle --pub keys/filter.pub",
+				Action:   cli.Do(nil, show),
+			},
+			{
+				Name: "push", Args: "FILE...", Summary: "Roll out a bundle or word lists, and wait until the edges apply them",
+				Examples: "# Only report what the new rules would do:\nbarrage filter push rules.bundle --mode report\nbarrage filter push words.txt --key keys/filter.key",
+				Action:   cli.Do(func() pushOptions { return pushOptions{Options: operator.Defaults(), Wait: 10 * time.Second} }, push),
+			},
+			{
+				Name: "status", Summary: "Show which rules are in force on which edges",
+				Examples: "barrage filter status",
+				Action:   cli.Do(operator.Defaults, status),
+			},
+			{
+				Name: "remove", Args: "SET", Summary: "Remove a set of rules from all regions",
+				Examples: "barrage filter remove default",
+				Action:   cli.Do(operator.Defaults, remove),
+			},
+			{
+				Name: "bench", Args: "[FILE...]", Group: "Research tools", Summary: "Measure the filter's speed, memory and detection rate",
+				About:    "Without word lists or a bundle, it measures built-in lists.",
+				Examples: "barrage filter bench --words 1000,10000",
+				Action:   cli.Do(defaultBench, bench),
+			},
+		},
 	}
-	return do(ctx, s, rest)
 }
 
 // asWritten is operator.Printable, but does not double backslashes. They are part of the
@@ -70,17 +84,6 @@ func clip(s string, runes int) string {
 		}
 	}
 	return s
-}
-
-// size formats a number of bytes for display.
-func size(n int) string {
-	switch {
-	case n >= 1<<20:
-		return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-	case n >= 1<<10:
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
-	}
-	return fmt.Sprintf("%d bytes", n)
 }
 
 // count formats "1 entry" or "2 entries".

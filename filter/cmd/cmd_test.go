@@ -18,7 +18,7 @@ import (
 func invoke(t *testing.T, stdin string, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
 	var out, diagnostics bytes.Buffer
-	err = run(t.Context(), streams{strings.NewReader(stdin), &out, &diagnostics}, args)
+	err = Command().RunWithInput(t.Context(), args, strings.NewReader(stdin), &out, &diagnostics)
 	return out.String(), diagnostics.String(), err
 }
 
@@ -259,7 +259,7 @@ func TestTextsAreTried(t *testing.T) {
 	if err != nil || strings.ContainsAny(out, "\x1b\u202e") {
 		t.Errorf("control characters of a user reach the terminal: %q %v", out, err)
 	}
-	if _, _, err := invoke(t, strings.Repeat("x", maxLine+1), "test", list); err == nil || !strings.Contains(err.Error(), "1.0 MiB") {
+	if _, _, err := invoke(t, strings.Repeat("x", maxLine+1), "test", list); err == nil || !strings.Contains(err.Error(), "1 MiB") {
 		t.Errorf("a long line: %v", err)
 	}
 }
@@ -299,17 +299,6 @@ func TestUsage(t *testing.T) {
 			t.Errorf("%v: %v", args, err)
 		}
 	}
-	var help *ops.HelpRequested
-	if _, _, err := invoke(t, ""); !errors.As(err, &help) {
-		t.Fatalf("no arguments: %v", err)
-	}
-	text := help.Text
-	for _, c := range subcommands.List {
-		contains(t, text, "barrage filter "+c.Name)
-		if _, _, err := invoke(t, "", c.Name, "--help"); !errors.As(err, &help) {
-			t.Errorf("%s --help: %v", c.Name, err)
-		}
-	}
 	for name, args := range map[string][]string{
 		"no list": {"check", "nowhere.txt"}, "no key": {"compile", list, "--key", "nowhere.key"}, "public key": {"compile", list, "--key", pub},
 		"no keys": {"check", rules, "--pub", list}, "no bundle": {"show", list},
@@ -329,4 +318,23 @@ func TestATenMegabyteListIsChecked(t *testing.T) {
 		b = fmt.Appendf(b, "zounds%08xgadzooksforsoothegadsodsbodikinsmarryprithee\n", uint32(i)*2654435761)
 	}
 	contains(t, must(t, "check", write(t, "big.txt", string(b))), "engine folded")
+}
+
+func TestLocalCommandsPrintJSON(t *testing.T) {
+	t.Chdir(t.TempDir())
+	list := write(t, "rude.txt", twoWords)
+	for _, c := range []struct{ args, member string }{
+		{"key", "key_id"}, {"check LIST", "entries"}, {"compile LIST", "bundle"}, {"show rules.bundle", "digest"},
+		{"show rules.bundle --list rude", "text"}, {"test LIST hello", "action"},
+	} {
+		args := append(strings.Fields(c.args), "-o", "json")
+		if args[1] == "LIST" {
+			args[1] = list
+		}
+		out, _, err := invoke(t, "", args...)
+		var got map[string]any
+		if err := errors.Join(err, json.Unmarshal([]byte(out), &got)); err != nil || got[c.member] == nil {
+			t.Errorf("%s: %v: %s", c.args, err, out)
+		}
+	}
 }

@@ -4,22 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 type compileOptions struct {
-	Key     string  `yaml:"key" help:"file with the private key to sign with"`
-	Name    string  `yaml:"name" help:"name of the set"`
+	Key     string  `yaml:"key" value:"FILE" help:"file with the private key to sign with"`
+	Name    string  `yaml:"name" value:"NAME" help:"name of the set"`
 	Version uint64  `yaml:"version" help:"version of the set, higher than the previous one; 0: the current time in seconds since 1970"`
-	Out     string  `yaml:"out" short:"o" help:"file for the bundle"`
-	Mode    string  `yaml:"mode" help:"default mode for the rollout: enforce, or report (verdicts are only reported)"`
+	Out     string  `yaml:"out" short:"o" value:"FILE" help:"file for the bundle"`
+	Mode    string  `yaml:"mode" value:"MODE" help:"default mode for the rollout: enforce, or report (verdicts are only reported)"`
 	MaxHits float64 `yaml:"max-hits" help:"maximum share of ordinary messages with a match, in percent"`
 }
 
@@ -31,11 +34,14 @@ func (o compileOptions) Validate() error {
 	return filter.CheckName(o.Name)
 }
 
-func compile(_ context.Context, s streams, args []string) error {
-	o := compileOptions{Key: filePrivate, Name: defaultSet, Out: "rules.bundle", Mode: bundle.Enforce, MaxHits: defaultMaxHits}
-	paths, err := ops.Arguments("filter compile [flags] LIST...", &o, args, 1, ops.Unlimited)
-	if err != nil {
-		return err
+func defaultCompile() compileOptions {
+	return compileOptions{Key: filePrivate, Name: defaultSet, Out: "rules.bundle", Mode: bundle.Enforce, MaxHits: defaultMaxHits}
+}
+
+func compile(_ context.Context, c *cli.Call, o *compileOptions) error {
+	paths := c.Args
+	if o.Out == "json" { // -o was released as short for --out, but means the format everywhere else
+		o.Out, c.JSON = defaultCompile().Out, true
 	}
 	text, err := textfile.ReadFile(o.Key, maxKeyFile)
 	if errors.Is(err, os.ErrNotExist) {
@@ -56,9 +62,9 @@ func compile(_ context.Context, s streams, args []string) error {
 		return ops.Usagef("%s is already a bundle; name the lists instead", paths[0])
 	}
 	r := all.compileSet(o.MaxHits)
-	if err := all.writeProblems(s.err); err != nil {
+	if err := all.writeProblems(c.Err); err != nil {
 		if r != nil {
-			err = errors.Join(r.write(s.err, all), err)
+			err = errors.Join(r.write(c.Err, all), err)
 		}
 		return err
 	}
@@ -74,9 +80,13 @@ func compile(_ context.Context, s streams, args []string) error {
 	if err := durable.Write(o.Out, 0o644, data); err != nil {
 		return fmt.Errorf("write %s: %w", o.Out, err)
 	}
-	if err := r.write(s.out, all); err != nil {
+	v := viewCheck(all, r)
+	v.Bundle, v.Set, v.Version = o.Out, o.Name, o.Version
+	return c.Print(v, func(w io.Writer) error {
+		if err := r.write(w, all); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(w, "%s: set %s, version %d, %s\n", o.Out, o.Name, o.Version, human.Size(len(data)))
 		return err
-	}
-	_, err = fmt.Fprintf(s.out, "%s: set %s, version %d, %s\n", o.Out, o.Name, o.Version, size(len(data)))
-	return err
+	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -18,7 +19,7 @@ import (
 // prints the result. It returns an error if the stage is not in force on one of them.
 // before is the state before the push: an edge that refused the bundle earlier may accept
 // it this time, so an old refusal does not count.
-func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []edgeView, stdout io.Writer) error {
+func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []edgeView, c *cli.Call) ([]edgeView, error) {
 	pending := func(v edgeView) bool {
 		return v.State == waiting || v.State == refused && slices.ContainsFunc(before, func(b edgeView) bool {
 			return b.Edge == v.Edge && b.Region == v.Region && b.Refused == v.Refused && b.Problem == v.Problem
@@ -30,16 +31,22 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 	for {
 		state, err := ask(ctx, o.Options, core)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		views, known := concerned(state, put)
 		if known && !slices.ContainsFunc(views, pending) || !time.Now().Before(deadline) {
-			return o.conclude(stdout, put, views, known)
+			c.Progressf("")
+			table := c.Out
+			if c.JSON {
+				table = io.Discard
+			}
+			return views, o.conclude(table, put, views, known)
 		}
+		c.Progressf("%d of %d edges have answered", len(slices.DeleteFunc(slices.Clone(views), pending)), len(views))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return errors.New("interrupted, but the rules are stored; to see which edges apply them, run barrage filter status")
+			return views, errors.New("interrupted, but the rules are stored; to see which edges apply them, run barrage filter status")
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // Limits of the report.
@@ -194,7 +195,7 @@ func (s *set) tooMany(r *report, limit float64) {
 // write prints the report.
 func (r *report) write(w io.Writer, s *set) error {
 	_, err := fmt.Fprintf(w, "%s of %s: engine %s, %s, built in %s\n%d of %d ordinary messages hit (%.2f %%)\n",
-		count(r.filter.Len(), "entry", "entries"), count(len(s.lists), "list", "lists"), r.filter.Engine(), size(r.filter.MemBytes()),
+		count(r.filter.Len(), "entry", "entries"), count(len(s.lists), "list", "lists"), r.filter.Engine(), human.Size(r.filter.MemBytes()),
 		r.built.Round(10*time.Microsecond), r.hit, r.messages, r.percent())
 	for _, entry := range r.worst {
 		if err != nil {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
 // Files of a key pair.
@@ -18,17 +18,11 @@ const (
 	filePublic  = "filter.pub"
 )
 
-func key(_ context.Context, s streams, args []string) error {
-	o := struct {
-		Out string `yaml:"out" help:"directory for filter.key, which signs and stays secret, and filter.pub, for the edges"`
-	}{Out: "."}
-	rest, err := ops.Flags("filter key [--out DIR]", &o, args)
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q", rest[0])
-	}
+type keyOptions struct {
+	Out string `yaml:"out" value:"DIR" help:"directory for filter.key, which signs and stays secret, and filter.pub, for the edges"`
+}
+
+func key(_ context.Context, c *cli.Call, o *keyOptions) error {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
@@ -52,7 +46,7 @@ func key(_ context.Context, s streams, args []string) error {
 	if err := ops.WriteKey(pubPath, open, 0o644); err != nil {
 		return errors.Join(err, os.Remove(keyPath)) // a private key without its public key would block the next attempt
 	}
-	_, err = fmt.Fprintf(s.out, "key id:      %s\nprivate key: %s\npublic key:  %s\nnext: barrage filter compile words.txt --key %s -o rules.bundle\n",
-		bundle.KeyID(public), keyPath, pubPath, ops.ShellWord(keyPath))
-	return err
+	id := bundle.KeyID(public)
+	return c.Printf(map[string]string{"key_id": id, "private_key": keyPath, "public_key": pubPath},
+		"key id:      %s\nprivate key: %s\npublic key:  %s\nnext: barrage filter compile words.txt --key %s --out rules.bundle", id, keyPath, pubPath, ops.ShellWord(keyPath))
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -31,11 +33,11 @@ const (
 type pushOptions struct {
 	operator.Options `yaml:",inline"`
 
-	Set        string        `yaml:"set" help:"name of the set; empty: the name in the bundle, or default"`
-	Rooms      string        `yaml:"rooms" help:"pattern for the names of rooms; empty: unchanged, or * for a new set"`
+	Set        string        `yaml:"set" value:"NAME" help:"name of the set; empty: the name in the bundle, or default"`
+	Rooms      string        `yaml:"rooms" value:"PATTERN" help:"pattern for the names of rooms; empty: unchanged, or * for a new set"`
 	Regions    []string      `yaml:"regions" help:"regions for this version; empty: all regions, which also replaces versions that are in force in single regions"`
-	Mode       string        `yaml:"mode" help:"enforce, or report (verdicts are only reported); empty: the mode in the bundle, or enforce"`
-	Key        string        `yaml:"key" help:"private key to sign lists with; empty: filter.key in --tls"`
+	Mode       string        `yaml:"mode" value:"MODE" help:"enforce, or report (verdicts are only reported); empty: the mode in the bundle, or enforce"`
+	Key        string        `yaml:"key" value:"FILE" help:"private key to sign lists with; empty: filter.key in --tls"`
 	AcceptHits bool          `yaml:"accept_hits" help:"apply the rules even if they match far more messages than the previous version"`
 	Wait       time.Duration `yaml:"wait" help:"how long to wait for the edges; 0: do not wait"`
 }
@@ -54,27 +56,23 @@ func (o pushOptions) Validate() error {
 
 // push implements "barrage filter push": it stores rules, and waits until the edges
 // report whether they apply them.
-func push(ctx context.Context, s streams, args []string) error {
-	o := pushOptions{Options: operator.Defaults(), Wait: 10 * time.Second}
-	paths, err := ops.Arguments("filter push [flags] BUNDLE | LIST…", &o, args, 1, ops.Unlimited)
-	if err != nil {
-		return err
-	}
-	inputs, err := readInputs(paths)
+func push(ctx context.Context, c *cli.Call, o *pushOptions) error {
+	inputs, err := readInputs(c.Args)
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
 	var p *parcel
 	if slices.ContainsFunc(inputs, func(in input) bool { return bundle.Is(in.data) }) {
+		c.Ignoref([]string{"key"}, "on a bundle, which is signed already")
 		p, err = o.fromBundle(inputs)
 	} else {
-		p, err = o.fromLists(inputs, s.err)
+		p, err = o.fromLists(inputs, c.Err)
 	}
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	return o.Call(ctx, s.err, func(ctx context.Context, core rpc.OperatorClient) error {
-		return o.deliver(ctx, core, p, s.out)
+	return o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
+		return o.deliver(ctx, core, p, c)
 	})
 }
 
@@ -160,7 +158,7 @@ func (o pushOptions) fromLists(inputs []input, remarks io.Writer) (*parcel, erro
 }
 
 // deliver pushes a parcel and waits for the edges.
-func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *parcel, stdout io.Writer) error {
+func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *parcel, c *cli.Call) error {
 	before, err := ask(ctx, o.Options, core)
 	if err != nil {
 		return err
@@ -186,10 +184,17 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 	default:
 		return res.Err()
 	}
-	if _, err := fmt.Fprintf(stdout, "%s version %d is stored (%d bytes), mode %s\n", p.set, p.version, len(p.data), p.mode); err != nil || o.Wait == 0 {
-		return err
+	if !c.JSON {
+		_, err = fmt.Fprintf(c.Out, "%s version %d is stored (%s), mode %s\n", p.set, p.version, human.Size(len(p.data)), p.mode)
 	}
-	return o.follow(ctx, core, put, viewEdges(before, p.set), stdout)
+	edges := []edgeView{}
+	if err == nil && o.Wait > 0 {
+		edges, err = o.follow(ctx, core, put, viewEdges(before, p.set), c)
+	}
+	if c.JSON {
+		err = errors.Join(err, ops.WriteJSON(c.Out, map[string]any{"set": p.set, "version": p.version, "mode": p.mode, "edges": append([]edgeView{}, edges...)}))
+	}
+	return err
 }
 
 // nextVersion returns a version above all that control or an edge has for a set. An edge

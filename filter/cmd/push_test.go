@@ -113,8 +113,11 @@ func serve(t *testing.T, f *fakeCore) (flags []string, key ed25519.PrivateKey) {
 	return flags, key
 }
 
-// to returns streams that write to w.
-func to(out io.Writer) streams { return streams{strings.NewReader(""), out, io.Discard} }
+// remote runs a subcommand that talks to core.
+func remote(t *testing.T, name string, out io.Writer, args []string) error {
+	t.Helper()
+	return Command().Run(t.Context(), append([]string{name}, args...), out, io.Discard)
+}
 
 func keepFile(t *testing.T, path string, data []byte) string {
 	t.Helper()
@@ -131,7 +134,7 @@ func TestListsArePushedAndFollowed(t *testing.T) {
 	f.state.Edges[0].Filters = []*rpc.FilterReport{{Name: "default", Refused: 7}} // from a set that was removed
 	flags, key := serve(t, f)
 	var out bytes.Buffer
-	if err := push(t.Context(), to(&out), append(flags, "--mode", "report", "--accept-hits", write(t, "rude.txt", twoWords))); err != nil {
+	if err := remote(t, "push", &out, append(flags, "--mode", "report", "--accept-hits", write(t, "rude.txt", twoWords))); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	stage := f.state.GetFilters()[0].GetStages()[0]
@@ -157,7 +160,7 @@ func TestPushReadsListsAsPeopleSaveThem(t *testing.T) {
 	} {
 		f := newFakeCore()
 		flags, key := serve(t, f)
-		if err := push(t.Context(), to(io.Discard), append(flags, write(t, "rude.txt", text))); err != nil {
+		if err := remote(t, "push", io.Discard, append(flags, write(t, "rude.txt", text))); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if got := mustOpen(t, f.pushed, key).Entries(); len(got) != 2 || got[0].Word != "badword" || got[1].Word != "worse" {
@@ -185,7 +188,7 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 	}
 	path := keepFile(t, filepath.Join(t.TempDir(), "kids.bundle"), data)
 	var out bytes.Buffer
-	if err := push(t.Context(), to(&out), append(flags, "--regions", "eu", path)); err != nil {
+	if err := remote(t, "push", &out, append(flags, "--regions", "eu", path)); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	if s := f.state.GetFilters()[0].GetStages()[0]; f.state.GetFilters()[0].GetName() != "kids" || s.GetVersion() != 41 || s.GetRegions()[0] != "eu" ||
@@ -219,7 +222,7 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 		"too many sources": {strings.Split(strings.Repeat(text+"\n", bundle.MaxLists)+text, "\n"), "64 lists"},
 	} {
 		var usage *ops.UsageError
-		if err := push(t.Context(), to(io.Discard), append(flags, c.args...)); !errors.As(err, &usage) || !strings.Contains(err.Error(), c.says) {
+		if err := remote(t, "push", io.Discard, append(flags, c.args...)); !errors.As(err, &usage) || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v, want a usage error: …%s…", name, err, c.says)
 		}
 	}
@@ -246,26 +249,26 @@ func TestAPushThatEdgesDoNotTakeIsAnError(t *testing.T) {
 	flags, _ := serve(t, f)
 	path := write(t, "rude.txt", twoWords)
 	var out bytes.Buffer
-	err := push(t.Context(), to(&out), append(flags, path))
+	err := remote(t, "push", &out, append(flags, path))
 	if err == nil || !strings.Contains(err.Error(), `1 of 2 edges refuse default version 1: a jump\x1b of the hit rate`) || !strings.Contains(out.String(), "refused 1") {
 		t.Errorf("refused: %v\n%s", err, out.String())
 	}
 	f.answer = func(*rpc.Edge, *rpc.FilterSet) *rpc.FilterReport { return nil }
 	began := time.Now()
-	err = push(t.Context(), to(&out), append(flags, "--wait", "300ms", path))
+	err = remote(t, "push", &out, append(flags, "--wait", "300ms", path))
 	if err == nil || !strings.Contains(err.Error(), "2 of 2 edges have not put default version 2 in force") || time.Since(began) < 300*time.Millisecond {
 		t.Errorf("silent: %v", err)
 	}
-	if err := push(t.Context(), to(&out), append(flags, "--wait", "0s", path)); err != nil {
+	if err := remote(t, "push", &out, append(flags, "--wait", "0s", path)); err != nil {
 		t.Errorf("without waiting: %v", err)
 	}
 	f.refuse = rpc.ControlResult{Code: uint32(protocol.EpochChanged), Message: "take the next"}
-	if err := push(t.Context(), to(&out), append(flags, path)); !errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) {
+	if err := remote(t, "push", &out, append(flags, path)); !errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) {
 		t.Errorf("refused by core: %v", err)
 	}
 	f.refuse = rpc.ControlResult{Code: uint32(protocol.NotFound), Message: "no such region"}
 	var usage *ops.UsageError
-	if err := push(t.Context(), to(&out), append(flags, path)); !errors.As(err, &usage) {
+	if err := remote(t, "push", &out, append(flags, path)); !errors.As(err, &usage) {
 		t.Errorf("a region that is not there: %v", err)
 	}
 }
@@ -279,7 +282,7 @@ func TestAnOldRefusalIsNotTheAnswer(t *testing.T) {
 	path := keepFile(t, filepath.Join(t.TempDir(), "b"), b)
 	f.state.Edges[0].Filters = []*rpc.FilterReport{{Name: "default", Refused: 5, Problem: "a jump"}}
 	var out bytes.Buffer
-	if err := push(t.Context(), to(&out), append(flags, "--accept-hits", path)); err != nil || !strings.Contains(out.String(), "in force") {
+	if err := remote(t, "push", &out, append(flags, "--accept-hits", path)); err != nil || !strings.Contains(out.String(), "in force") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }
@@ -308,7 +311,7 @@ func TestStatusAndRemove(t *testing.T) {
 	show := func(args ...string) string {
 		t.Helper()
 		var out bytes.Buffer
-		if err := status(t.Context(), to(&out), append(flags, args...)); err != nil {
+		if err := remote(t, "status", &out, append(flags, args...)); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()
@@ -316,7 +319,7 @@ func TestStatusAndRemove(t *testing.T) {
 	if got := show(); !strings.Contains(got, "no rules are in force") {
 		t.Errorf("empty: %s", got)
 	}
-	if err := push(t.Context(), to(io.Discard), append(flags, write(t, "rude.txt", twoWords))); err != nil {
+	if err := remote(t, "push", io.Discard, append(flags, write(t, "rude.txt", twoWords))); err != nil {
 		t.Fatal(err)
 	}
 	f.state.Edges[1].Filters = []*rpc.FilterReport{{Name: "default", Refused: 1, Problem: "no key\x1b[2J"}}
@@ -345,20 +348,20 @@ func TestStatusAndRemove(t *testing.T) {
 	}
 
 	var out bytes.Buffer
-	if err := remove(t.Context(), to(&out), append(flags, "default")); err != nil || !strings.Contains(out.String(), "default is removed") {
+	if err := remote(t, "remove", &out, append(flags, "default")); err != nil || !strings.Contains(out.String(), "default is removed") {
 		t.Errorf("remove: %v, %s", err, out.String())
 	}
 	if got := show(); !strings.Contains(got, "removed") {
 		t.Errorf("an edge that still has it:\n%s", got)
 	}
-	if err := remove(t.Context(), to(&out), append(flags, "default")); !errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
+	if err := remote(t, "remove", &out, append(flags, "default")); !errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
 		t.Errorf("remove again: %v", err)
 	}
 	var usage *ops.UsageError
-	if err := remove(t.Context(), to(&out), flags); !errors.As(err, &usage) {
+	if err := remote(t, "remove", &out, flags); !errors.As(err, &usage) {
 		t.Errorf("remove nothing: %v", err)
 	}
-	if err := status(t.Context(), to(&out), append(flags, "default")); !errors.As(err, &usage) {
+	if err := remote(t, "status", &out, append(flags, "default")); !errors.As(err, &usage) {
 		t.Errorf("status with an argument: %v", err)
 	}
 }

@@ -7,12 +7,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
+	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
@@ -38,16 +41,13 @@ type listView struct {
 	Allowed  int    `json:"allowed"`
 }
 
-func show(_ context.Context, s streams, args []string) error {
-	var o struct {
-		Pub  string `yaml:"pub" help:"file with the public keys, to check the signature"`
-		List string `yaml:"list" help:"print this one of the lists, in its canonical form"`
-		JSON bool   `yaml:"json" help:"print JSON"`
-	}
-	paths, err := ops.Arguments("filter show [flags] BUNDLE", &o, args, 1, 1)
-	if err != nil {
-		return err
-	}
+type showOptions struct {
+	Pub  string `yaml:"pub" value:"FILE" help:"file with the public keys, to check the signature"`
+	List string `yaml:"list" value:"NAME" help:"print this list of the bundle, in its canonical form"`
+}
+
+func show(_ context.Context, c *cli.Call, o *showOptions) error {
+	paths := c.Args
 	data, err := textfile.ReadFile(paths[0], bundle.MaxBundle)
 	if err != nil {
 		return err
@@ -73,22 +73,19 @@ func show(_ context.Context, s streams, args []string) error {
 	if untrusted != nil {
 		untrusted = fmt.Errorf("%s: %w", paths[0], untrusted) // returned after the bundle was printed
 	}
-	switch {
-	case o.List != "":
-		err = printList(s, b, o.List)
-	case o.JSON:
-		err = ops.WriteJSON(s.out, view(b, state))
-	default:
-		err = describe(s, b, state)
+	if o.List != "" {
+		err = printList(c, b, o.List)
+	} else {
+		err = c.Print(view(b, state), func(w io.Writer) error { return describe(w, b, state) })
 	}
 	return errors.Join(err, untrusted)
 }
 
-func printList(s streams, b *bundle.Bundle, name string) error {
+func printList(c *cli.Call, b *bundle.Bundle, name string) error {
 	for _, l := range b.Lists {
 		if l.Name == name {
-			_, err := s.out.Write(filter.AppendList(nil, l))
-			return err
+			text := string(filter.AppendList(nil, l))
+			return c.Printf(map[string]string{"name": name, "text": text}, "%s", strings.TrimSuffix(text, "\n"))
 		}
 	}
 	return ops.Usagef("--list: the bundle has no list %.40q", name)
@@ -105,7 +102,7 @@ func view(b *bundle.Bundle, state string) bundleView {
 	return v
 }
 
-func describe(s streams, b *bundle.Bundle, state string) error {
+func describe(w io.Writer, b *bundle.Bundle, state string) error {
 	v := view(b, state)
 	signature := map[string]string{
 		"none":      "none; edges will refuse it",
@@ -115,7 +112,7 @@ func describe(s streams, b *bundle.Bundle, state string) error {
 	}[state]
 	var text bytes.Buffer
 	fmt.Fprintf(&text, "set:       %s\nversion:   %d\ncreated:   %s\nmode:      %s\nsize:      %s\nsha-256:   %s\nsignature: %s\n\n",
-		v.Name, v.Version, human.Time(v.Created), v.Mode, size(v.Size), v.Digest, signature)
+		v.Name, v.Version, human.Time(v.Created), v.Mode, human.Size(v.Size), v.Digest, signature)
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "LIST\tLANGUAGE\tLICENSE\tENTRIES\tALLOWED")
 	for _, l := range v.Lists {
@@ -124,6 +121,6 @@ func describe(s streams, b *bundle.Bundle, state string) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	_, err := s.out.Write(text.Bytes())
+	_, err := w.Write(text.Bytes())
 	return err
 }

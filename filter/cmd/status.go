@@ -9,15 +9,11 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
-
-type statusOptions struct {
-	operator.Options `yaml:",inline"`
-
-	JSON bool `yaml:"json" help:"print JSON, for scripts"`
-}
 
 // setView is a set as control stores it. Scripts read its JSON.
 type setView struct {
@@ -51,43 +47,39 @@ func viewSets(state *rpc.ControlState) []setView {
 
 // status implements "barrage filter status": it prints which rules control wants, and
 // which ones the edges use.
-func status(ctx context.Context, s streams, args []string) error {
-	o := statusOptions{Options: operator.Defaults()}
-	if _, err := ops.Arguments("filter status [flags]", &o, args, 0, 0); err != nil {
-		return err
-	}
-	return o.Call(ctx, s.err, func(ctx context.Context, core rpc.OperatorClient) error {
-		state, err := ask(ctx, o.Options, core)
+func status(ctx context.Context, c *cli.Call, o *operator.Options) error {
+	return o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
+		state, err := ask(ctx, *o, core)
 		if err != nil {
 			return err
 		}
 		sets, edges := viewSets(state), viewEdges(state, "")
-		if o.JSON {
-			return ops.WriteJSON(s.out, map[string]any{"sets": sets, "edges": edges})
+		if c.JSON {
+			return ops.WriteJSON(c.Out, map[string]any{"sets": sets, "edges": edges})
 		}
 		if len(sets) == 0 {
-			if _, err := fmt.Fprintln(s.out, "no rules are in force; to add a set, use barrage filter push"); err != nil {
+			if _, err := fmt.Fprintln(c.Out, "no rules are in force; to add a set, use barrage filter push"); err != nil {
 				return err
 			}
-		} else if err := writeSets(s.out, sets); err != nil {
+		} else if err := writeSets(c.Out, sets); err != nil {
 			return err
 		}
 		if len(edges) == 0 {
 			return nil
 		}
-		if _, err := fmt.Fprintln(s.out); err != nil {
+		if _, err := fmt.Fprintln(c.Out); err != nil {
 			return err
 		}
-		return writeEdges(s.out, edges)
+		return writeEdges(c.Out, edges)
 	})
 }
 
 func writeSets(w io.Writer, sets []setView) error {
-	t := newTable(w, "SET", "ROOMS", "VERSION", "MODE", "REGIONS", "BYTES", "SHA-256")
+	t := newTable(w, "SET", "ROOMS", "VERSION", "MODE", "REGIONS", "SIZE", "SHA-256")
 	for _, f := range sets {
 		for _, s := range f.Stages {
 			regions := cmp.Or(strings.Join(s.Regions, ","), "all")
-			t.row(f.Name, f.Rooms, number(s.Version), s.Mode, regions, number(uint64(s.Bytes)), s.SHA256[:min(12, len(s.SHA256))])
+			t.row(f.Name, f.Rooms, number(s.Version), s.Mode, regions, human.Size(s.Bytes), s.SHA256[:min(12, len(s.SHA256))])
 		}
 	}
 	return t.Flush()

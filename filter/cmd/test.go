@@ -10,7 +10,8 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/filter"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // maxLine is the maximum length of a line from standard input, in bytes. No message is
@@ -44,9 +45,8 @@ type entryView struct {
 }
 
 type testOptions struct {
-	Pub      string `yaml:"pub" help:"file with the public keys, to check a bundle's signature"`
+	Pub      string `yaml:"pub" value:"FILE" help:"file with the public keys, to check a bundle's signature"`
 	Severity uint32 `yaml:"severity" help:"ignore entries with a lower severity, like a room's filter_severity"`
-	JSON     bool   `yaml:"json" help:"print an object for each text"`
 }
 
 func (o testOptions) Validate() error {
@@ -56,26 +56,25 @@ func (o testOptions) Validate() error {
 	return nil
 }
 
-func test(ctx context.Context, s streams, args []string) error {
-	o := testOptions{Severity: filter.MinSeverity}
-	rest, err := ops.Arguments("filter test [flags] LIST|BUNDLE [TEXT...]   (without a text: lines of standard input)", &o, args, 1, ops.Unlimited)
-	if err != nil {
-		return err
-	}
+func test(ctx context.Context, c *cli.Call, o *testOptions) error {
+	rest := c.Args
 	all, err := load(rest[:1], o.Pub)
 	if err != nil {
 		return err
 	}
-	f, err := all.compileOnly(s.err)
+	if all.bundle == nil {
+		c.Ignoref([]string{"pub"}, "on a word list")
+	}
+	f, err := all.compileOnly(c.Err)
 	if err != nil {
 		return err
 	}
 	try := func(text string) error {
 		v := all.judge(f, text, uint8(o.Severity))
-		if o.JSON {
-			return json.NewEncoder(s.out).Encode(v)
+		if c.JSON {
+			return json.NewEncoder(c.Out).Encode(v)
 		}
-		return v.write(s)
+		return v.write(c.Out)
 	}
 	if texts := rest[1:]; len(texts) > 0 && (len(texts) > 1 || texts[0] != "-") {
 		for _, text := range texts {
@@ -85,7 +84,7 @@ func test(ctx context.Context, s streams, args []string) error {
 		}
 		return nil
 	}
-	lines := bufio.NewScanner(s.in)
+	lines := bufio.NewScanner(c.In)
 	lines.Buffer(nil, maxLine)
 	for lines.Scan() && ctx.Err() == nil {
 		if err := try(lines.Text()); err != nil {
@@ -93,7 +92,7 @@ func test(ctx context.Context, s streams, args []string) error {
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return fmt.Errorf("a line of standard input has more than %s; no message is as long", size(maxLine))
+		return fmt.Errorf("a line of standard input has more than %s; no message is as long", human.Size(maxLine))
 	}
 	return errors.Join(lines.Err(), ctx.Err())
 }
@@ -131,7 +130,7 @@ func (e entryView) String() string {
 }
 
 // write prints the verdict and the text in one line, and the matches below.
-func (v textView) write(s streams) error {
+func (v textView) write(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-6s  %s\n", v.Action, asWritten(v.Text))
 	for _, m := range v.Matches {
@@ -143,6 +142,6 @@ func (v textView) write(s streams) error {
 	if v.Masked != "" {
 		fmt.Fprintf(&b, "        masked: %s\n", asWritten(v.Masked))
 	}
-	_, err := io.WriteString(s.out, b.String())
+	_, err := io.WriteString(w, b.String())
 	return err
 }

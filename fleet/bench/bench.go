@@ -4,7 +4,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,51 +12,46 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-// modes returns the kinds of benchmarks. It is not a variable, because the help of each
-// mode refers to it.
-func modes() *ops.Commands[ops.Run] {
-	mode := func(name string, load func(*run, context.Context) error, help string) ops.Command[ops.Run] {
-		return ops.Command[ops.Run]{Name: name, Help: help, Run: func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-			return runMode(ctx, name, load, args, stdout, stderr)
-		}}
+// Command returns the command.
+func Command() *cli.Command {
+	mode := func(name string, load func(*run, context.Context) error, summary, example string, without ...string) *cli.Command {
+		return &cli.Command{
+			Name: name, Summary: summary, Examples: "barrage bench " + name + " " + example, Without: without,
+			Action: cli.Do(func() options { return defaults(name) }, func(ctx context.Context, c *cli.Call, o *options) error {
+				return runMode(ctx, load, *o, c.Out, c.Err)
+			}).Lenient(),
+		}
 	}
-	return &ops.Commands[ops.Run]{Of: "bench", Head: "Modes\n", Tail: "\nFlags\n", List: []ops.Command[ops.Run]{
-		mode("fanout", (*run).fanout, "members listen, publishers send at a steady rate"),
-		mode("publish", (*run).publish, "publishers keep a number of messages outstanding: durable throughput"),
-		mode("idle", (*run).idle, "members connect, join and wait: processor time and memory per connection"),
-		mode("storm", (*run).storm, "all members are disconnected at once, and resume while messages flow"),
-		{Name: "soak", Help: "SDK clients in every region send messages while you test failures of the\nservers; it has its own flags: barrage bench soak --help", Run: soak.Command},
-	}}
+	return &cli.Command{
+		Name: "bench", Summary: "Put load on a running service, measure it, and check every message",
+		About: `
+Progress and a summary go to standard error, and the report goes to standard output as JSON.
+The exit code is 1 if a message was lost, duplicated, reordered or never answered.`,
+		Commands: []*cli.Command{
+			mode("fanout", (*run).fanout, "Measure delivery: publishers send at a steady rate, and members receive", "--members 1000 --rate 10",
+				"outstanding", "settle", "read-back"),
+			mode("publish", (*run).publish, "Measure durable throughput: publishers keep a number of messages in flight", "--rooms 100 --outstanding 256",
+				"rate", "settle"),
+			mode("idle", (*run).idle, "Measure the CPU time and memory of idle connections", "--members 5000 --server-pid 1234",
+				"rate", "outstanding", "size", "read-back"),
+			mode("storm", (*run).storm, "Measure a reconnect storm: all members resume at once while messages flow", "--members 1000",
+				"outstanding", "settle", "read-back"),
+			soak.Command(),
+		},
+	}
 }
 
-// Run runs one benchmark. It writes progress and a summary to stderr, and the report as
-// JSON to stdout or to the file named by --json.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-		_, err := parse("MODE", args) // --help lists the flags too
-		return cmp.Or(err, ops.Usagef("name a mode first, such as fanout; see barrage bench --help"))
-	}
-	command, args, err := modes().Find(args)
-	if err != nil {
-		return err
-	}
-	return command(ctx, args, stdout, stderr)
-}
-
-func runMode(ctx context.Context, mode string, load func(*run, context.Context) error, args []string, stdout, stderr io.Writer) error {
-	opt, err := parse(mode, args)
-	if err != nil {
-		return err
-	}
+func runMode(ctx context.Context, load func(*run, context.Context) error, opt options, stdout, stderr io.Writer) error {
 	r, err := newRun(opt, stderr)
 	if err != nil {
 		return err
 	}
 	defer r.close()
 	if err := load(r, ctx); err != nil {
-		return fmt.Errorf("bench %s: %w", opt.mode, err)
+		return err
 	}
 	report := r.report()
 	report.print(stderr)
@@ -69,6 +63,3 @@ func runMode(ctx context.Context, mode string, load func(*run, context.Context) 
 	}
 	return nil
 }
-
-// Tokens makes the token issuer for soak.Run.
-func Tokens(f soak.TokenFlags) (*soak.Issuer, error) { return soak.NewIssuer(f) }

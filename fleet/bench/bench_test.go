@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/client/clienttest"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -100,7 +101,7 @@ func lengthen(t *testing.T, run func(duration string) (enough bool)) {
 func command[R any](ctx context.Context, t *testing.T, server, args string) (report R, err error) {
 	t.Helper()
 	var out bytes.Buffer
-	err = Run(ctx, append(strings.Fields(args), "--server", server), &out, io.Discard)
+	err = Command().Run(ctx, append(strings.Fields(args), "--server", server), &out, io.Discard)
 	if jerr := json.Unmarshal(out.Bytes(), &report); jerr != nil && (err == nil || errors.Is(err, ledger.ErrDelivery)) {
 		t.Errorf("report %q: %v", out.String(), jerr)
 	}
@@ -301,8 +302,9 @@ func TestIdleNeedsNoPublisher(t *testing.T) {
 func mustParse(t *testing.T, args string) options {
 	t.Helper()
 	words := strings.Fields(args)
-	opt, err := parse(words[0], words[1:])
-	if err != nil {
+	opt := defaults(words[0])
+	given, _, err := config.Parse(config.Flags(&opt), words[1:])
+	if err := errors.Join(err, config.SetLeniently(&opt, given)); err != nil {
 		t.Fatal(err)
 	}
 	return opt
@@ -312,7 +314,7 @@ func TestUsage(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // so that flags that are accepted by mistake start no load
 	for args, want := range map[string]string{
-		"":                         "name a mode",
+		"--rate 1":                 "a command is missing",
 		"fly":                      "use fanout",
 		"fanout --rate 0":          "--rate",
 		"fanout --size 10":         "--size",
@@ -323,14 +325,14 @@ func TestUsage(t *testing.T) {
 		"publish --connections 17":                "between 1 and 16",
 		"publish --rooms 300 --connections 1":     "between 2 and 300",
 		"idle --settle -1s":                       "--settle",
-		"fanout extra":                            "not a flag",
+		"fanout extra":                            "unexpected argument",
 		"fanout --server-pid x":                   "--server-pid",
 		"fanout --token a --token-key b":          "give one of them",
 		"publish --publishers 0":                  "--publishers",
 		"fanout --read-back":                      "--read-back",
 		"fanout --duration " + strconv.Quote("x"): "not a duration",
 	} {
-		err := Run(ended, strings.Fields(args), io.Discard, io.Discard)
+		err := Command().Run(ended, strings.Fields(args), io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("bench %s: %v; want an error about %s", args, err, want)
 		}

@@ -12,36 +12,35 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops"
 )
 
 // options are the flags of a run.
 type options struct {
-	Server        string `yaml:"server" help:"URLs of edges (ws, wss, tcp, tcps), separated by commas; connections are spread over them"`
-	PublishServer string `yaml:"publish_server" help:"URLs of edges for the publishers (default --server)"`
+	Server        string `yaml:"server" value:"URLS" help:"URLs of edges (ws, wss, tcp, tcps), separated by commas; connections are spread over them"`
+	PublishServer string `yaml:"publish_server" value:"URLS" help:"URLs of edges for the publishers (default --server)"`
 
 	Tokens soak.TokenFlags `yaml:",inline"`
 
-	Prefix      string        `yaml:"room" help:"prefix of the rooms' names (default bench- and a random part)"`
+	Prefix      string        `yaml:"room" value:"PREFIX" help:"prefix of the rooms' names (default bench- and a random part)"`
 	Rooms       int           `yaml:"rooms" help:"number of rooms"`
 	Members     int           `yaml:"members" help:"members of each room"`
 	Publishers  int           `yaml:"publishers" help:"publishers of each room; they are members too"`
-	Rate        float64       `yaml:"rate" help:"messages per second and room (fanout, storm)"`
+	Rate        float64       `yaml:"rate" help:"messages per second and room"`
 	Size        int           `yaml:"size" help:"bytes of a message's text"`
-	Outstanding int           `yaml:"outstanding" help:"messages without an answer, over all publishers (publish)"`
-	ReadBack    bool          `yaml:"read_back" help:"publishers read the history after the load instead of listening meanwhile; the rooms' policy must retain all of it (publish)"`
+	Outstanding int           `yaml:"outstanding" help:"messages in flight, of all publishers together"`
+	ReadBack    bool          `yaml:"read_back" help:"publishers read the history after the load instead of listening meanwhile; the rooms' policy must retain all of it"`
 	PublishOnly bool          `yaml:"publish_only" help:"publishers do not join their rooms, so that only --members receive"`
 	Connections int           `yaml:"connections" help:"connections that the publishers share; each sends to its rooms in turn (0: one for each publisher in publish, else one for 200 rooms)"`
 	Encoding    string        `yaml:"encoding" help:"encoding of the members: proto, or json over WebSocket; publishers use proto"`
 	Scatter     bool          `yaml:"scatter" help:"spread the members of each room evenly over all edges of --server"`
-	Settle      time.Duration `yaml:"settle" help:"time for the servers to release memory, in addition to --duration (idle)"`
+	Settle      time.Duration `yaml:"settle" help:"time for the servers to release memory, in addition to --duration"`
 	Duration    time.Duration `yaml:"duration" help:"how long to measure"`
 	Warmup      time.Duration `yaml:"warmup" help:"how long to load before measuring"`
-	Drain       time.Duration `yaml:"drain" help:"how long to wait for what is still on its way at the end"`
+	Drain       time.Duration `yaml:"drain" help:"how long to wait for messages in flight at the end"`
 	Parallel    int           `yaml:"parallel" help:"connections to open at the same time"`
 	Spread      int           `yaml:"spread" help:"loopback source addresses to use in turn (127.0.0.2 …), for a server that limits connections per address"`
 	ServerPID   string        `yaml:"server_pid" help:"server processes on this machine, separated by commas, whose CPU and memory to report"`
-	JSON        string        `yaml:"json" help:"file for the report; - is standard output"`
+	JSON        string        `yaml:"json" value:"FILE" help:"file for the report; - is standard output"`
 
 	mode string
 
@@ -68,12 +67,6 @@ func defaults(mode string) options {
 		o.Members = 1000
 	}
 	return o
-}
-
-func parse(mode string, args []string) (options, error) {
-	o := defaults(mode)
-	err := ops.LenientFlags("bench "+mode+" [flags]", modes().Help(), &o, args)
-	return o, err
 }
 
 // Validate parses the flags that are lists or names, and checks all flags.

@@ -100,7 +100,7 @@ func TestSoakRefusesWhatItCannotDo(t *testing.T) {
 		"soak": "--server", "soak --server http://x": "begin with ws://", "soak --server ws://x --rate 100": "messages a second for each",
 		"soak --server ws://x --clients 1 --rooms 2": "--clients 1", "soak --server ws://x --ca none": "--ca", "soak --server ws://x --duration 3h": "--duration",
 	} {
-		err := Run(t.Context(), strings.Fields(args), io.Discard, io.Discard)
+		err := Command().Run(t.Context(), strings.Fields(args), io.Discard, io.Discard)
 		var usage *ops.UsageError
 		if !errors.As(err, &usage) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", args, err)

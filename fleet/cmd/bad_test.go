@@ -50,7 +50,7 @@ func (w *world) rollUntil(what string) error {
 	ctx, stop := context.WithCancel(w.t.Context())
 	defer stop()
 	out := &listener{t: w.t, on: map[string]func(){what: stop}}
-	return Run(ctx, []string{"rollout", w.desc, "--repo", w.remote, "--kubeconfig", w.kubeconfig, "--every", "100ms", "--unchecked"}, out, io.Discard)
+	return Command().Run(ctx, []string{"rollout", w.desc, "--repo", w.remote, "--kubeconfig", w.kubeconfig, "--every", "100ms", "--unchecked"}, out, io.Discard)
 }
 
 // A rollout that is not possible returns a message and changes nothing.

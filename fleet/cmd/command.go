@@ -5,80 +5,97 @@ package cmd
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/barrage-im/barrage/fleet/flux"
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-type subcommand = func(ctx context.Context, args []string, stdout io.Writer) error
-
-var commands = ops.Commands[subcommand]{
-	Of: "fleet",
-	Unknown: func(word, similar string, _ []string) error {
-		return ops.Usagef("unknown command %q%s; try: barrage fleet help", word, similar)
-	},
-	List: []ops.Command[subcommand]{
-		{Name: "init", Help: "write an example description:\tbarrage fleet init --name live > fleet/fleet.yaml", Run: initialise},
-		{Name: "validate", Help: "check a description:\tbarrage fleet validate fleet/fleet.yaml", Run: validate},
-		{Name: "render", Help: "write the repository that Flux reads:\tbarrage fleet render fleet/fleet.yaml --out .", Run: write},
-		{Name: "diff", Help: "show what render would change:\tbarrage fleet diff fleet/fleet.yaml --out .", Run: diff},
-		{Name: "status", Help: "what runs in every cluster:\tbarrage fleet status fleet/fleet.yaml", Run: status},
-		{Name: "rollout", Help: "roll a version out, wave by wave:\tbarrage fleet rollout fleet/fleet.yaml", Run: roll},
-		{Name: "rollback", Help: "roll back the newest rollout:\tbarrage fleet rollback fleet/fleet.yaml \"too slow in eu\"", Run: rollback},
-		{Name: "pause", Help: "pause all rollouts:\tbarrage fleet pause fleet/fleet.yaml \"a match is on\"", Run: pause},
-		{Name: "resume", Help: "continue them:\tbarrage fleet resume fleet/fleet.yaml", Run: resume},
-		{Name: "history", Help: "what was rolled out, and how it ended:\tbarrage fleet history fleet/fleet.yaml", Run: history},
-	},
-	Tail: `
-A description is one YAML file. Everything below clusters/ is made from it.
-"barrage fleet COMMAND --help" shows the details.
-`,
+// Command returns the command.
+func Command() *cli.Command {
+	here := func() target { return target{Out: "."} }
+	return &cli.Command{
+		Name: "fleet", Summary: "Deploy Barrage to Kubernetes clusters with Flux, and roll out new versions",
+		About: "A fleet is described in one YAML file, FILE. Everything below clusters/ in the Git repository is\nrendered from it.",
+		Commands: []*cli.Command{
+			{
+				Name: "init", Summary: "Print an example description of a fleet",
+				Examples: "barrage fleet init --name live > fleet/fleet.yaml",
+				Action:   cli.Do(func() initFlags { return initFlags{Name: "live"} }, initialise),
+			},
+			{
+				Name: "validate", Args: "FILE", Summary: "Check a description",
+				Examples: "barrage fleet validate fleet/fleet.yaml",
+				Action:   cli.Do(nil, validate),
+			},
+			{
+				Name: "render", Args: "FILE", Summary: "Write the repository that Flux reads",
+				Examples: "barrage fleet render fleet/fleet.yaml --out .",
+				Action:   cli.Do(here, write),
+			},
+			{
+				Name: "diff", Args: "FILE", Summary: "Show what render would change", Without: []string{"prune"},
+				Examples: "barrage fleet diff fleet/fleet.yaml --out .",
+				Action:   cli.Do(here, diff),
+			},
+			{
+				Name: "status", Args: "FILE", Summary: "Show what runs in each cluster",
+				Examples: "barrage fleet status fleet/fleet.yaml --wait 5m",
+				Action:   cli.Do(nil, status),
+			},
+			{
+				Name: "rollout", Args: "FILE", Summary: "Roll out a version, wave by wave",
+				Examples: "barrage fleet rollout fleet/fleet.yaml",
+				Action:   cli.Do(defaultRollout, roll),
+			},
+			{
+				Name: "rollback", Args: "FILE REASON...", Summary: "Roll back the newest rollout",
+				Examples: `barrage fleet rollback fleet/fleet.yaml "too slow in eu"`,
+				Action:   cli.Do(nil, rollback),
+			},
+			{
+				Name: "pause", Args: "FILE REASON...", Summary: "Pause all rollouts",
+				Examples: `barrage fleet pause fleet/fleet.yaml "the final is live"`,
+				Action:   cli.Do(nil, pause),
+			},
+			{
+				Name: "resume", Args: "FILE", Summary: "Resume rollouts after a pause",
+				Examples: "barrage fleet resume fleet/fleet.yaml",
+				Action:   cli.Do(nil, resume),
+			},
+			{
+				Name: "history", Args: "FILE", Summary: "List the rollouts and how they ended", Without: []string{"sign"},
+				Examples: "barrage fleet history fleet/fleet.yaml",
+				Action:   cli.Do(nil, history),
+			},
+		},
+	}
 }
 
-// Run runs the command that args begin with.
-func Run(ctx context.Context, args []string, stdout, _ io.Writer) error {
-	if len(args) > 0 && args[0] == "help" {
-		args = nil
-	}
-	run, rest, err := commands.Find(args)
-	if err != nil {
-		return err
-	}
-	return run(ctx, rest, stdout)
-}
-
-// read parses the description whose file is the only argument.
-func read(args []string, command string) (*spec.Fleet, error) {
-	f, _, err := readText(args, command)
+// read parses the description in the first argument.
+func read(c *cli.Call) (*spec.Fleet, error) {
+	f, _, err := readText(c)
 	return f, err
 }
 
 // readText also returns the file's text.
-func readText(args []string, command string) (*spec.Fleet, []byte, error) {
-	if len(args) != 1 {
-		return nil, nil, ops.Usagef("name the description: barrage fleet %s fleet/fleet.yaml", command)
-	}
-	text, err := os.ReadFile(args[0])
+func readText(c *cli.Call) (*spec.Fleet, []byte, error) {
+	text, err := os.ReadFile(c.Args[0])
 	if err != nil {
 		return nil, nil, ops.Usagef("read the description: %w; barrage fleet init writes an example", err)
 	}
-	f, err := spec.Parse(args[0], text)
+	f, err := spec.Parse(c.Args[0], text)
 	if err != nil {
 		return nil, nil, &ops.UsageError{Err: err}
 	}
 	return f, text, nil
 }
 
-func validate(_ context.Context, args []string, stdout io.Writer) error {
-	rest, err := ops.Flags("fleet validate FILE", &struct{}{}, args)
-	if err != nil {
-		return err
-	}
-	f, err := read(rest, "validate")
+func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
+	f, err := read(call)
 	if err != nil {
 		return err
 	}
@@ -95,14 +112,15 @@ func validate(_ context.Context, args []string, stdout io.Writer) error {
 			voters++
 		}
 	}
-	_, err = fmt.Fprintf(stdout, "fleet %s is valid: %d regions, %d clusters, %d core nodes (%d vote), up to %d edges, %d waves\n",
+	return call.Printf(map[string]any{
+		"name": f.Name, "regions": len(f.Regions), "clusters": clusters, "core_nodes": len(f.Nodes()), "voters": voters, "max_edges": edges, "waves": len(f.Waves),
+	}, "fleet %s is valid: %d regions, %d clusters, %d core nodes (%d vote), up to %d edges, %d waves",
 		f.Name, len(f.Regions), clusters, len(f.Nodes()), voters, edges, len(f.Waves))
-	return err
 }
 
 // target has the flags of render and diff.
 type target struct {
-	Out   string `yaml:"out" help:"the repository's directory"`
+	Out   string `yaml:"out" value:"DIR" help:"the repository's directory"`
 	Prune bool   `yaml:"prune" help:"remove files below clusters/ that are not rendered any more"`
 }
 
@@ -122,15 +140,9 @@ func files(f *spec.Fleet) (render.Files, error) {
 	return render.Render(f, components)
 }
 
-// compared reads the description that args name, renders it, and compares the files with
-// those in o.Out.
-func (o *target) compared(command, usage string, args []string) (*comparison, error) {
-	o.Out = "."
-	rest, err := ops.Flags("fleet "+command+" FILE "+usage, o, args)
-	if err != nil {
-		return nil, err
-	}
-	f, err := read(rest, command)
+// compared renders the description, and compares the files with those in o.Out.
+func (o *target) compared(call *cli.Call) (*comparison, error) {
+	f, err := read(call)
 	if err != nil {
 		return nil, err
 	}
@@ -141,9 +153,8 @@ func (o *target) compared(command, usage string, args []string) (*comparison, er
 	return compare(o.Out, made)
 }
 
-func write(_ context.Context, args []string, stdout io.Writer) error {
-	var o target
-	c, err := o.compared("render", "[--out DIR] [--prune]", args)
+func write(_ context.Context, call *cli.Call, o *target) error {
+	c, err := o.compared(call)
 	if err != nil {
 		return err
 	}
@@ -153,15 +164,13 @@ func write(_ context.Context, args []string, stdout io.Writer) error {
 	if err := c.write(); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "%d files, %d new, %d changed, %d removed\n", len(c.made), len(c.added), len(c.changed), len(c.stale))
-	return err
+	return call.Printf(c.view(), "%d files, %d new, %d changed, %d removed", len(c.made), len(c.added), len(c.changed), len(c.stale))
 }
 
-func diff(_ context.Context, args []string, stdout io.Writer) error {
-	var o target
-	c, err := o.compared("diff", "[--out DIR]", args)
+func diff(_ context.Context, call *cli.Call, o *target) error {
+	c, err := o.compared(call)
 	if err != nil {
 		return err
 	}
-	return c.show(stdout)
+	return call.Print(c.view(), c.show)
 }

@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -15,7 +16,7 @@ import (
 func run(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
-	err := Run(t.Context(), args, io.MultiWriter(&out, t.Output()), nil)
+	err := Command().Run(t.Context(), args, io.MultiWriter(&out, t.Output()), t.Output())
 	return out.String(), err
 }
 
@@ -86,7 +87,7 @@ func TestInvalidArguments(t *testing.T) {
 		says string
 	}{
 		{[]string{"rendr"}, "did you mean render?"},
-		{[]string{"validate"}, "name the description"},
+		{[]string{"validate"}, "FILE is missing"},
 		{[]string{"validate", filepath.Join(dir, "none.yaml")}, "barrage fleet init"},
 		{[]string{"validate", bad}, "bad.yaml:1: nam: unknown key; did you mean name?"},
 		{[]string{"render", bad}, "bad.yaml:1"},
@@ -96,6 +97,21 @@ func TestInvalidArguments(t *testing.T) {
 		var coded interface{ ExitCode() int }
 		if err == nil || !strings.Contains(err.Error(), c.says) || !errors.As(err, &coded) || coded.ExitCode() != 2 {
 			t.Errorf("%v: %v", c.args, err)
+		}
+	}
+}
+
+func TestLocalCommandsPrintJSON(t *testing.T) {
+	description, err := os.ReadFile("../spec/testdata/fleet.yaml")
+	t.Chdir(t.TempDir())
+	if err := errors.Join(err, os.WriteFile("fleet.yaml", description, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][2]string{{"init", "description"}, {"validate fleet.yaml", "voters"}, {"diff fleet.yaml", "new"}, {"render fleet.yaml", "new"}} {
+		out, err := run(t, append(strings.Fields(c[0]), "-o", "json")...)
+		var got map[string]any
+		if err := errors.Join(err, json.Unmarshal([]byte(out), &got)); err != nil || got[c[1]] == nil {
+			t.Errorf("%s: %v: %s", c[0], err, out)
 		}
 	}
 }

@@ -117,3 +117,8 @@ func (c *comparison) show(w io.Writer) error {
 	_, err := fmt.Fprintf(w, "%d files new, %d changed, %d not rendered any more\n", len(c.added), len(c.changed), len(c.stale))
 	return err
 }
+
+// view returns the names of the files that differ, for JSON.
+func (c *comparison) view() map[string][]string {
+	return map[string][]string{"new": append([]string{}, c.added...), "changed": append([]string{}, c.changed...), "removed": append([]string{}, c.stale...)}
+}

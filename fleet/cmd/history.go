@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
@@ -45,31 +46,18 @@ type historyRow struct {
 	Evidence []string    `json:"evidence,omitempty"`
 }
 
-func history(ctx context.Context, args []string, stdout io.Writer) error {
-	o := struct {
-		Remote remote `yaml:",inline"`
-		Output string `yaml:"output" short:"o" help:"table or json"`
-	}{Output: "table"}
-	rest, err := ops.Flags("fleet history FILE [flags]", &o, args)
+func history(ctx context.Context, c *cli.Call, o *remote) error {
+	f, err := read(c)
 	if err != nil {
 		return err
 	}
-	if o.Output != "table" && o.Output != "json" {
-		return ops.Usagef("--output %s: use table or json", o.Output)
-	}
-	f, err := read(rest, "history")
-	if err != nil {
-		return err
-	}
-	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.with(ctx, f, func(repo *rollout.Repo) error {
 		records, err := repo.Rollouts(ctx)
 		if err != nil {
 			return err
 		}
-		if o.Output == "json" {
-			return ops.WriteJSON(stdout, historyRows(records))
-		}
-		return timeline(stdout, historyRows(records), repo.Paused())
+		rows := historyRows(records)
+		return c.Print(rows, func(w io.Writer) error { return timeline(w, rows, repo.Paused()) })
 	})
 }
 
@@ -97,7 +85,7 @@ func timeline(stdout io.Writer, list []historyRow, paused string) error {
 	for _, p := range list {
 		took, evidence := "-", "-"
 		if p.Ended != nil {
-			took = p.Ended.Sub(p.Waves[0]).String()
+			took = human.Duration(p.Ended.Sub(p.Waves[0]))
 		}
 		if len(p.Evidence) > 0 {
 			evidence = p.Evidence[0]
@@ -114,67 +102,61 @@ func timeline(stdout io.Writer, list []historyRow, paused string) error {
 	return err
 }
 
-// parseArgs parses a command's flags, its description and its text. words names the
-// text in the usage line; if it is empty, the command takes no text.
-func parseArgs(args []string, command, words string, flags any) (f *spec.Fleet, text string, err error) {
-	rest, err := ops.Flags("fleet "+command+" FILE "+words+"[flags]", flags, args)
-	if err != nil {
-		return nil, "", err
+// readWithReason returns the description, and the reason in the arguments after it.
+func readWithReason(c *cli.Call) (f *spec.Fleet, reason string, err error) {
+	if reason = strings.TrimSpace(strings.Join(c.Args[1:], " ")); reason == "" {
+		return nil, "", ops.Usagef("REASON is empty; say why, for the commit message")
 	}
-	if f, err = read(rest[:min(1, len(rest))], command); err != nil {
-		return nil, "", err
-	}
-	text = strings.TrimSpace(strings.Join(rest[1:], " "))
-	if (text == "") != (words == "") {
-		return nil, "", ops.Usagef("usage: barrage fleet %s fleet/fleet.yaml %s", command, words)
-	}
-	return f, text, nil
+	f, err = read(c)
+	return f, reason, err
 }
 
-func pause(ctx context.Context, args []string, stdout io.Writer) error {
-	var o remote
-	f, why, err := parseArgs(args, "pause", "REASON ", &o)
+func pause(ctx context.Context, c *cli.Call, o *remote) error {
+	f, why, err := readWithReason(c)
 	if err != nil {
 		return err
 	}
 	return o.with(ctx, f, func(repo *rollout.Repo) error {
 		commit, err := repo.Pause(ctx, why)
-		return printResult(stdout, commit, err, "rollouts are already paused for this reason", "rollouts are paused by %s; nothing is moved or rolled back until: barrage fleet resume")
+		return printResult(c, commit, err, "rollouts are already paused for this reason", "rollouts are paused by %s; nothing is moved or rolled back until: barrage fleet resume")
 	})
 }
 
-func resume(ctx context.Context, args []string, stdout io.Writer) error {
-	var o remote
-	f, _, err := parseArgs(args, "resume", "", &o)
+func resume(ctx context.Context, c *cli.Call, o *remote) error {
+	f, err := read(c)
 	if err != nil {
 		return err
 	}
 	return o.with(ctx, f, func(repo *rollout.Repo) error {
 		commit, err := repo.Resume(ctx)
-		return printResult(stdout, commit, err, "rollouts are not paused", "rollouts are resumed by %s")
+		return printResult(c, commit, err, "rollouts are not paused", "rollouts are resumed by %s")
 	})
 }
 
 // printResult prints what a commit has done, or that there was nothing to do.
-func printResult(stdout io.Writer, commit string, err error, nothing, done string) error {
+func printResult(c *cli.Call, commit string, err error, nothing, done string) error {
 	switch {
 	case errors.Is(err, rollout.ErrNothing):
-		_, err = fmt.Fprintln(stdout, nothing)
-	case err == nil:
-		_, err = fmt.Fprintf(stdout, done+"\n", commit[:12])
+		return c.Printf(map[string]any{"commit": nil}, "%s", nothing)
+	case err != nil:
+		return err
 	}
-	return err
+	return c.Printf(map[string]any{"commit": commit}, done, commit[:12])
 }
 
-func rollback(ctx context.Context, args []string, stdout io.Writer) error {
-	var o struct {
-		Remote     remote `yaml:",inline"`
-		Kubeconfig string `yaml:"kubeconfig" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
-		Unchecked  bool   `yaml:"unchecked" help:"do not check first whether the previous version can read the data of the core nodes"`
-	}
-	f, why, err := parseArgs(args, "rollback", "REASON ", &o)
+type rollbackFlags struct {
+	Remote     remote `yaml:",inline"`
+	Kubeconfig string `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
+	Unchecked  bool   `yaml:"unchecked" help:"do not check first whether the previous version can read the data of the core nodes"`
+}
+
+func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
+	f, why, err := readWithReason(c)
 	if err != nil {
 		return err
+	}
+	if o.Unchecked {
+		c.Ignoref([]string{"kubeconfig"}, "with --unchecked")
 	}
 	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		records, err := repo.Rollouts(ctx)
@@ -197,7 +179,7 @@ func rollback(ctx context.Context, args []string, stdout io.Writer) error {
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(stdout, "%s was rolled back from %d waves by %s\n", newest.Title, len(newest.Moved), commit[:12])
-		return err
+		return c.Printf(map[string]any{"commit": commit, "version": newest.Title, "waves": len(newest.Moved)},
+			"%s was rolled back from %d waves by %s", newest.Title, len(newest.Moved), commit[:12])
 	})
 }

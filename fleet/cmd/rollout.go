@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,14 +18,15 @@ import (
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // remote has the flags for reading and writing the repository.
 type remote struct {
-	Repo    string `yaml:"repo" help:"URL of the repository, as reached from this machine; empty: git.url of the description"`
-	Sign    string `yaml:"sign" help:"SSH key file that signs commits; empty: git's own settings"`
-	Signers string `yaml:"signers" help:"file with the public SSH keys of git.signers; refuses to commit on top of unsigned changes, except for a new version of the image"`
+	Repo    string `yaml:"repo" value:"URL" help:"URL of the repository, as reached from this machine; empty: git.url of the description"`
+	Sign    string `yaml:"sign" value:"FILE" help:"SSH key file that signs commits; empty: git's own settings"`
+	Signers string `yaml:"signers" value:"FILE" help:"file with the public SSH keys of git.signers; refuses to commit on top of unsigned changes, except for a new version of the image"`
 }
 
 // with clones the repository into a temporary folder, calls use, and removes the clone.
@@ -79,7 +79,7 @@ func onlyVersion(before, after []byte) bool {
 // rolloutFlags are the flags of rollout.
 type rolloutFlags struct {
 	Remote     remote        `yaml:",inline"`
-	Kubeconfig string        `yaml:"kubeconfig" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
+	Kubeconfig string        `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
 	Every      time.Duration `yaml:"every" help:"time between two checks of the clusters"`
 	Again      bool          `yaml:"again" help:"try a version again that was rolled back"`
 	PlainHTTP  bool          `yaml:"plain_http" help:"allow plain HTTP to the image's registry although its address is not private"`
@@ -99,32 +99,34 @@ func (o *rolloutFlags) Validate() error {
 	return nil
 }
 
-func roll(ctx context.Context, args []string, stdout io.Writer) error {
-	o := rolloutFlags{Every: 5 * time.Second, Ops: ops.Config{Listen: "off"}}
-	rest, err := ops.Flags("fleet rollout FILE [flags]", &o, args)
+func defaultRollout() rolloutFlags {
+	return rolloutFlags{Every: 5 * time.Second, Ops: ops.Config{Listen: "off"}}
+}
+
+func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
+	f, text, err := readText(c)
 	if err != nil {
 		return err
 	}
-	f, text, err := readText(rest, "rollout")
-	if err != nil {
-		return err
+	if !o.Watch {
+		c.Ignoref([]string{"ops-listen"}, "without --watch")
 	}
 	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		if o.Watch {
-			return o.watch(ctx, repo, stdout)
+			return o.watch(ctx, repo, c)
 		}
-		return o.once(ctx, repo, f, text, filepath.Dir(rest[0]), stdout)
+		return o.once(ctx, repo, f, text, filepath.Dir(c.Args[0]), c)
 	})
 }
 
 // once rolls out a description from a local file in dir.
-func (o rolloutFlags) once(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, text []byte, dir string, stdout io.Writer) error {
+func (o rolloutFlags) once(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, text []byte, dir string, c *cli.Call) error {
 	e, err := o.observer(ctx, f)
 	if err != nil {
 		return err
 	}
 	defer e.close()
-	j, err := o.job(repo, e, say(stdout))
+	j, err := o.job(repo, e, say(c))
 	if err != nil {
 		return err
 	}
@@ -132,10 +134,16 @@ func (o rolloutFlags) once(ctx context.Context, repo *rollout.Repo, f *spec.Flee
 	return j.Run(ctx)
 }
 
-// say returns a function that prints a line with the current time.
-func say(stdout io.Writer) func(format string, args ...any) {
+// say returns a function that prints a line with the current time. A rollout continues even if
+// its output cannot be written.
+func say(c *cli.Call) func(format string, args ...any) {
 	return func(format string, args ...any) {
-		_, _ = fmt.Fprintf(stdout, "%s  %s\n", human.Time(time.Now()), fmt.Sprintf(format, args...)) // a rollout continues even if its output cannot be written
+		now, message := time.Now(), fmt.Sprintf(format, args...)
+		if c.JSON {
+			_ = json.NewEncoder(c.Out).Encode(map[string]any{"time": now, "msg": message})
+			return
+		}
+		_, _ = fmt.Fprintf(c.Out, "%s  %s\n", human.Time(now), message)
 	}
 }
 

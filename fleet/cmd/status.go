@@ -15,7 +15,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // A row is one cluster of a status.
@@ -72,36 +73,26 @@ func anyUnsettled(rows []row) bool {
 // waitPause is the time between two checks with --wait.
 const waitPause = 2 * time.Second
 
-func status(ctx context.Context, args []string, stdout io.Writer) error {
-	o := struct {
-		Kubeconfig string        `yaml:"kubeconfig" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
-		Output     string        `yaml:"output" short:"o" help:"table or json"`
-		Wait       time.Duration `yaml:"wait" help:"how long to wait until everything is ready and as described"`
-	}{Output: "table"}
-	rest, err := ops.Flags("fleet status FILE [--kubeconfig FILE] [-o table|json] [--wait 5m]", &o, args)
-	if err != nil {
-		return err
-	}
-	if o.Output != "table" && o.Output != "json" {
-		return ops.Usagef("--output %s: use table or json", o.Output)
-	}
-	f, err := read(rest, "status")
+type statusFlags struct {
+	Kubeconfig string        `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
+	Wait       time.Duration `yaml:"wait" help:"how long to wait until everything is ready and as described"`
+}
+
+func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
+	f, err := read(c)
 	if err != nil {
 		return err
 	}
 	rows := readClusters(ctx, f, o.Kubeconfig)
 	for end := time.Now().Add(o.Wait); o.Wait > 0 && anyUnsettled(rows) && time.Now().Before(end) && ctx.Err() == nil; {
+		c.Progressf("waiting for %s", rows[slices.IndexFunc(rows, func(r row) bool { return r.unsettled() })].Cluster)
 		select {
 		case <-ctx.Done():
 		case <-time.After(waitPause):
 		}
 		rows = readClusters(ctx, f, o.Kubeconfig)
 	}
-	if o.Output == "json" {
-		if err := ops.WriteJSON(stdout, rows); err != nil {
-			return err
-		}
-	} else if err := table(stdout, f, rows); err != nil {
+	if err := c.Print(rows, func(w io.Writer) error { return table(w, f, rows) }); err != nil {
 		return err
 	}
 	unknown, unsettled := 0, 0
@@ -117,7 +108,7 @@ func status(ctx context.Context, args []string, stdout io.Writer) error {
 	case unknown > 0:
 		return fmt.Errorf("%d of %d clusters are unknown", unknown, len(rows))
 	case o.Wait > 0 && unsettled > 0:
-		return fmt.Errorf("%d of %d clusters are not ready and as described after %s", unsettled, len(rows), o.Wait)
+		return fmt.Errorf("%d of %d clusters are not ready and as described after %s", unsettled, len(rows), human.Duration(o.Wait))
 	}
 	return nil
 }

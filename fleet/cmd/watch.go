@@ -3,12 +3,12 @@ package cmd
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
 // A watcher rolls out every new description in the repository.
@@ -26,14 +26,18 @@ type watcher struct {
 }
 
 // watch runs until ctx ends. It logs errors and retries.
-func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, stdout io.Writer) error {
+func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call) error {
 	ops.StayUp() // SIGHUP needs no action: all files are read again anyway
-	status, err := ops.Start(o.Ops, ops.NewLogger(stdout, ops.DefaultLog()))
+	log := ops.DefaultLog()
+	if c.JSON {
+		log.Format = "json"
+	}
+	status, err := ops.Start(o.Ops, ops.NewLogger(c.Out, log))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = status.Close() }() // a scrape may be running
-	w := &watcher{o: o, repo: repo, say: say(stdout), metrics: &metrics{}}
+	w := &watcher{o: o, repo: repo, say: say(c), metrics: &metrics{}}
 	status.Registry().MustRegister(w.metrics)
 	status.SetReady("rollout", nil)
 	defer w.closeObserver()

@@ -29,7 +29,7 @@ func TestWatch(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, []string{"rollout", w.desc, "--watch", "--ops-listen", "127.0.0.1:0", "--repo", w.remote, "--kubeconfig", w.kubeconfig, "--every", "100ms", "--unchecked"}, out, io.Discard)
+		ended <- Command().Run(ctx, []string{"rollout", w.desc, "--watch", "--ops-listen", "127.0.0.1:0", "--repo", w.remote, "--kubeconfig", w.kubeconfig, "--every", "100ms", "--unchecked"}, out, io.Discard)
 	}()
 	wait := func(what string) {
 		t.Helper()

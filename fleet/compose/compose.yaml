@@ -1,4 +1,4 @@
-# Three core nodes, two edges and the trial's page behind a balancer, on one machine:
+# Three core nodes, two edges and the dev server's page behind a load balancer, on one machine:
 #
 #   make docker                                     the image, from these sources
 #   docker compose -f fleet/compose/compose.yaml up

@@ -14,15 +14,17 @@ import (
 
 // Config is the configuration of "barrage dev".
 type Config struct {
-	Data    string        `yaml:"data" help:"directory for all data; empty: a temporary one, which is deleted at the end"`
-	HTTP    string        `yaml:"http" help:"address for the page and WebSocket, such as 0.0.0.0:8080 for access from other machines; with regions, the address of the first one; each further region adds 10 to the port"`
-	TCP     string        `yaml:"tcp" help:"address for raw TCP; with regions, the address of the first one"`
-	QUIC    string        `yaml:"quic" help:"address (UDP) for QUIC and WebTransport, with its own certificate; with regions, the address of the first one; empty: no QUIC"`
+	Data    string        `yaml:"data" value:"DIR" help:"directory for all data; empty: a temporary one, which is deleted at the end"`
+	HTTP    string        `yaml:"http" value:"HOST:PORT" help:"address for the page and WebSocket, such as 0.0.0.0:8080 for access from other machines; with regions, the address of the first one; each further region adds 10 to the port"`
+	TCP     string        `yaml:"tcp" value:"HOST:PORT" help:"address for raw TCP; with regions, the address of the first one"`
+	QUIC    string        `yaml:"quic" value:"HOST:PORT" help:"address (UDP) for QUIC and WebTransport, with its own certificate; with regions, the address of the first one; empty: no QUIC"`
 	Access  config.Secret `yaml:"access_token" help:"token that visitors need; the printed address contains it. Empty: no token if only this machine can connect, otherwise a new one"`
 	Regions []string      `yaml:"regions" help:"regions to simulate, such as eu,us,ap: a core node and an edge in each"`
 	Delay   time.Duration `yaml:"delay" help:"one-way delay between two regions; a round trip takes twice as long"`
 	Log     ops.LogConfig `yaml:"log"`
 	Tracing trace.Config  `yaml:"tracing"`
+
+	json bool // the greeting is for a script
 }
 
 // Limits of the configuration.

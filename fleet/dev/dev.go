@@ -13,12 +13,13 @@ import (
 	"golang.org/x/term"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 const (
 	cluster = "dev"
-	// certificateLife is longer than a trial lasts. Every start creates new
+	// certificateLife is longer than a dev server runs. Every start creates new
 	// certificates.
 	certificateLife = 30 * 24 * time.Hour
 	// clusterLife is the life of the certificates that "barrage dev keys" makes for separate
@@ -28,27 +29,39 @@ const (
 	readyTimeout = 60 * time.Second
 )
 
-// Command runs the command "barrage dev". Its two subcommands are for trials with
-// separate processes, as in fleet/compose.
-func Command(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if len(args) > 0 {
-		switch args[0] {
-		case "keys":
-			return makeKeys(ctx, args[1:], stdout)
-		case "page":
-			return servePage(ctx, args[1:], stdout)
-		}
+// Command returns the command "barrage dev".
+func Command() *cli.Command {
+	const compose = "For separate processes, as in fleet/compose"
+	return &cli.Command{
+		Name: "dev", Summary: "Run a dev server: all of Barrage in one process, with a web page",
+		Examples: "barrage dev\n# Keep the data, and simulate three regions:\nbarrage dev --data .data --regions eu,us,ap",
+		Action: cli.Serve(Default, func(ctx context.Context, c *cli.Call, cfg *Config) error {
+			remarks := c.Out
+			if cfg.json = c.JSON; c.JSON {
+				remarks = c.Err
+			}
+			if len(cfg.Regions) < 2 {
+				c.Ignoref([]string{"delay"}, "without --regions")
+			}
+			return Run(ctx, avoidBusyPorts(ctx, *cfg, c.Origins, remarks), c.Out, c.Err)
+		}),
+		Commands: []*cli.Command{
+			{
+				Name: "keys", Group: compose, Summary: "Create the certificates and keys of a small test cluster",
+				About:    "If it runs again, it keeps the keys and renews the certificates.",
+				Examples: "barrage dev keys --dir keys --core core-1,core-2,core-3 --edge edge-1,edge-2",
+				Action:   cli.Do(nil, makeKeys),
+			},
+			{
+				Name: "page", Group: compose, Summary: "Serve only the dev server's web page",
+				About:    "A load balancer must send requests for /v1/ws and /sdk to the edges.",
+				Examples: "barrage dev page --keys keys --core 127.0.0.1:7000",
+				Action: cli.Do(func() pageConfig {
+					return pageConfig{HTTP: "127.0.0.1:8080", URL: "http://localhost:8080", Region: "local"}
+				}, servePage),
+			},
+		},
 	}
-	cfg := Default()
-	origins, rest, err := ops.Load("dev", &cfg, args, os.Environ())
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q; try: barrage dev --help", rest[0])
-	}
-	cfg = avoidBusyPorts(ctx, cfg, origins, stdout)
-	return Run(ctx, cfg, stdout, stderr)
 }
 
 // Run runs everything until ctx ends. It writes the greeting to stdout, and the log

@@ -62,7 +62,7 @@ func launchWith(t *testing.T, args []string) *running {
 	r := &running{}
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Command(ctx, args, r, io.Discard)
+		ended <- Command().Run(ctx, args, r, io.Discard)
 	}()
 	r.stop = sync.OnceFunc(func() {
 		cancel()
@@ -278,7 +278,7 @@ func TestWhatCannotWorkNamesItsFlag(t *testing.T) {
 		{"--access-token-file", written(t, "short")},
 		{"--access-token-file", written(t, "with a space")},
 	} {
-		err := Command(t.Context(), args, io.Discard, io.Discard)
+		err := Command().Run(t.Context(), args, io.Discard, io.Discard)
 		if _, ok := errors.AsType[*ops.UsageError](err); !ok || !strings.Contains(err.Error(), strings.TrimSuffix(args[0], "-file")) {
 			t.Errorf("%v: %v; want a usage error that names %s", args, err, args[0])
 		}
@@ -291,7 +291,7 @@ func TestBusyPortNamesItsFlag(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer busy.Close()
-	err = Command(t.Context(), []string{"--http", "127.0.0.1:0", "--tcp", busy.Addr().String()}, io.Discard, io.Discard)
+	err = Command().Run(t.Context(), []string{"--http", "127.0.0.1:0", "--tcp", busy.Addr().String()}, io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "--tcp") || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("error %v; want one that says what to do about --tcp", err)
 	}
@@ -314,7 +314,7 @@ func TestBusyDefaultPortsAreAvoided(t *testing.T) {
 		t.Error(err)
 	}
 
-	err := Command(t.Context(), []string{"--http", Default().HTTP}, io.Discard, io.Discard)
+	err := Command().Run(t.Context(), []string{"--http", Default().HTTP}, io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("with the same address given by the user: %v; want a refusal", err)
 	}
@@ -326,7 +326,7 @@ func TestDataIsForOneServerAndOutlivesItsPort(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(strings.Trim(first.printed(t, printedServer)[1], "'"), "tls.crt")); err != nil || !strings.Contains(first.said(), "TLS='/") {
 		t.Errorf("the greeting has no quoted, absolute path of the operator's directory: %v\n%s", err, first.said())
 	}
-	err := Command(t.Context(), []string{"--data", "my data", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0"}, io.Discard, io.Discard)
+	err := Command().Run(t.Context(), []string{"--data", "my data", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0"}, io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "another dev server uses") {
 		t.Errorf("a second server with the same data: %v", err)
 	}

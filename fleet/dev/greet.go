@@ -14,6 +14,13 @@ import (
 // greet prints the addresses and commands to try.
 func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 	first, program := f.sites[0], ops.ShellWord(os.Args[0]) // as the user typed it, so that the printed commands can be copied
+	if cfg.json {
+		_ = ops.WriteJSON(w, map[string]string{ // the server runs even if nobody reads this
+			"url": "http://" + localAddress(first.http) + "/" + f.gate.fragment(), "tcp": localAddress(first.tcp), "console": f.console,
+			"server": first.address, "tls": f.operatorDir(), "server_token": f.serverToken, "data": cfg.Data,
+		})
+		return
+	}
 	line := func(label, format string, args ...any) {
 		fmt.Fprintf(w, "  %-9s "+format+"\n", append([]any{label}, args...)...)
 	}
@@ -38,23 +45,23 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 	}
 	tcp, web := localAddress(first.tcp), localAddress(first.http)
 	if cfg.closed() {
-		line("talk", "%s chat --server tcp://%s --token-file %s lobby", program, tcp, ops.ShellWord(f.gate.ownToken()))
-		line("load it", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, ops.ShellWord(filepath.Join(f.gate.dir, fileTokenKey)))
+		line("chat", "%s chat --server tcp://%s --token-file %s lobby", program, tcp, ops.ShellWord(f.gate.ownToken()))
+		line("load test", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, ops.ShellWord(filepath.Join(f.gate.dir, fileTokenKey)))
 	} else {
-		line("talk", "%s chat --server tcp://%s lobby", program, tcp)
+		line("chat", "%s chat --server tcp://%s lobby", program, tcp)
 		line("by hand", "npx wscat -s barrage.v1.json -c ws://%s/v1/ws", web)
 		line("", `{"id":1,"connect":{}}`)
 		line("", `{"id":2,"join":{"room":"lobby"}}`)
-		line("load it", "%s bench fanout --server ws://%s/v1/ws", program, web)
+		line("load test", "%s bench fanout --server ws://%s/v1/ws", program, web)
 	}
 	if first.quic != "" {
-		line("by QUIC", "%s chat --ca %s --server quic://%s lobby", program, ops.ShellWord(filepath.Join(f.publicDir(), pki.FileCA)), first.quic)
+		line("QUIC", "%s chat --ca %s --server quic://%s lobby", program, ops.ShellWord(filepath.Join(f.publicDir(), pki.FileCA)), first.quic)
 		line("", "WebTransport https://%s/v1/wt, whose certificate has the SHA-256 %s", first.quic, f.fingerprint)
 	}
 	line("back end", "export TOKEN=%s", f.serverToken)
 	line("", `curl -H "Authorization: Bearer $TOKEN" -d '{"text":"hello"}' http://%s/v1/rooms/lobby/messages`, web)
-	line("regions", "%s", f.console)
-	line("run it", "export BARRAGE_CORE_SERVER=%s BARRAGE_OPERATOR_TLS=%s; %s room list", first.address, ops.ShellWord(f.operatorDir()), program)
+	line("console", "%s", f.console)
+	line("operate", "export BARRAGE_CORE_SERVER=%s BARRAGE_OPERATOR_TLS=%s; %s room list", first.address, ops.ShellWord(f.operatorDir()), program)
 	if temporary {
 		line("messages", "kept until you stop this process; use --data DIR to keep them longer")
 	} else {

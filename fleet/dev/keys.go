@@ -3,11 +3,10 @@ package dev
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"path/filepath"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -19,7 +18,7 @@ const (
 )
 
 type keysConfig struct {
-	Dir  string   `yaml:"dir" help:"directory for the folders: one for each process, ca, operator and visitors"`
+	Dir  string   `yaml:"dir" value:"DIR" help:"directory for the folders: one for each process, ca, operator and visitors"`
 	Core []string `yaml:"core" help:"names of the core nodes"`
 	Edge []string `yaml:"edge" help:"names of the edges"`
 }
@@ -32,18 +31,7 @@ func (c keysConfig) Validate() error {
 	return nil
 }
 
-// makeKeys runs "barrage dev keys", which creates the certificates and keys for a
-// trial with separate processes. If it runs again, it keeps the keys and renews the
-// certificates.
-func makeKeys(_ context.Context, args []string, stdout io.Writer) error {
-	var cfg keysConfig
-	rest, err := ops.Flags("dev keys --dir DIR --core NAMES --edge NAMES", &cfg, args)
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q", rest[0])
-	}
+func makeKeys(_ context.Context, c *cli.Call, cfg *keysConfig) error {
 	ca, err := authority(filepath.Join(cfg.Dir, folderAuthority))
 	if err != nil {
 		return err
@@ -65,6 +53,6 @@ func makeKeys(_ context.Context, args []string, stdout io.Writer) error {
 	if _, err := openGate(filepath.Join(cfg.Dir, folderVisitors), "", true); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "certificates and keys of %d processes are in %s\n", len(cfg.Core)+len(cfg.Edge), cfg.Dir)
-	return err
+	return c.Printf(map[string]any{"dir": cfg.Dir, "core": cfg.Core, "edge": cfg.Edge},
+		"certificates and keys of %d processes are in %s", len(cfg.Core)+len(cfg.Edge), cfg.Dir)
 }

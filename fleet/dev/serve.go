@@ -4,21 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 type pageConfig struct {
-	HTTP   string `yaml:"http" help:"address to serve the page on"`
-	Keys   string `yaml:"keys" help:"directory that \"barrage dev keys\" has made"`
+	HTTP   string `yaml:"http" value:"HOST:PORT" help:"address to serve the page on"`
+	Keys   string `yaml:"keys" value:"DIR" help:"directory that \"barrage dev keys\" has made"`
 	Core   string `yaml:"core" help:"host:port of a core node, which stores the words that moderators choose"`
-	URL    string `yaml:"url" help:"URL of the page and the edges for browsers; it is printed"`
+	URL    string `yaml:"url" value:"URL" help:"URL of the page and the edges for browsers; it is printed"`
 	Region string `yaml:"region" help:"name of the region"`
 }
 
@@ -33,18 +32,7 @@ func (c pageConfig) Validate() error {
 	return nil
 }
 
-// servePage runs "barrage dev page": only the page of a trial whose edges are
-// separate processes. A load balancer sends requests for /v1/ws and /sdk to the
-// edges.
-func servePage(ctx context.Context, args []string, stdout io.Writer) error {
-	cfg := pageConfig{HTTP: "127.0.0.1:8080", URL: "http://localhost:8080", Region: "local"}
-	rest, err := ops.Flags("dev page --keys DIR --core HOST:PORT [flags]", &cfg, args)
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q", rest[0])
-	}
+func servePage(ctx context.Context, c *cli.Call, cfg *pageConfig) error {
 	visitors, err := openGate(filepath.Join(cfg.Keys, folderVisitors), "", true)
 	if err != nil {
 		return err
@@ -57,7 +45,10 @@ func servePage(ctx context.Context, args []string, stdout io.Writer) error {
 	server := transport.NewHTTPServer(own.handler())
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
-	fmt.Fprintf(stdout, "\n  open      %s/%s\n\n  Everyone who has this address can connect.\n\n", strings.TrimSuffix(cfg.URL, "/"), visitors.fragment())
+	address := strings.TrimSuffix(cfg.URL, "/") + "/" + visitors.fragment()
+	if err := c.Printf(map[string]string{"url": address}, "\n  open      %s\n\n  Everyone who has this address can connect.\n", address); err != nil {
+		return errors.Join(err, listener.Close())
+	}
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}

@@ -60,7 +60,7 @@ func (h *words) hold(ctx context.Context, words []string) error {
 		if err != nil || len(before) == 0 {
 			return err
 		}
-		if err := filtercmd.Run(ctx, append([]string{"remove", heldSet}, reach...), io.Discard, io.Discard); err != nil {
+		if err := filtercmd.Command().Run(ctx, append([]string{"remove", heldSet}, reach...), io.Discard, io.Discard); err != nil {
 			return err
 		}
 		return os.Remove(h.list)
@@ -70,7 +70,7 @@ func (h *words) hold(ctx context.Context, words []string) error {
 		return err
 	}
 	defer os.Remove(next) // after the rename there is nothing to remove
-	if err := filtercmd.Run(ctx, append([]string{"push", next, "--set", heldSet}, reach...), io.Discard, io.Discard); err != nil {
+	if err := filtercmd.Command().Run(ctx, append([]string{"push", next, "--set", heldSet}, reach...), io.Discard, io.Discard); err != nil {
 		return err
 	}
 	return os.Rename(next, h.list)

@@ -185,9 +185,9 @@ func checkNoTemplates(t *testing.T, path string) {
 var printed = regexp.MustCompile(`open +http://localhost:8080/#token=(\S+)`)
 
 // docker run -p 8080:8080 IMAGE dev
-func TestTheImageRunsATrial(t *testing.T) {
+func TestTheImageRunsTheDevServer(t *testing.T) {
 	if testing.Short() {
-		t.Skip("compiles and starts a trial")
+		t.Skip("compiles and starts a dev server")
 	}
 	need.Root(t, "to create a network namespace")
 	need.Program(t, "ip")
@@ -203,12 +203,12 @@ func TestTheImageRunsATrial(t *testing.T) {
 	c := newContainer(t, image)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	trial := c.run(ctx, "dev")
-	if err := trial.Start(); err != nil {
+	server := c.run(ctx, "dev")
+	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- trial.Wait() }()
+	go func() { ended <- server.Wait() }()
 	for deadline := time.Now().Add(90 * time.Second); !strings.Contains(c.said(), "Ctrl-C"); time.Sleep(50 * time.Millisecond) {
 		select {
 		case err := <-ended:

@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/plot"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
@@ -30,8 +31,7 @@ type backtestOptions struct {
 	Test    int           `yaml:"test" help:"number of samples at the end of the series that are forecast and scored; 0: a quarter of the series"`
 	Stride  int           `yaml:"stride" help:"samples between the starts of two forecasts; 0: about 200 forecasts"`
 	Methods []string      `yaml:"methods" help:"methods to compare, by their names in the table; empty: all"`
-	Plot    string        `yaml:"plot" help:"file for a plot of the series, the forecasts with their quantiles, and the decomposition (.svg or .png)"`
-	JSON    bool          `yaml:"json" help:"print JSON"`
+	Plot    string        `yaml:"plot" value:"FILE" help:"file for a plot of the series, the forecasts with their quantiles, and the decomposition (.svg or .png)"`
 }
 
 // Validate checks the options that do not depend on the series.
@@ -45,13 +45,8 @@ func (o *backtestOptions) Validate() error {
 	return errors.Join(o.Source.Validate(), plot.CheckName(o.Plot))
 }
 
-func backtestTool(ctx context.Context, s streams, args []string) error {
-	o := backtestOptions{Source: defaultSource(), Horizon: 15}
-	files, err := ops.Flags("predictor backtest [flags] FILE.csv…", &o, args)
-	if err != nil {
-		return err
-	}
-	names, err := o.Source.names(files)
+func backtestTool(ctx context.Context, c *cli.Call, o *backtestOptions) error {
+	names, err := o.Source.names(c)
 	if err != nil {
 		return err
 	}
@@ -60,28 +55,29 @@ func backtestTool(ctx context.Context, s streams, args []string) error {
 	}
 	var reports []backtestReport
 	for _, name := range names {
-		r, err := o.judge(ctx, s, name)
+		r, err := o.judge(ctx, c, name)
+		c.Progressf("")
 		if err != nil {
 			return err
 		}
 		reports = append(reports, r)
-		if !o.JSON {
-			if err := r.print(s.out); err != nil {
+		if !c.JSON {
+			if err := r.print(c.Out); err != nil {
 				return err
 			}
 		}
 	}
 	switch {
-	case !o.JSON:
-		return printMeans(s.out, reports)
+	case !c.JSON:
+		return printMeans(c.Out, reports)
 	case len(reports) == 1:
-		return ops.WriteJSON(s.out, reports[0])
+		return ops.WriteJSON(c.Out, reports[0])
 	}
-	return ops.WriteJSON(s.out, reports)
+	return ops.WriteJSON(c.Out, reports)
 }
 
-func (o *backtestOptions) judge(ctx context.Context, s streams, name string) (report backtestReport, err error) {
-	y, err := o.Source.read(ctx, s, name)
+func (o *backtestOptions) judge(ctx context.Context, c *cli.Call, name string) (report backtestReport, err error) {
+	y, err := o.Source.read(ctx, c, name)
 	if err != nil {
 		return report, err
 	}
@@ -95,6 +91,7 @@ func (o *backtestOptions) judge(ctx context.Context, s streams, name string) (re
 	if err != nil {
 		return report, err
 	}
+	c.Progressf("%s: testing %d methods", name, len(methods))
 	r, err := backtest.Run(y.Values, t, methods)
 	if err != nil {
 		return report, fmt.Errorf("%s: %w", name, err)

@@ -4,48 +4,42 @@ package cmd
 
 import (
 	"context"
-	"errors"
-	"io"
-	"os"
-	"strings"
 
 	"github.com/barrage-im/barrage/predictor"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-// streams are the inputs and outputs of a tool. Results go to out; remarks and warnings
-// go to err.
-type streams struct {
-	in       io.Reader
-	out, err io.Writer
-}
-
-type tool = func(ctx context.Context, s streams, args []string) error
-
-var tools = ops.Commands[tool]{
-	Of: "predictor", Head: "\nTools:\n",
-	Unknown: func(word, _ string, names []string) error {
-		return ops.Usagef("predictor %.40s: use one of %s, or flags for the service alone", word, strings.Join(names, ", "))
-	},
-	List: []ops.Command[tool]{
-		{Name: "backtest", Help: "test how accurate forecasts of a past load would have been:\nbarrage predictor backtest load.csv --plot backtest.svg", Run: backtestTool},
-		{Name: "simulate", Help: "test what autoscaling would have cost for a past load:\nbarrage predictor simulate load.csv --plot simulate.svg", Run: simulateTool},
-		{Name: "serve-lines", Help: "answer a program's requests for forecasts and replicas, as JSON lines:\nbarrage predictor serve-lines", Run: linesTool},
-	},
-}
-
-// Run runs the tool named by the first argument. All other arguments are for the service.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-		run, rest, err := tools.Find(args)
-		if err != nil {
-			return err
-		}
-		return run(ctx, streams{os.Stdin, stdout, stderr}, rest)
+// Command returns the command.
+func Command() *cli.Command {
+	const (
+		research = "Research tools"
+		sources  = `
+Each FILE is a table of times and values, - for standard input, or made:KIND for a generated
+load. With --prometheus and --query, the series comes from Prometheus instead.`
+	)
+	return &cli.Command{
+		Name: "predictor", Summary: "Run a predictor, which forecasts a region's load for the autoscaler",
+		Examples: "barrage predictor -f predictor.yaml",
+		Action: cli.Serve(predictor.Default, func(ctx context.Context, c *cli.Call, cfg *predictor.Config) error {
+			return predictor.Run(ctx, *cfg, c.Out)
+		}),
+		Commands: []*cli.Command{
+			{
+				Name: "backtest", Args: "[FILE...]", Summary: "Test how accurate the forecasts of a past load would have been", About: sources,
+				Examples: "barrage predictor backtest load.csv --plot backtest.svg",
+				Action:   cli.Do(func() backtestOptions { return backtestOptions{Source: defaultSource(), Horizon: 15} }, backtestTool),
+			},
+			{
+				Name: "simulate", Args: "[FILE...]", Summary: "Test what autoscaling would have cost for a past load", About: sources,
+				Examples: "barrage predictor simulate load.csv --startup 90s --plot simulate.svg",
+				Action:   cli.Do(defaultSimulate, simulateTool),
+			},
+			{
+				Name: "serve-lines", Group: research, Summary: "Answer requests for forecasts and replicas, as JSON lines",
+				About:    "It reads standard input. docs/guide/predictor.md describes the lines.",
+				Examples: "barrage predictor serve-lines < requests.jsonl",
+				Action:   cli.Do(nil, linesTool),
+			},
+		},
 	}
-	err := predictor.Command(ctx, args, stdout, stderr)
-	if help, ok := errors.AsType[*ops.HelpRequested](err); ok {
-		help.Text += tools.Help()
-	}
-	return err
 }

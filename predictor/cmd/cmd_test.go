@@ -3,9 +3,7 @@ package cmd
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -13,19 +11,13 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/barrage-im/barrage/protocol/ops"
 )
 
 // call runs a tool.
 func call(t *testing.T, in string, args ...string) (out, remarks string, err error) {
 	t.Helper()
 	var o, e bytes.Buffer
-	run, rest, err := tools.Find(args)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = run(t.Context(), streams{strings.NewReader(in), &o, &e}, rest)
+	err = Command().RunWithInput(t.Context(), args, strings.NewReader(in), &o, &e)
 	return o.String(), e.String(), err
 }
 
@@ -161,7 +153,7 @@ func TestToolsRefuseWhatCannotBeRun(t *testing.T) {
 		{"simulate " + good + " --told hearsay", "use ensemble or emd-arima"},
 		{"simulate made:waves", "use one of bursts, calls, festival, square"},
 		{"simulate made:bursts:x", "as in made:bursts:7"},
-		{"serve-lines " + good, "takes no arguments"},
+		{"serve-lines " + good, "unexpected argument"},
 	} {
 		_, _, err := call(t, "", strings.Fields(c.args)...)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -179,12 +171,10 @@ func TestToolsRefuseWhatCannotBeRun(t *testing.T) {
 }
 
 func TestAnythingElseIsTheServices(t *testing.T) {
-	err := Run(t.Context(), []string{"--help"}, io.Discard, io.Discard)
-	help, ok := errors.AsType[*ops.HelpRequested](err)
-	if !ok || !strings.Contains(help.Text, "region whose demand is forecast") || !strings.Contains(help.Text, "backtest") {
-		t.Errorf("help is %v", err)
+	if help, _, err := call(t, "", "--help"); err != nil || !strings.Contains(help, "region whose demand is forecast") || !strings.Contains(help, "backtest") {
+		t.Errorf("%v: %s", err, help)
 	}
-	if err := Run(t.Context(), []string{"baktest"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "use one of backtest") {
+	if _, _, err := call(t, "", "baktest"); err == nil || !strings.Contains(err.Error(), "did you mean backtest") {
 		t.Errorf("an unknown tool: %v", err)
 	}
 }

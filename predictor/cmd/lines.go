@@ -10,7 +10,7 @@ import (
 	"math"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
 // maxLine is the maximum length of a line in bytes: four times a history of 28 days of
@@ -50,17 +50,10 @@ type lineQuestion struct {
 
 // linesTool answers each line of JSON with one line, until the input ends. An invalid
 // line is answered with {"error": …} and changes nothing.
-func linesTool(ctx context.Context, s streams, args []string) error {
-	rest, err := ops.Flags("predictor serve-lines   (reads JSON lines, answers each with one; docs/guide/predictor.md has them)", &struct{}{}, args)
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return ops.Usagef("predictor serve-lines takes no arguments")
-	}
-	in := bufio.NewScanner(s.in)
+func linesTool(ctx context.Context, c *cli.Call, _ *cli.NoFlags) error {
+	in := bufio.NewScanner(c.In)
 	in.Buffer(make([]byte, 64<<10), maxLine)
-	out := json.NewEncoder(s.out)
+	out := json.NewEncoder(c.Out)
 	var l lines
 	for in.Scan() && ctx.Err() == nil {
 		if len(bytes.TrimSpace(in.Bytes())) == 0 {

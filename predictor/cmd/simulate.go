@@ -17,6 +17,8 @@ import (
 	"github.com/barrage-im/barrage/predictor/study/plot"
 	"github.com/barrage-im/barrage/predictor/study/sim"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 type simulateOptions struct {
@@ -29,8 +31,7 @@ type simulateOptions struct {
 	Target   float64       `yaml:"target" help:"target utilisation of the plotted autoscalers"`
 	Violated []string      `yaml:"violated" help:"compare costs at these percentages of minutes with too few pods"`
 	Told     []string      `yaml:"told" help:"also replay an HPA that gets the forecast of this method as a metric: ensemble, emd-arima"`
-	Plot     string        `yaml:"plot" help:"file for a plot of replicas and load, and of the cost at each share of minutes with too few pods (.svg or .png)"`
-	JSON     bool          `yaml:"json" help:"print JSON"`
+	Plot     string        `yaml:"plot" value:"FILE" help:"file for a plot of replicas and load, and of the cost at each share of minutes with too few pods (.svg or .png)"`
 
 	levels   []float64
 	startups []time.Duration
@@ -76,16 +77,15 @@ const maxPods = 100_000
 // Target utilisations for the frontier of an autoscaler.
 func hpaTargets() []float64 { return []float64{.4, .5, .6, .65, .7, .75, .8, .85, .9, .95} }
 
-func simulateTool(ctx context.Context, s streams, args []string) error {
-	o := simulateOptions{
+func defaultSimulate() simulateOptions {
+	return simulateOptions{
 		Source: defaultSource(), Startup: []string{"90s", "300s"}, Drain: 120 * time.Second, Min: 2, Target: 0.7,
 		Violated: []string{"1", "0.5", "0.1"},
 	}
-	files, err := ops.Flags("predictor simulate [flags] FILE.csv…", &o, args)
-	if err != nil {
-		return err
-	}
-	names, err := o.Source.names(files)
+}
+
+func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
+	names, err := o.Source.names(c)
 	if err != nil {
 		return err
 	}
@@ -94,21 +94,21 @@ func simulateTool(ctx context.Context, s streams, args []string) error {
 	}
 	var all []*simulation
 	for _, name := range names {
-		list, err := o.simulate(ctx, s, name)
+		list, err := o.simulate(ctx, c, name)
 		if err != nil {
 			return err
 		}
 		all = append(all, list...)
 	}
-	if o.JSON {
-		return ops.WriteJSON(s.out, all)
+	if c.JSON {
+		return ops.WriteJSON(c.Out, all)
 	}
-	return printOverheads(s.out, all)
+	return printOverheads(c.Out, all)
 }
 
 // simulate replays one series with each of the start-up times.
-func (o *simulateOptions) simulate(ctx context.Context, s streams, name string) (list []*simulation, err error) {
-	y, err := o.Source.read(ctx, s, name)
+func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string) (list []*simulation, err error) {
+	y, err := o.Source.read(ctx, c, name)
 	if err != nil {
 		return nil, err
 	}
@@ -118,14 +118,16 @@ func (o *simulateOptions) simulate(ctx context.Context, s streams, name string) 
 		return nil, err
 	}
 	if n := fill(y.Values); n > 0 {
-		_, _ = fmt.Fprintf(s.err, "%s: %d missing samples were interpolated\n", name, n)
+		_, _ = fmt.Fprintf(c.Err, "%s: %d missing samples were interpolated\n", name, n)
 	}
 	trace, err := sim.NewTrace(traceName(name), y.Values, int(y.Step/time.Second), test, seasons)
 	if err != nil {
 		return nil, err
 	}
 	for _, startup := range o.startups {
+		c.Progressf("%s: replaying with a start-up time of %s", name, human.Duration(startup))
 		r, err := o.replay(trace, startup)
+		c.Progressf("")
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -136,8 +138,8 @@ func (o *simulateOptions) simulate(ctx context.Context, s streams, name string) 
 				return nil, err
 			}
 		}
-		if !o.JSON {
-			if err := r.print(s.out); err != nil {
+		if !c.JSON {
+			if err := r.print(c.Out); err != nil {
 				return nil, err
 			}
 		}
@@ -172,7 +174,7 @@ func fill(y []float64) (n int) {
 	return n
 }
 
-// simulation is what --json prints.
+// simulation is what -o json prints.
 type simulation struct {
 	Series   string           `json:"series"`
 	Capacity float64          `json:"capacity_per_pod"`

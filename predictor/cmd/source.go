@@ -11,21 +11,23 @@ import (
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/predictor/study/table"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 const day, week = 24 * time.Hour, 7 * 24 * time.Hour
 
 // sourceOptions select the series for a tool.
 type sourceOptions struct {
-	Prometheus   string        `yaml:"prometheus" help:"address of a Prometheus server, to read the series from there instead of a file"`
+	Prometheus   string        `yaml:"prometheus" value:"URL" help:"address of a Prometheus server, to read the series from there instead of a file"`
 	Query        string        `yaml:"query" help:"with --prometheus: a PromQL expression that returns one series, such as sum(barrage_edge_connections)"`
 	Range        time.Duration `yaml:"range" help:"with --prometheus: length of the series, up to now"`
 	Step         time.Duration `yaml:"step" help:"with --prometheus: time between two samples"`
 	Timeout      time.Duration `yaml:"timeout" help:"with --prometheus: timeout of one request; a long range needs several requests"`
 	User         string        `yaml:"user" help:"with --prometheus: user name for basic authentication"`
-	PasswordFile string        `yaml:"password_file" help:"with --prometheus: file with the password of --user"`
-	TokenFile    string        `yaml:"token_file" help:"with --prometheus: file with a bearer token"`
-	CAFile       string        `yaml:"ca_file" help:"with --prometheus: file with the CA certificates that verify the server, in PEM"`
+	PasswordFile string        `yaml:"password_file" value:"FILE" help:"with --prometheus: file with the password of --user"`
+	TokenFile    string        `yaml:"token_file" value:"FILE" help:"with --prometheus: file with a bearer token"`
+	CAFile       string        `yaml:"ca_file" value:"FILE" help:"with --prometheus: file with the CA certificates that verify the server, in PEM"`
 	Tenant       string        `yaml:"tenant" help:"with --prometheus: tenant whose samples are read, for Mimir, Cortex or Thanos"`
 	Table        table.Options `yaml:",inline"`
 	Season       string        `yaml:"season" help:"seasons of the load: day, week, both or none; auto: those for which the series is long enough"`
@@ -54,7 +56,15 @@ func (o *sourceOptions) Validate() error {
 }
 
 // names returns the files to read, or the query.
-func (o *sourceOptions) names(files []string) ([]string, error) {
+func (o *sourceOptions) names(c *cli.Call) ([]string, error) {
+	files := c.Args
+	if o.Prometheus == "" {
+		c.Ignoref([]string{"range", "step", "timeout", "user", "password-file", "token-file", "ca-file", "tenant"}, "without --prometheus")
+	} else {
+		for _, f := range config.Flags(&o.Table) {
+			c.Ignoref([]string{f.Name}, "with --prometheus")
+		}
+	}
 	switch {
 	case o.Prometheus != "" && len(files) > 0:
 		return nil, ops.Usagef("give files or --prometheus, not both")
@@ -66,8 +76,8 @@ func (o *sourceOptions) names(files []string) ([]string, error) {
 	return files, nil
 }
 
-// read reads one of the names. It reports repairs on s.err.
-func (o *sourceOptions) read(ctx context.Context, s streams, name string) (y series.Series, err error) {
+// read reads one of the names. It reports repairs on standard error.
+func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string) (y series.Series, err error) {
 	var repairs series.Repairs
 	var notes string
 	if made, is := strings.CutPrefix(name, madePrefix); is && o.Prometheus == "" {
@@ -76,23 +86,23 @@ func (o *sourceOptions) read(ctx context.Context, s streams, name string) (y ser
 	if o.Prometheus != "" {
 		y, repairs, err = ask(ctx, o)
 	} else {
-		y, repairs, notes, err = o.readFile(s, name)
+		y, repairs, notes, err = o.readFile(c, name)
 	}
 	if err != nil {
 		return y, of(name, err)
 	}
 	if notes != "" {
-		_, _ = fmt.Fprintf(s.err, "%s: %s\n", name, notes)
+		_, _ = fmt.Fprintf(c.Err, "%s: %s\n", name, notes)
 	}
 	if repairs.Any() {
-		_, _ = fmt.Fprintf(s.err, "%s: repaired: %s\n", name, repairs)
+		_, _ = fmt.Fprintf(c.Err, "%s: repaired: %s\n", name, repairs)
 	}
 	return y, nil
 }
 
-func (o *sourceOptions) readFile(s streams, name string) (series.Series, series.Repairs, string, error) {
+func (o *sourceOptions) readFile(c *cli.Call, name string) (series.Series, series.Repairs, string, error) {
 	if name == "-" {
-		return table.Read(s.in, o.Table)
+		return table.Read(c.In, o.Table)
 	}
 	f, err := os.Open(name)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/bench"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -164,7 +163,7 @@ func (d *drill) run(ctx context.Context) error {
 		Room: "drill-" + rand.Text()[:6] + "-", Duration: beforeOutage + d.For + afterOutage,
 	}
 	var err error
-	if cfg.Tokens, err = bench.Tokens(soak.TokenFlags{Key: d.Key, KeyID: d.KeyID, Rooms: cfg.Room + "*"}); err != nil {
+	if cfg.Tokens, err = soak.NewIssuer(soak.TokenFlags{Key: d.Key, KeyID: d.KeyID, Rooms: cfg.Room + "*"}); err != nil {
 		return err
 	}
 	if d.CA != "" {

@@ -15,33 +15,24 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-const usage = "bench soak --server URL[,URL...] [--server URL[,URL...]] [flags]"
-
-const about = `SDK clients send messages in rooms while you test failures of the servers, for
---duration or until the first SIGINT or SIGTERM. Then every message is checked.
-Each --server is a region: a client connects to one of its URLs first, and knows
-those of the other regions too.
-
-Flags
-`
-
 type options struct {
-	Regions  regions       `yaml:"server" help:"URLs of a region's edges (ws, wss, tcp, tcps, quic, https), separated by commas; repeat the flag for each region"`
+	Regions  regions       `yaml:"server" value:"URLS" help:"URLs of a region's edges (ws, wss, tcp, tcps, quic, https), separated by commas; repeat the flag for each region"`
 	Clients  int           `yaml:"clients" help:"clients, spread over the regions"`
 	Rooms    int           `yaml:"rooms" help:"number of rooms; each has clients of every region"`
 	Rate     float64       `yaml:"rate" help:"messages per second and room"`
 	Size     int           `yaml:"size" help:"approximate size of a message's text, in bytes"`
 	Duration time.Duration `yaml:"duration" help:"maximum time for sending messages"`
 	Patience time.Duration `yaml:"patience" help:"how long to wait for the first connections"`
-	Prefix   string        `yaml:"room" help:"prefix of the rooms' names (default soak- and a random part)"`
-	CA       string        `yaml:"ca" help:"file with the certificates of the servers' authorities (default: the system's)"`
+	Prefix   string        `yaml:"room" value:"PREFIX" help:"prefix of the rooms' names (default soak- and a random part)"`
+	CA       string        `yaml:"ca" value:"FILE" help:"file with the certificates of the servers' authorities (default: the system's)"`
 	Tokens   TokenFlags    `yaml:",inline"`
-	JSON     string        `yaml:"json" help:"file for the report; - is standard output"`
-	History  string        `yaml:"history" help:"file for all events that the clients saw, one JSON object per line"`
+	JSON     string        `yaml:"json" value:"FILE" help:"file for the report; - is standard output"`
+	History  string        `yaml:"history" value:"FILE" help:"file for all events that the clients saw, one JSON object per line"`
 
 	filler string
 	tls    *tls.Config
@@ -49,18 +40,31 @@ type options struct {
 	beside func() // runs while the clients send messages; may be nil
 }
 
-// Command is the command "barrage bench soak".
-func Command(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	opt := options{Clients: 6, Rooms: 1, Rate: 10, Size: 64, Duration: time.Minute, Patience: defaultPatience, JSON: "-"}
-	if err := ops.LenientFlags(usage, about, &opt, args); err != nil {
-		return err
+// Command returns the command "barrage bench soak".
+func Command() *cli.Command {
+	defaults := func() options {
+		return options{Clients: 6, Rooms: 1, Rate: 10, Size: 64, Duration: time.Minute, Patience: defaultPatience, JSON: "-"}
 	}
+	return &cli.Command{
+		Name: "soak", Summary: "Run a long load test with SDK clients while you make servers fail",
+		About: `
+The clients send messages for --duration, or until the first SIGINT or SIGTERM. Then every
+message is checked. Each --server is a region: a client connects to one of its URLs first,
+and also knows those of the other regions.`,
+		Examples: "barrage bench soak --server wss://eu.example.com --server wss://us.example.com --duration 10m",
+		Action: cli.Do(defaults, func(ctx context.Context, c *cli.Call, o *options) error {
+			return runCommand(ctx, *o, c.Out, c.Err)
+		}).Lenient(),
+	}
+}
+
+func runCommand(ctx context.Context, opt options, stdout, stderr io.Writer) error {
 	if err := opt.prepare(); err != nil {
 		return &ops.UsageError{Err: err}
 	}
 	report, err := account(ctx, opt, stderr)
 	if err != nil {
-		return fmt.Errorf("bench soak: %w", err)
+		return err
 	}
 	if err := errors.Join(report.print(stderr), ops.SaveJSON(opt.JSON, stdout, report)); err != nil {
 		return err

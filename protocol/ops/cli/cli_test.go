@@ -183,7 +183,8 @@ func TestContexts(t *testing.T) {
 	if err := os.WriteFile(os.Getenv("BARRAGE_CONTEXTS_FILE"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, "kitchen cook a", "correct the file or remove it", "context set a --server a:1", "correct the file or remove it", "kitchen wash", "0||")
+	expect(t, "kitchen cook a", "correct the file or remove it", "context set a --server a:1", "correct the file or remove it",
+		"kitchen wash", "0||", "kitchen cook a --server a:1 --api b --token-file c", "0|[a]")
 }
 
 func TestCandidatesForCompletion(t *testing.T) {

@@ -106,7 +106,8 @@ func withFallbacks(flags []config.Flag, given config.Given) (config.Given, error
 	if len(given[contextFlag.Name]) > 1 {
 		return nil, errors.New("--context is given more than once")
 	}
-	if has(flags, contextFlag.Name) {
+	missing := func(f config.Flag) bool { return f.Tag.Get("context") != "" && given[f.Name] == nil }
+	if given[contextFlag.Name] != nil || slices.ContainsFunc(flags, missing) {
 		all, err := readContexts()
 		if name := cmp.Or(named, all.Current); err == nil && name != "" {
 			saved, err = all.get(name)
