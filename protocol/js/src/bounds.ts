@@ -1,12 +1,12 @@
-// How much a client keeps.
+// The client's own size limits.
 
-/** Publishes that may wait for their outcome. */
+/** Maximum number of pending publishes. */
 export const maxPending = 4096;
-/** Endpoints: more than a federation names at once. */
+/** Maximum number of known endpoints; more than federation returns at once. */
 export const maxRoutes = 32;
-/** Scrolling back goes on until a list has so many entries. */
+/** Scrolling back stops when a list has this many entries. */
 export const maxEntries = 5000;
-/** So many new messages may come after scrolling back before a list has its normal size again. */
+/** After scrolling back, a list shrinks to its normal size once this many new messages have arrived. */
 export const maxNewer = 1000;
-/** Attempts to connect at a time, so that clients do not multiply the load of slow edges. */
+/** Maximum number of concurrent connection attempts, so that clients do not multiply the load on slow edges. */
 export const maxAttempts = 3;

@@ -1,4 +1,4 @@
-// Bytes and text, without what React Native and plain-HTTP pages lack: btoa, TextEncoder, crypto.randomUUID.
+// Byte and text helpers that avoid btoa, TextEncoder and crypto.randomUUID, which React Native or plain-HTTP pages lack.
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /** Standard base64 with padding. */
@@ -16,7 +16,7 @@ export function fromBase64(padded: string): Uint8Array {
   const text = padded.replace(/=+$/, "");
   const bytes = new Uint8Array(Math.floor((text.length * 6) / 8));
   let bits = 0;
-  let unread = 0; // how many of the lowest bits are in no byte yet
+  let unread = 0; // low bits not yet written to a byte
   let length = 0;
   for (const letter of text) {
     bits = (bits << 6) | letters.indexOf(letter);
@@ -29,7 +29,7 @@ export function fromBase64(padded: string): Uint8Array {
   return bytes;
 }
 
-/** How many bytes a text takes in UTF-8. */
+/** The length of a string in UTF-8 bytes. */
 export function size(text: string): number {
   let bytes = 0;
   for (const character of text) {

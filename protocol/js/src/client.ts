@@ -1,4 +1,4 @@
-// A client: its rooms and publishes, over as many sessions as it takes.
+// The client: rooms and publishes that outlive any one connection.
 import { fromBase64 } from "./bytes.js";
 import { connection } from "./connection.js";
 import type { SharedRoom } from "./core.js";
@@ -9,25 +9,25 @@ import { openRoom } from "./room.js";
 import type { Client, ClientEvents, ClientOptions, RoomOptions, StorageLike } from "./types.js";
 
 /**
- * Makes a client. It connects when there is a room, and disconnects when there is none any more. Nothing is thrown here: what
- * is wrong with the options is said by `state`.
+ * Creates a client. It connects when the first room is opened and disconnects after the last one is left. Never throws: invalid
+ * options are reported in `state`.
  */
 export const createClient = (options: ClientOptions = {}): Client => {
   const { on, emit } = events<ClientEvents>();
   const core = connection(options, emit);
 
-  /** Storage may be full, forbidden, or hold what others wrote: then a refresh of the page finds nothing. */
+  /** Storage may be full, blocked or hold foreign data. In that case nothing survives a page reload. */
   const store = (use: (storage: StorageLike, name: string) => void) => {
     if (options.storage === false) return;
     try {
       use(options.storage ?? sessionStorage, `barrage ${options.endpoints ?? options.discover}`);
     } catch {}
   };
-  /** For the page that follows. Only the end of this one hands the client over: a copy of the page must not take it. */
+  /** Saves state for the next page load. `resume` is saved only on suspend, so that a duplicated tab cannot take it over. */
   const save = (resume?: string) =>
     store((storage, name) => {
-      storage.removeItem(name); // an old copy must not stay because the new one does not fit
-      const publishes = [...core.outbox.unanswered].map((p) => [p.asSent, p.triedUntil]);
+      storage.removeItem(name); // leave no stale state behind if the new state does not fit
+      const publishes = [...core.outbox.pending].map((p) => [p.encoded, p.triedUntil]);
       storage.setItem(name, JSON.stringify([core.state.user, resume, publishes]));
     });
   store((storage, name) => {
@@ -35,10 +35,10 @@ export const createClient = (options: ClientOptions = {}): Client => {
     storage.removeItem(name);
     for (const [{ room, key, ...draft }, until] of publishes) {
       const timeout = until - Date.now();
-      // Its key is remembered no longer than that.
+      // After the timeout, the server may have forgotten the key.
       if (timeout > 0) core.outbox.add(room, { ...draft, data: draft.data && fromBase64(draft.data) }, { key, timeout }, true);
     }
-    core.resume = resume || undefined; // JSON has only null
+    core.resume = resume || undefined; // JSON turns undefined into null
     core.state = { ...core.state, user };
   });
 
@@ -46,7 +46,7 @@ export const createClient = (options: ClientOptions = {}): Client => {
     ...core,
     background(hidden: boolean) {
       core.background(hidden);
-      save(); // a phone may end the application without a word
+      save(); // a phone may kill the app without warning
     },
     suspend() {
       core.suspend();

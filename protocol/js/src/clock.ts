@@ -1,6 +1,6 @@
-// Time that only goes forward, in milliseconds. Timers are late by minutes in background tabs and by hours after sleep, and the
-// time of day may be set back: so the SDK compares with this, and never counts on a timer. performance.now() will not do: in
-// some browsers it stands still while the device sleeps.
+// A clock in milliseconds that never goes back. Timers fire minutes late in background tabs and hours late after sleep, and the
+// system clock can be set back, so the SDK checks deadlines against this clock instead of trusting timers. performance.now() is
+// not an option: some browsers pause it while the device sleeps.
 let passed = 0;
 let seen = 0;
 
@@ -13,14 +13,14 @@ export const now = (): number => {
 
 export const never = Infinity;
 
-/** Whether the time has come; if not, somebody looks again then. */
+/** Reports whether a deadline has passed. If not, schedules another check for that time. */
 export type Due = (at: number) => boolean;
 
-/** A random time between two: everybody else waits too. */
+/** A random delay in a range. The jitter keeps clients from retrying in lockstep. */
 export const between = (low: number, high = 2 * low) => low + Math.random() * (high - low);
 
-/** The time in `wait` milliseconds, or up to twice as many. */
+/** A deadline between `wait` and twice `wait` milliseconds from now. */
 export const after = (wait: number) => now() + between(wait);
 
-/** A pause that doubles with each failure in a row. */
+/** Exponential backoff: the delay doubles with each consecutive failure. */
 export const backOff = (first: number, longest: number, failures: number) => Math.min(first * 2 ** failures, longest);

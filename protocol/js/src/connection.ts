@@ -1,5 +1,5 @@
-// Which connection there is: dialling, moving, returning, giving up. Two may live at once, so that nothing is interrupted when one
-// follows the other. Everything that happens to them by the clock happens in `tick`.
+// Manages the connection: connecting, moving to another edge, returning to the home region and giving up. Two sessions may
+// overlap so that a handover interrupts nothing. All timed work happens in `tick`.
 import { maxAttempts } from "./bounds.js";
 import { after, backOff, between, type Due, never, now } from "./clock.js";
 import type { Core } from "./core.js";
@@ -12,21 +12,21 @@ import { outbox } from "./publish.js";
 import type { Frame } from "./read.js";
 import { endpointsOf, merge } from "./routes.js";
 import {
-  awayFromHome,
-  besideAfter,
-  firstRenewalPause,
-  headStart,
-  lastAnswers,
-  longest,
-  longestRenewalPause,
-  patience,
-  stable,
+  failbackAfter,
+  failoverAfter,
+  minRenewalBackoff,
+  attemptDelay,
+  handoverTimeout,
+  maxReconnectBackoff,
+  maxRenewalBackoff,
+  connectTimeout,
+  stableAfter,
 } from "./times.js";
 import { tokens } from "./token.js";
 import type { ClientEvents, ClientOptions, ConnectionState } from "./types.js";
 
 export interface Connection extends Core, PageClient {
-  /** What makes the next connection continue this client. */
+  /** The resume token, which lets the next connection continue as this client. */
   resume?: string;
   reconnect(): void;
   fail(error: BarrageError): void;
@@ -35,18 +35,18 @@ export interface Connection extends Core, PageClient {
 export const connection = (options: ClientOptions, emit: Events<ClientEvents>["emit"]): Connection => {
   const token = tokens(options.token);
   const beat = heartbeat();
-  const waiting: (() => void)[] = []; // calls without a connection
-  let first = ""; // the one that the application prefers
-  let homeAt = never; // when to return there
-  let home: string | undefined; // the region of `first`
-  let dialling: Session | undefined; // without an endpoint as long as there is no token
-  const slower: Session[] = []; // earlier attempts that have no answer yet
-  let overtaken = 0; // how many attempts have been put there since the last success or failure
-  let urls: readonly string[] = []; // the next one to try first
-  let dialAt = 0; // not before
-  let tries = 0; // of dialling, since a connection has held
-  let chosen = false; // by the server, that is
-  let failedRenewals = 0; // in a row
+  const waiting: (() => void)[] = []; // calls waiting for a connection
+  let preferred = ""; // the endpoint that the application prefers
+  let homeAt = never; // when to try the preferred endpoint again
+  let home: string | undefined; // the region of `preferred`
+  let dialling: Session | undefined; // has no endpoint until the token is available
+  const slower: Session[] = []; // earlier attempts that are still pending
+  let overtaken = 0; // attempts moved to `slower` since the last success or failure
+  let urls: readonly string[] = []; // in the order to try them
+  let dialAt = 0; // earliest time for the next attempt
+  let tries = 0; // connection attempts since the last stable connection
+  let serverChoseDelay = false; // the server chose `dialAt`
+  let failedRenewals = 0; // consecutive
   let timer: ReturnType<typeof setTimeout> | undefined;
 
   const setState = (state: ConnectionState) =>
@@ -57,8 +57,8 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     dialling = session;
     if (!core.currentSession) setState({ phase: "connecting", error: core.state.error });
     try {
-      if (!first || (options.discover && tries > urls.length)) urls = await endpointsOf(options, urls);
-      first ||= urls[0]!;
+      if (!preferred || (options.discover && tries > urls.length)) urls = await endpointsOf(options, urls);
+      preferred ||= urls[0]!;
       if (dialling !== session) return;
       session.open(options.WebSocket ?? (globalThis as ClientOptions).WebSocket, endpoint ?? urls[0]!, {
         token: await token.get(),
@@ -73,7 +73,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     }
   };
 
-  /** Ends all attempts to connect but one. */
+  /** Aborts all connection attempts other than `except`. */
   const endAttempts = (except?: Session) => {
     const attempts = [dialling, ...slower.splice(0)];
     dialling = undefined;
@@ -90,7 +90,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     else if (frame.connected) accept(session, frame.connected);
     else if (frame.reconnect) {
       session.leaving = true;
-      failed(session, refusal({ code: 4000, message: "The edge asks its clients to move" }), frame.reconnect);
+      failed(session, refusal({ code: 4000, message: "The edge asked its clients to reconnect elsewhere" }), frame.reconnect);
     } else {
       const room = core.openRooms.get((Object.values(frame)[0] as { room?: string })?.room!);
       if (!room) beat.listen(session, frame);
@@ -98,7 +98,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     }
   };
 
-  /** Takes a new connection. The one before it goes on until its last answers are there; rooms are read here from now on. */
+  /** Switches to a new session and rejoins the rooms on it. The old session stays open for its outstanding replies. */
   const accept = (session: Session, connected: Frame["connected"] & {}) => {
     const { user, name = user, region, edge, endpoints = [] } = connected;
     endAttempts(session);
@@ -108,16 +108,16 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     session.startedAt = now();
     const skew = (connected.time ?? Date.now()) - now();
     core.time = () => now() + skew;
-    beat.presentRule = connected.heartbeat ?? {};
+    beat.policy = connected.heartbeat ?? {};
     core.resume = connected.resume;
-    // What one user has written is not said by another.
+    // Never publish one user's messages as another user.
     if (core.state.user && core.state.user !== user)
-      core.outbox.fail(new BarrageError("user_changed", `The user has changed from ${core.state.user} to ${user}`));
-    // Those that are known keep their places: the next one may be there since others keep nobody.
+      core.outbox.fail(new BarrageError("user_changed", `The user changed from ${core.state.user} to ${user}`));
+    // Known endpoints keep their order: some may have been moved back because they keep dropping clients.
     urls = merge([session.endpoint, ...endpoints.filter((url) => !urls.includes(url))], urls);
-    if (session.endpoint === first) home = region;
-    // A crowd that had to go returns little by little.
-    homeAt = region === home ? never : after(awayFromHome);
+    if (session.endpoint === preferred) home = region;
+    // The jitter spreads out the return of clients that failed over together.
+    homeAt = region === home ? never : after(failbackAfter);
     renewIn(connected.expires);
     core.old?.end();
     core.old = core.currentSession;
@@ -133,10 +133,10 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     if (current) {
       core.currentSession = undefined;
       core.openRooms.forEach((room) => room.interrupt());
-      core.old?.end(); // rooms that have moved cannot go back
-      session.brokeAt = now();
+      core.old?.end(); // the rooms have left the old session and cannot return to it
+      session.endedAt = now();
       beat.broken = error && !error.status ? session : undefined;
-      if (now() - session.startedAt > stable) tries = 0;
+      if (now() - session.startedAt > stableAfter) tries = 0;
     }
     if (slower.includes(session)) slower.splice(slower.indexOf(session), 1);
     else if (session === dialling && error?.code === "unreachable" && slower[0]) {
@@ -146,30 +146,30 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     } else if (error && (current || session === dialling)) failed(session, error, hint);
   };
 
-  /** Each round tries all endpoints without a pause. The pause before a round grows. */
-  const pauseBeforeDialling = () => {
+  /** Each round tries every endpoint without delay. The delay between rounds grows exponentially. */
+  const reconnectDelay = () => {
     const perRound = urls.length || 1;
-    return tries % perRound === 0 ? between(0, backOff(100, longest, tries / perRound)) : 0;
+    return tries % perRound === 0 ? between(0, backOff(100, maxReconnectBackoff, tries / perRound)) : 0;
   };
 
-  /** What follows the end of a connection or of an attempt: when to dial next, and where, or to give up. */
+  /** After a connection or an attempt has failed, decides when and where to connect next, or gives up. */
   const failed = (session: Session, error: BarrageError, hint: Frame["reconnect"] = {}) => {
     const { status = 0, retryAfter = 0 } = error;
     const { waitMin = retryAfter, waitMax = 2 * retryAfter } = hint;
     const expired = needsNewToken(error);
     const lost = !core.currentSession;
-    // An attempt that has begun may still be the first to succeed.
+    // An attempt in progress may still succeed first.
     if (dialling?.endpoint && dialling !== session) slower.push(dialling);
     else endAttempts(session);
     dialling = undefined;
     token.drop();
     token.refused ||= expired;
     if (lost && (!error.temporary || (expired && typeof options.token === "string"))) return core.fail(error);
-    // Whom a stable connection was lost to is tried first, unless it is silent or has sent us away.
-    if (session.endpoint && (tries || session.asked || (status && !expired))) tryLast(session.endpoint);
+    // After losing a stable connection, retry the same edge first, unless it stopped responding or closed the connection itself.
+    if (session.endpoint && (tries || session.pingedAt || (status && !expired))) tryLast(session.endpoint);
     urls = merge(hint.endpoints ?? [], urls);
-    chosen = waitMax > 0;
-    const wait = chosen ? between(waitMin, waitMax) : pauseBeforeDialling();
+    serverChoseDelay = waitMax > 0;
+    const wait = serverChoseDelay ? between(waitMin, waitMax) : reconnectDelay();
     tries++;
     dialAt = now() + wait;
     if (lost) {
@@ -190,13 +190,13 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
     try {
       const { refreshed } = await core.call({ refresh: { token: await token.get() } });
       const { expires = never } = refreshed ?? {};
-      // A token that ends no later than the last one may be from the application's cache.
+      // A token that expires no later than the previous one may come from the application's cache.
       token.refused = expires <= token.expires;
       renewIn(expires);
     } catch (error) {
       if ((error as BarrageError).code === "token_refused") core.fail(error as BarrageError);
       token.refused = !!(error as BarrageError).status;
-      token.renewAt = after(backOff(firstRenewalPause, longestRenewalPause, failedRenewals++));
+      token.renewAt = after(backOff(minRenewalBackoff, maxRenewalBackoff, failedRenewals++));
     }
     core.tick();
   };
@@ -217,7 +217,7 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       clearTimeout(timer);
       if (core.endedBy || core.currentSession) waiting.splice(0).forEach((go) => go());
       if (core.endedBy) return;
-      if (!(core.openRooms.size || core.outbox.unanswered.size || waiting[0] || core.currentSession?.owed)) {
+      if (!(core.openRooms.size || core.outbox.pending.size || waiting[0] || core.currentSession?.waitingSince)) {
         if (core.state.phase !== "idle") stop({ phase: "idle" });
         return;
       }
@@ -227,39 +227,46 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
         if (at > time) next = Math.min(next, at);
         return at <= time;
       };
-      if (core.old && (!core.old.owed || core.old.asked || due(core.currentSession!.startedAt + lastAnswers))) core.old.end();
-      core.outbox.pump(due);
-      core.currentSession?.checkSilence(due, beat.presentRule);
+      if (core.old && (!core.old.waitingSince || core.old.pingedAt || due(core.currentSession!.startedAt + handoverTimeout)))
+        core.old.end();
+      core.outbox.flush(due);
+      core.currentSession?.checkSilence(due, beat.policy);
       const current = core.currentSession;
       if (current && due(token.renewAt)) renew();
       if (!dialling) {
         if (current && due(homeAt)) {
-          homeAt = after(awayFromHome);
-          dial(first);
-        } else if ((!current || current.leaving || (current.asked && due(current.asked + besideAfter))) && due(dialAt)) dial();
+          homeAt = after(failbackAfter);
+          dial(preferred);
+        } else if ((!current || current.leaving || (current.pingedAt && due(current.pingedAt + failoverAfter))) && due(dialAt))
+          dial();
       }
-      // Otherwise each endpoint of a frozen edge or a lost region would cost all our patience.
-      const needed = !current || current.leaving || current.asked;
+      // Race the next endpoint. Otherwise each endpoint of a hung edge or a failed region would cost a full connect timeout.
+      const needed = !current || current.leaving || current.pingedAt;
       if (
         needed &&
         dialling?.endpoint &&
         overtaken + 1 < Math.min(maxAttempts, urls.length) &&
-        due(dialling.startedAt + headStart)
+        due(dialling.startedAt + attemptDelay)
       ) {
         overtaken++;
         slower.push(dialling);
         tryLast(dialling.endpoint);
         dial();
       }
-      // A token may take longer than an edge, and slow networks need more time than busy edges.
-      if (dialling && due(dialling.startedAt + (dialling.endpoint ? patience + Math.min(tries * 500, patience) : 3 * patience))) {
+      // Fetching a token may take longer than connecting. The timeout grows with each try, for slow networks.
+      if (
+        dialling &&
+        due(
+          dialling.startedAt + (dialling.endpoint ? connectTimeout + Math.min(tries * 500, connectTimeout) : 3 * connectTimeout),
+        )
+      ) {
         dialling.end(
-          token.asking
-            ? temporary("token_failed", "The token function did not answer in time")
-            : temporary("unreachable", `${dialling.endpoint || options.discover} did not answer in time`),
+          token.pending
+            ? temporary("token_failed", "The token function timed out")
+            : temporary("unreachable", `${dialling.endpoint || options.discover} did not respond in time`),
         );
       }
-      // More than 2^31 - 1 would fire at once.
+      // A delay above 2^31 - 1 would fire immediately.
       if (next < never) timer = setTimeout(core.tick, Math.min(next - time, 1e9));
     },
 
@@ -303,9 +310,9 @@ export const connection = (options: ClientOptions, emit: Events<ClientEvents>["e
       }),
 
     wake() {
-      core.currentSession?.ask();
-      // When a network is back everybody comes, but not all in the same moment. `never`: the page was suspended.
-      if (!chosen || dialAt === never) dialAt = Math.min(dialAt, now() + between(0, 1000));
+      core.currentSession?.ping();
+      // Add jitter, since all clients wake when a network comes back. `never` means that the page was suspended.
+      if (!serverChoseDelay || dialAt === never) dialAt = Math.min(dialAt, now() + between(0, 1000));
       core.tick();
     },
   } as Connection;

@@ -1,4 +1,4 @@
-// What the parts of a client know of one another.
+// The internal interfaces between the connection, the rooms and the outbox.
 import type { Due } from "./clock.js";
 import type { BarrageError } from "./errors.js";
 import type * as wire from "./frames.js";
@@ -8,51 +8,51 @@ import type { Ack, ConnectionState, Draft, PublishOptions, Room } from "./types.
 
 export interface Core {
   state: ConnectionState;
-  /** Why the client has ended. */
+  /** The error that closed the client. */
   endedBy?: BarrageError;
-  /** The connection, and the one before it until nothing is lost by its end. */
+  /** The current session, and the previous one while it still has replies outstanding. */
   currentSession?: Session;
   old?: Session;
   readonly openRooms: Map<string, SharedRoom>;
   outbox: Outbox;
-  /** The server's time of day: ours may be wrong by a day. */
+  /** The server's wall-clock time. The device's clock may be off by a day. */
   time(): number;
-  /** Looks at the connections, and makes one if there is a need. */
+  /** Checks all deadlines, and connects or disconnects as needed. */
   tick(): void;
-  /** Sends a command that is harmless to repeat until it has its reply. */
+  /** Sends an idempotent command, and resends it after each reconnect until it gets a reply. */
   call(command: wire.ClientFrame): Promise<Frame>;
 }
 
-/** A message on its way. */
+/** A pending publish. */
 export interface Publish {
   readonly room: string;
   readonly key: string;
   readonly draft: Draft;
-  /** How it is sent. */
-  readonly asSent: wire.Publish;
+  /** The publish in wire format. */
+  readonly encoded: wire.Publish;
   readonly outcome: Promise<Ack>;
-  /** The time of day until which it is tried. */
+  /** The wall-clock time at which retries stop. */
   readonly triedUntil: number;
 }
 
 export interface Outbox {
-  /** The publishes without an outcome, oldest first. */
-  readonly unanswered: ReadonlySet<Publish>;
-  /** `doubtful`: it may have been sent before. */
-  add(room: string, draft: Draft, options?: PublishOptions, doubtful?: boolean): Publish;
-  /** Sends what may be sent, and ends what has had its time. */
-  pump(due: Due): void;
+  /** Pending publishes, oldest first. */
+  readonly pending: ReadonlySet<Publish>;
+  /** `maybeSent`: an earlier attempt may have reached the server. */
+  add(room: string, draft: Draft, options?: PublishOptions, maybeSent?: boolean): Publish;
+  /** Sends ready publishes and fails those that have timed out. */
+  flush(due: Due): void;
   fail(error: BarrageError): void;
 }
 
-/** A room as its connection sees it. */
+/** The connection's view of a room. */
 export interface SharedRoom<T = any> {
-  /** Joins on the present connection, if that is still to be done. */
+  /** Joins on the current session, unless a join has already been sent on it. */
   joinAgain(): void;
-  /** The connection is lost. */
+  /** Called when the connection is lost. */
   interrupt(): void;
   receive(frame: Frame): void;
   lose(error: BarrageError): void;
-  /** What an application holds. */
+  /** Creates a handle for the application. */
   newHandle(): Room<T>;
 }

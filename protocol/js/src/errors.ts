@@ -1,49 +1,60 @@
-// Errors that say what happened, in `message`, and what a developer can do about it, in `hint`.
+// The SDK's errors: `message` says what happened, and `hint` says what a developer can do about it.
 import { type Code, codes } from "./codes.js";
-import type { LocalCode } from "./types.js";
+
+/** Error codes that come from the SDK rather than the server. */
+export type LocalCode =
+  | "no_websocket"
+  | "bad_endpoint"
+  | "unreachable"
+  | "not_barrage"
+  | "token_failed"
+  | "token_refused"
+  | "publish_timeout"
+  | "user_changed"
+  | "closed";
 
 const hints: { [code in Code | LocalCode]?: string } = {
-  no_websocket: "Before Node 22, run node --experimental-websocket, or pass the class of the package ws as the option WebSocket.",
-  bad_endpoint: "Set the option endpoints to the address of an edge, such as wss://chat.example.com. An HTTPS page needs wss.",
+  no_websocket: "Before Node 22, run node --experimental-websocket, or pass the ws package's class as the WebSocket option.",
+  bad_endpoint: "Set the endpoints option to an edge's URL, such as wss://chat.example.com. HTTPS pages require wss.",
   unreachable:
-    "Check that the server runs at this address, the proxies on the way, and whether the edge's listen.origins allows this page.",
+    "Check that the server is running at this address, that any proxies forward WebSockets, and that the edge's listen.origins allows this page.",
   not_barrage: "Check the host, the port and the path, which is usually /v1/ws.",
   token_failed: "The token function must return a string within 15 seconds. It will be called again.",
   token_refused: "Sign the user in, then call reconnect().",
-  token_expired: "Pass a function as the option token, so that the client can get a new one.",
-  token_invalid: "Compare the new token's key, user and claims with those of the old one.",
+  token_expired: "Pass a function as the token option, so that the client can fetch a new token.",
+  token_invalid: "Check that the new token has the same signing key, user and claims as the old one.",
   unauthenticated: "Pass a token whose key, issuer, audience and claims the edge accepts, then call reconnect().",
   unsupported_version: "Update @barrage-im/client.",
   publish_timeout: "Publish again with the same key. The message will not be stored twice.",
   user_changed: "The previous user wrote this message. Publish it again if the new user should send it.",
   closed: "Create a new client.",
-  malformed: "Check the types of the values. To shorten a text, use [...text], which never cuts an emoji in half.",
-  bad_room: 'The message says what is wrong with the name. For names that people type, use name.normalize("NFC").',
+  malformed: "Check the value types. To truncate text, slice [...text], which does not cut an emoji in half.",
+  bad_room: 'See the error message for what is wrong with the name. For names that users type, use name.normalize("NFC").',
   too_large: "Send at most room.state.messageBytes bytes, or raise message_bytes in the room's policy.",
   key_conflict: "Use a new key for each new message.",
   forbidden: "The user's token or the room's policy must allow this.",
   slow_mode: "Wait for retryAfter milliseconds.",
   rate_limited: "Wait for retryAfter milliseconds.",
-  held: "The message waits for a moderator. Do not send it again.",
+  held: "The message is held for review by a moderator. Do not send it again.",
 };
 
-/** An error that says what happened and what to do. */
+/** An error from the SDK or the server. Check `code` to handle it. */
 export class BarrageError extends Error {
   declare readonly code: Code | LocalCode;
-  /** What to do about it, for developers. */
+  /** How to fix the problem. Meant for developers, not end users. */
   declare readonly hint: string;
-  /** The same may be tried again, after `retryAfter`. */
+  /** Whether the operation may be retried, after `retryAfter` if that is set. */
   declare readonly temporary: boolean;
-  /** Milliseconds. */
+  /** How long to wait before retrying, in milliseconds. */
   declare readonly retryAfter?: number;
-  /** Of a publish: `unknown` may have been accepted; sent again under `key` it is not doubled. */
+  /** For a failed publish. `unknown` means that it may have been accepted; retrying with `key` does not duplicate it. */
   declare readonly outcome?: "refused" | "not_sent" | "unknown";
   declare readonly key?: string;
-  /** Of a `key_conflict`: the message under that key. */
+  /** For `key_conflict`: the seq of the message that already has this key. */
   declare readonly seq?: number;
-  /** Of `trimmed`: the oldest message that there is. */
+  /** For `trimmed`: the seq of the oldest message still in history. */
   declare readonly first?: number;
-  /** The server's number for `code`. */
+  /** The server's numeric value for `code`. */
   declare readonly status?: number;
 
   constructor(code: string, message = "", more?: Partial<BarrageError>) {
@@ -52,20 +63,20 @@ export class BarrageError extends Error {
   }
 }
 
-/** What a token function throws when there is no token to be had: the client stops asking until `reconnect()`. */
+/** Throw this from the token function when no token is available. The client stops calling the function until `reconnect()`. */
 export class TokenRefused extends Error {
   override name = "TokenRefused";
 }
 
-/** Tells developers, who may look at nothing else. */
+/** Logs to the console, for developers who do not watch `state`. */
 export const warn = (error: BarrageError) =>
   globalThis.console?.warn("Barrage:", `${error.message.replace(/\.$/, "")}.`, error.hint);
 
-/** What may be tried again. */
+/** Creates a retryable error. */
 export const temporary = (code: Code | LocalCode, message: string, more?: Partial<BarrageError>) =>
   new BarrageError(code, message, { ...more, temporary: true });
 
-/** What the server says of a command, or of the end of a connection. */
+/** The server's error for a command, or its reason for closing the connection. */
 interface Refusal {
   code?: number;
   name?: string;
@@ -73,13 +84,13 @@ interface Refusal {
   retryAfter?: number;
 }
 
-/** Ranges tell a client what to do, also about a code of a later version (docs/reference/protocol.md, section 10). */
+/** A code's range tells the client how to react, even to codes added later (docs/reference/protocol.md, section 10). */
 const firstTemporary = 200;
 export const firstCloseCode = 4000;
 const firstTokenCode = 4200;
 const firstFinalClose = 4300;
 
-/** The error for a refusal. A WebSocket close frame has only the number. */
+/** Converts a server error to a BarrageError. A WebSocket close frame carries only the numeric code. */
 export function refusal({ code: status = 0, name, message, ...more }: Refusal): BarrageError {
   const code = name ?? (codes as Record<number, Code>)[status] ?? `closed_${status}`;
   return new BarrageError(code, message, { ...more, status, temporary: status >= firstTemporary && status < firstFinalClose });

@@ -1,5 +1,5 @@
-// Events of a client or a room. Calls are made after the work at hand, so that one may leave, close or publish in them; one that
-// throws is reported by the runtime, and keeps nothing from the others.
+// The event emitter for clients and rooms. Listeners run in microtasks, so they can safely leave, close or publish. If one
+// throws, the runtime reports the error and the other listeners still run.
 import type { Off } from "./types.js";
 
 export interface Events<E> {

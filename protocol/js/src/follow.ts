@@ -1,50 +1,53 @@
-// Chat in step with the picture: messages wait until the player shows the moment at which they were written.
-import { type Paced, pace } from "./pace.js";
-import { longestHold } from "./times.js";
+// Syncs chat with the video: each message is delayed until playback reaches the time at which it was published.
+import { type Delayable, delay } from "./delay.js";
+import { maxLiveDelay } from "./times.js";
 import type { Arrival, Off, Room } from "./types.js";
 
-/** Milliseconds between two looks at the player's clock. */
-const lookEvery = 100;
-/** A jump of that clock by more milliseconds than these is a seek. Forward, that holds only in a recording. */
+/** How often the player's clock is polled, in milliseconds. */
+const pollInterval = 100;
+/** A jump of more than this many milliseconds counts as a seek. Forward jumps count only in a recording. */
 const seekBack = 2000;
 const seekForward = 10_000;
-/** Milliseconds until history is tried again after an error. */
-const historyPause = 10_000;
-/** A smaller value of the clock is a position in the video, and not a date. */
+/** The delay before a failed history request is retried, in milliseconds. */
+const historyRetryDelay = 10_000;
+/** A clock value below this is a playback position, not a date. */
 const earliestDate = 1e11;
-/** Messages from before a seek's target that are shown too. */
+/** How many messages from before the seek target are shown. */
 const context = 50;
-/** Messages that are read from history at once, and how few may be waiting before the next ones are read. */
+/** The history page size, and the queue length at which the next page is fetched. */
 const pageSize = 200;
 const lowWater = 50;
-/** Messages that may wait. Above that, the oldest are shown early. */
+/** The maximum queue length. Above it, the oldest messages are shown early. */
 const maxWaiting = 5000;
 
 export interface FollowOptions {
-  /** Milliseconds that are added to the player's date, where the encoder's clock is slow. */
+  /** Milliseconds to add to the player's date, to correct for a slow encoder clock. */
   offset?: number;
 }
 
 /**
- * Holds the messages of a room until `clock` has come to their time: in `room.messages`, in the events, and in React. `clock` is
- * the time of day that the player shows, as `() => hls.playingDate` or `() => player.getPlayheadTimeAsDate()`, as a Date or in
- * milliseconds; while it is nothing, messages are not held. One's own are shown at once, and retractions act at once. The
- * function that is returned ends it.
+ * Delays each of a room's messages until `clock` reaches its time. This applies to `room.messages`, events and React.
+ *
+ * `clock` returns the wall-clock time of the current video frame, as a Date or in Unix milliseconds: for example `() =>
+ * hls.playingDate` or `() => player.getPlayheadTimeAsDate()`. While it returns null or undefined, messages are not delayed. The
+ * user's own messages and retractions are never delayed.
+ *
+ * Returns a function that stops following.
  */
 export function follow<T>(room: Room<T>, clock: () => Date | number | null | undefined, { offset = 0 }: FollowOptions = {}): Off {
   let queue: Arrival<T>[] = [];
-  /** The seq up to which messages wait or are shown, and the newest that there is. */
+  /** The last seq that is queued or shown, and the newest seq in the room. */
   let at = 0;
   let head = 0;
-  /** The player is far behind. What does not follow on the queue is read from history when its time comes. */
+  /** The player is far behind live. Messages beyond the queue are fetched from history when they are due. */
   let recorded = false;
-  /** When history may be read, in the server's time. */
-  let free = 0;
+  /** The earliest server time for the next history request. */
+  let nextFetchAt = 0;
   let last = Infinity;
 
-  const paced = (room as Room<T> & Paced<T>)[pace];
+  const setDelayer = (room as Room<T> & Delayable<T>)[delay];
   const read = (from?: number, limit = 1) => room.history({ from, limit });
-  const shown = paced((arrivals) => {
+  const shown = setDelayer((arrivals) => {
     for (const arrival of arrivals) {
       const { seq, sender, retracts = 0, purge = 0 } = arrival.message ?? { seq: arrival.gap!.last ?? 0 };
       const next = at >= head && (seq > at || !seq);
@@ -55,12 +58,12 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
         shown.show([arrival]);
       } else if (next) queue.push(arrival);
     }
-    look();
+    poll();
   });
 
-  /** Reads on in history; after a seek from around that moment. */
+  /** Fetches the next page of history or, after a seek, the page around `moment`. */
   async function load(moment?: number) {
-    free = Infinity;
+    nextFetchAt = Infinity;
     try {
       let from = at + 1;
       if (moment) {
@@ -75,7 +78,7 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
         from -= context;
       }
       const { messages } = await read(from, pageSize);
-      if (!free) return;
+      if (!nextFetchAt) return;
       if (moment) {
         recorded = true;
         queue = [];
@@ -86,16 +89,16 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
         queue.push({ message });
         at = message.seq;
       }
-      free = 0;
-      look();
+      nextFetchAt = 0;
+      poll();
     } catch {
-      // Without history, what comes live is better than nothing.
+      // If history is unavailable, fall back to live messages.
       recorded = false;
-      free = shown.now() + historyPause;
+      nextFetchAt = shown.now() + historyRetryDelay;
     }
   }
 
-  /** Whether the player has gone to a moment that the queue does not cover. Infinity stands for a player without a date. */
+  /** Whether the player has jumped to a time that the queue does not cover. Infinity means that the player has no date. */
   function hasJumped(moment: number, live: number) {
     const ahead = moment - last;
     if (Number.isFinite(ahead) && ahead < -seekBack) return true;
@@ -103,15 +106,15 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
     return moment < live && moment !== last;
   }
 
-  function look() {
+  function poll() {
     let moment = Infinity;
     try {
       const time = +clock()! + offset;
       if (time > earliestDate) moment = time;
-    } catch {} // the player is gone
+    } catch {} // the player was destroyed
     const now = shown.now();
-    const live = now - longestHold;
-    if (now > free) {
+    const live = now - maxLiveDelay;
+    if (now > nextFetchAt) {
       const jumped = hasJumped(moment, live);
       last = moment;
       if (jumped) load(moment);
@@ -121,17 +124,17 @@ export function follow<T>(room: Room<T>, clock: () => Date | number | null | und
     }
     const due = recorded || moment > live ? moment : live;
     for (const { message } of [...queue]) {
-      // What is from the future has the time of a server whose clock is wrong.
-      if (message?.time! > due && message!.time < now + longestHold && queue.length <= maxWaiting) break;
+      // A timestamp far in the future comes from a server with a wrong clock; do not wait for it.
+      if (message?.time! > due && message!.time < now + maxLiveDelay && queue.length <= maxWaiting) break;
       shown.show([queue.shift()!]);
     }
   }
 
-  const timer = setInterval(look, lookEvery);
+  const timer = setInterval(poll, pollInterval);
   return () => {
     clearInterval(timer);
-    free = 0;
-    paced();
+    nextFetchAt = 0;
+    setDelayer();
     if (recorded) {
       shown.replace([]);
       room.older().catch(() => {});

@@ -1,22 +1,22 @@
-// The client's part in the adaptive heartbeat (docs/reference/protocol.md, section 8.2). The server asks and the client answers, from
-// `onmessage`, which no browser throttles.
+// The client side of the adaptive heartbeat (docs/reference/protocol.md, section 8.2). The server sends heartbeats and the client
+// acknowledges them from `onmessage`, which browsers do not throttle.
 import { now } from "./clock.js";
 import type * as wire from "./frames.js";
 import type { Session } from "./session.js";
 import type { Frame, Read } from "./read.js";
 
 export interface Heartbeat {
-  /** The present rule. */
-  presentRule: Read<wire.HeartbeatPolicy>;
-  /** The last connection, if it broke without a word of the server. */
+  /** The current heartbeat policy. */
+  policy: Read<wire.HeartbeatPolicy>;
+  /** The previous session, if it ended without a close code from the server. */
   broken?: Session;
-  /** What a new connection tells the server: also of the one before, if that is silent, or broke without a word. */
+  /** The heartbeat part of `connect`. It reports the previous session if that went silent or broke unexpectedly. */
   hello(before?: Session): wire.HeartbeatHello;
-  /** Answers a heartbeat, and takes a new rule. */
+  /** Acknowledges a heartbeat and applies policy updates. */
   listen(session: Session, frame: Frame): void;
-  /** Nobody looks at the application, or somebody does again. */
+  /** Called when the application moves to the background or the foreground. */
   hide(session: Session | undefined, hidden: boolean): void;
-  /** The device may have come to another network. */
+  /** Called when the device may have changed networks. */
   moved(): void;
 }
 
@@ -25,21 +25,21 @@ export const heartbeat = (): Heartbeat => {
   let moved = 0;
 
   const self: Heartbeat = {
-    presentRule: {},
-    hello({ asked, lastAt, brokeAt } = self.broken ?? ({} as Session)) {
-      const { interval = 0, timeout = 0, watchdog, server, memory } = self.presentRule;
-      const quiet = (brokeAt || now()) - lastAt;
+    policy: {},
+    hello({ pingedAt, lastAt, endedAt } = self.broken ?? ({} as Session)) {
+      const { interval = 0, timeout = 0, watchdog, server, memory } = self.policy;
+      const quiet = (endedAt || now()) - lastAt;
       return {
         background,
         memory: memory && { proven_ms: memory.proven, dead_ms: memory.dead, state: memory.state },
-        // The next interval that a server tries is at most twice a proven one.
+        // The server probes at most twice the last proven interval.
         lost:
-          watchdog && (asked || (brokeAt && quiet > interval / 2))
+          watchdog && (pingedAt || (endedAt && quiet > interval / 2))
             ? {
-                how: !asked ? "closed" : !brokeAt || quiet >= timeout ? "silent" : "reset",
+                how: !pingedAt ? "closed" : !endedAt || quiet >= timeout ? "silent" : "reset",
                 server,
-                interval_ms: asked ? interval : Math.min(quiet, interval),
-                away_ms: brokeAt && now() - brokeAt,
+                interval_ms: pingedAt ? interval : Math.min(quiet, interval),
+                away_ms: endedAt && now() - endedAt,
                 moved: moved > lastAt,
               }
             : undefined,
@@ -50,18 +50,18 @@ export const heartbeat = (): Heartbeat => {
         session.send({
           heartbeat_ack: {
             seq: heartbeat.seq,
-            late_ms: heartbeat.seq && Math.max(0, session.quiet - self.presentRule.interval!),
+            late_ms: heartbeat.seq && Math.max(0, session.quiet - self.policy.interval!),
           },
         });
-      Object.assign(self.presentRule, heartbeat, heartbeatPolicy);
+      Object.assign(self.policy, heartbeat, heartbeatPolicy);
     },
     hide(session, hidden) {
       background = hidden;
-      if (self.presentRule.watchdog) session?.send({ heartbeat_mode: { background } });
+      if (self.policy.watchdog) session?.send({ heartbeat_mode: { background } });
     },
     moved() {
       moved = now();
-      self.presentRule.memory = undefined;
+      self.policy.memory = undefined;
     },
   };
   return self;

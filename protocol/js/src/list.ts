@@ -1,89 +1,92 @@
 // The array behind `room.messages`.
 //
-// Lines are sorted by their place, where they are looked up: there is no map to keep, and a busy room makes little garbage.
-// The array for the page is made when somebody reads it.
+// Lines are sorted and looked up by position, so there is no map to maintain and a busy room creates little garbage. The public
+// array is built lazily, when it is read.
 import { maxEntries, maxNewer } from "./bounds.js";
 import { message } from "./message.js";
-import { pause } from "./times.js";
+import { renderInterval } from "./times.js";
 import type { Ack, Arrival, BarrageError, Draft, Entry, Message } from "./types.js";
 
 export interface MessageList<T> {
   readonly entries: readonly Entry<T>[];
-  /** The smallest seq of this epoch: older history ends before it. 0: there is no message. */
+  /** The lowest seq in the list for the current epoch, or 0 if there is none. Older history ends just before it. */
   readonly oldest: number;
-  /** What comes live, in the order of the room; one's own may come before its turn. */
+  /** Adds live messages and gaps in room order. The user's own messages may arrive early. */
   arrive(arrivals: readonly Arrival<T>[]): void;
-  /** A page of history, whole. Returns whether there is room for another. */
+  /** Adds a whole page of history. Returns whether the list can take another page. */
   addOlder(messages: readonly Message<T>[]): boolean;
-  /** Shows these instead. One's own that were not sent stay. */
+  /** Replaces the list's contents, keeping the user's unsent messages. */
   replace(messages: readonly Message<T>[]): void;
-  /** One's own message that is sent now, for the first time or again. */
+  /** Adds a message that the user is sending or retrying. */
   pending(key: string, draft: Draft): void;
   accepted(key: string, ack: Ack): void;
   failed(key: string, error: BarrageError): void;
-  /** Takes off what was not sent. */
+  /** Removes an unsent message. */
   discard(key: string): void;
 }
 
 export interface ListOptions<T> {
   keep: number;
   user(): { readonly user?: string; readonly name?: string };
-  /** Makes `value`; does not throw. */
+  /** Computes `value`. Never throws. */
   decode(message: Message): T;
-  /** `entries` has changed: at most 20 times a second, and never while the page is hidden. */
+  /** Called when `entries` has changed: at most 20 times a second, and never while the page is hidden. */
   changed(): void;
-  /** A message has lost its content, and no retraction has named its seq. */
+  /** Called when a message is erased by anything but a retraction of its own seq, such as a purge. */
   retracted?(seq: number): void;
 }
 
-/** An entry, and what only the list knows of it. */
+/** An entry with the list's private fields. */
 type Line<T> = { -readonly [K in keyof Entry<T>]: Entry<T>[K] } & {
-  /** Its place: the seq, counted on over epochs. Fractions are for what has no seq, Infinity for what is on its way. */
+  /** The sort position: the seq, continued across epochs. Lines without a seq get a fraction, and pending lines Infinity. */
   at: number;
-  /** What the page has got for it. */
-  made?: Entry<T>;
+  /** The cached public entry. */
+  cached?: Entry<T>;
 };
 
-/** A gap stands just before its first missing message. */
+/** A gap sorts just before its first missing message. */
 const gapOffset = 0.25;
-/** A failed message stands just behind the last line. Thousands of them fit before the next gap or message. */
+/** A failed message sorts just after the last line. Thousands fit before the next gap or message. */
 const failedOffset = 1e-4;
 
 export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
-  let told = true;
+  let notified = true;
   let lines: Line<T>[] = [];
   let entries: readonly Entry<T>[] | undefined = [];
   let epoch = "";
-  /** The place of seq 0 of this epoch. */
+  /** The position of seq 0 in the current epoch. */
   let base = 0;
   let limit = options.keep;
-  /** What is on its way gets a place behind this one. */
-  let mine = 0;
+  /** Pending messages will get positions after this one. */
+  let pendingAfter = 0;
   /**
-   * A batch may bring one's own message before its answer, and has no key. So while one is on its way, what comes from the same
-   * user waits here: the answer tells by the seq which it is. Answers come in the order of the room. And retractions of what is
-   * not here, and purges: a page of history may have been read just before.
+   * Messages that cannot be applied yet.
+   *
+   * The user's own message may arrive in a batch, without its key, before its ack. So while a publish is pending, messages from
+   * that user wait here until the ack identifies the right one by seq. Acks arrive in room order.
+   *
+   * Purges, and retractions of messages not in the list, also wait here: a stale page of history may still be in flight.
    */
-  let aside: Message<T>[] = [];
+  let deferred: Message<T>[] = [];
 
   const touch = () => {
     entries = undefined;
-    // Browsers draw no frames while the page is hidden.
-    if (told)
+    // Animation frames do not fire while the page is hidden.
+    if (notified)
       setTimeout(
         () =>
           (globalThis.requestAnimationFrame ?? setTimeout)(() => {
-            told = true;
+            notified = true;
             options.changed();
           }),
-        pause,
+        renderInterval,
       );
-    told = false;
+    notified = false;
   };
 
-  const waiting = () => lines.at(-1)?.at === Infinity;
+  const hasPending = () => lines.at(-1)?.at === Infinity;
 
-  /** The last place that is taken. */
+  /** The last position in use. */
   const end = () => lines.filter((line) => line.at < Infinity).at(-1)?.at ?? base;
   const oldest = () => lines.find((line) => line.at === base + line.seq)?.seq ?? 0;
   const put = (line: Line<T>) => {
@@ -98,7 +101,7 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
 
   const change = (line: Line<T>, how?: Partial<Line<T>>) => {
     Object.assign(line, how);
-    line.made = undefined;
+    line.cached = undefined;
     touch();
   };
 
@@ -107,23 +110,23 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
     touch();
   };
 
-  /** One's own message that has no seq yet. It is put back as what has become of it. */
+  /** Removes and returns the user's unacknowledged message. The caller may add it back with its new status. */
   const take = (key: string) => {
     const line = lines.find((line) => line.key === key && !line.seq);
     if (line) remove(line);
     return line;
   };
 
-  const enter = (next: string) => {
+  const enterEpoch = (next: string) => {
     if (next === epoch) return;
     base = Math.ceil(end()) + 1;
     epoch = next;
-    aside = [];
+    deferred = [];
   };
 
   const erase = (line: Line<T>, by: Message<T>) => {
     if (line.gone) return;
-    // A purge takes the display name too: it is its user's text.
+    // A purge also erases the display name, which is user content too.
     change(line, {
       status: "gone",
       gone: "retracted",
@@ -136,28 +139,29 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
     if (line.seq !== by.retracts) options.retracted?.(line.seq);
   };
 
-  const putAside = (m: Message<T>) => (aside = [...aside, m].slice(-maxNewer));
+  const defer = (m: Message<T>) => (deferred = [...deferred, m].slice(-maxNewer));
 
-  /** One's own message has its key when it comes with its answer. */
+  /** The user's own message has a `key` when it comes from an ack. */
   const add = (m: Message<T> & { key?: string }) => {
-    enter(m.epoch);
+    enterEpoch(m.epoch);
     const at = base + m.seq;
     const line = lines.find((line) => line.at === base + (m.retracts || m.seq));
     const own = m.key || m.sender === options.user().user;
-    if (m.key) mine = at;
+    if (m.key) pendingAfter = at;
     if (m.retracts) {
       for (const line of lines)
         if (line.at === base + line.seq && (line.seq === m.retracts || (line.seq < m.seq && line.sender === m.purge)))
           erase(line, m);
-      if (!line || m.purge) putAside(m);
+      if (!line || m.purge) defer(m);
     } else if (line?.time === m.time) {
       if (m.gone) erase(line, m);
       else if (m.key) change(line, { id: m.key, key: m.key });
-    } else if (own && at > mine && waiting()) putAside(m);
+    } else if (own && at > pendingAfter && hasPending()) defer(m);
     else if (m.gone !== "withheld") {
-      // A room that has lost its newest messages gives their numbers to others.
+      // A room that has lost its newest messages reuses their seqs.
       if (line) remove(line);
-      // One whose outcome is unknown has been sent, if one like it comes. The room's filter puts asterisks in place of letters.
+      // A held publish, or one with an unknown outcome, went through if a matching message arrives. The filter may have masked
+      // letters with asterisks.
       const before =
         own &&
         !m.key &&
@@ -172,15 +176,15 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
     }
   };
 
-  /** Adds these, and what waited for them or for an answer. */
+  /** Adds messages, then retries the deferred ones. */
   const settle = (messages: readonly Message<T>[] = []) => {
-    for (const m of [...messages, ...aside.splice(0)]) add(m);
+    for (const m of [...messages, ...deferred.splice(0)]) add(m);
   };
 
   const blank = () => message<T>({ time: Date.now() }, epoch, () => undefined as T);
 
-  /** Who we are may have become known only after the message was written. */
-  const signed = (m: Message<T>) => {
+  /** Sets the sender. The user may have been unknown when the message was written. */
+  const withSender = (m: Message<T>) => {
     m = { ...m, sender: options.user().user ?? "", name: options.user().name ?? "" };
     return { ...m, value: options.decode(m as Message) };
   };
@@ -193,7 +197,7 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
       touch();
     },
     get entries() {
-      return (entries ??= lines.map(({ at, made, ...entry }, i) => (lines[i]!.made ??= entry)));
+      return (entries ??= lines.map(({ at, cached, ...entry }, i) => (lines[i]!.cached ??= entry)));
     },
     get oldest() {
       return oldest();
@@ -202,9 +206,9 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
       for (const { message, gap } of arrivals) {
         if (message) add(message);
         else {
-          enter(gap!.epoch);
+          enterEpoch(gap!.epoch);
           const seq = gap!.last ? gap!.first : 0;
-          // In a very busy room messages are merged all the time.
+          // Very busy rooms merge messages constantly, so those gaps are not shown.
           if (gap!.reason !== "merged")
             put({ ...blank(), seq, id: `${epoch} ${seq}-`, status: "gap", own: false, gap, at: base + seq - gapOffset });
         }
@@ -222,13 +226,13 @@ export const messageList = <T>(options: ListOptions<T>): MessageList<T> => {
     pending(key, { kind = "", text = "", data }) {
       take(key);
       if (lines.find((line) => line.key === key)) return;
-      if (!waiting()) mine = end();
-      put({ ...signed({ ...blank(), kind, text, data }), key, status: "pending", own: true, at: Infinity, id: key });
+      if (!hasPending()) pendingAfter = end();
+      put({ ...withSender({ ...blank(), kind, text, data }), key, status: "pending", own: true, at: Infinity, id: key });
     },
     accepted(key, { epoch, seq, time, text }) {
       const own = take(key);
-      // An earlier copy may have been accepted long ago: its place has been scrolled out.
-      if (own && (seq >= oldest() || aside.find((m) => m.seq === seq))) add(signed({ ...own, epoch, seq, time, text }));
+      // A duplicate may have been accepted so long ago that its position is no longer in the list.
+      if (own && (seq >= oldest() || deferred.find((m) => m.seq === seq))) add(withSender({ ...own, epoch, seq, time, text }));
       settle();
     },
     failed(key, error) {

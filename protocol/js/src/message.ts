@@ -1,4 +1,4 @@
-// Messages as applications get them.
+// Converts wire messages to the form that applications see.
 import { fromBase64 } from "./bytes.js";
 import type * as wire from "./frames.js";
 import type { Read } from "./read.js";

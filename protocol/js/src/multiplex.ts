@@ -1,51 +1,56 @@
-// One connection to the server for several tabs, each of which speaks the whole protocol. What the server cannot say to each of them
-// is said here.
+// Multiplexes several tabs over one server connection. Each tab speaks the full protocol, so replies that the server cannot send
+// to each tab separately are generated here.
 import type * as wire from "./frames.js";
 import type { SocketLike } from "./types.js";
 
-/** Takes a frame of a tab; without one, the tab is gone. */
-export type Take = (tab: string, frame?: string) => void;
+/** Handles a frame from a tab. No frame means that the tab has closed. */
+export type FrameHandler = (tab: string, frame?: string) => void;
 
 type Answer = (reply: wire.ServerFrame) => void;
 
 interface Room {
-  /** Ends when the room has been joined, or not. */
+  /** Resolves when the join has succeeded or failed. */
   joining?: Promise<void>;
-  /** The answer to a join at this moment, without messages: its head is the last one that the tabs have got. */
+  /** An up-to-date join reply, without messages. Its head is the last seq that was sent to the tabs. */
   joined?: wire.Joined;
-  /** The newest messages, for tabs that come later. */
+  /** Recent messages, for tabs that join later. */
   log: wire.Message[];
   tabs: Set<string>;
 }
 
-/** A connection on which nothing comes for so long after a ping is dead. */
-const answerWithin = 3000;
-/** Messages of a room that are kept. A tab that has missed more is told of a gap. */
+/** The connection is dead if nothing arrives within this many milliseconds of a ping. */
+const pingTimeout = 3000;
+/** Messages kept per room. A tab that has missed more gets a gap. */
 const maxLog = 1000;
-/** So many earlier ones a resumed room brings, for tabs that are opened later. */
-const earlier = 100;
+/** Extra messages requested when resuming a room, for tabs that are opened later. */
+const resumeBacklog = 100;
 
 /**
- * Connects for the tab `own`, by its first frame. `tell` sends a frame to tabs. `socket.onclose` belongs to the caller, and is called
- * for a dead connection, too.
+ * Connects on behalf of the tab `own`, using its connect frame. `forward` sends a frame to tabs. The caller sets
+ * `socket.onclose`, which is also called when the connection is found dead.
  */
-export function multiplex(socket: SocketLike, own: string, connect: string, tell: (tabs: string[], frame: string) => void): Take {
+export function multiplex(
+  socket: SocketLike,
+  own: string,
+  connect: string,
+  forward: (tabs: string[], frame: string) => void,
+): FrameHandler {
   const tabs = new Set<string>();
   const rooms = new Map<string, Room>();
   const answers = new Map<number, Answer>();
-  const early: [tab: string, frame?: string][] = []; // what tabs say before the server has accepted us
+  const early: [tab: string, frame?: string][] = []; // frames sent by tabs before the handshake completed
   let hello: wire.Connected | undefined;
   let last = 0;
   let received = 0;
 
   const send = (frame: wire.ClientFrame) => socket.send(JSON.stringify(frame));
-  const ask = (command: wire.ClientFrame, answer?: Answer) =>
+  const request = (command: wire.ClientFrame, answer?: Answer) =>
     new Promise<void>((done) => {
       answers.set(++last, (reply) => done(answer?.(reply)));
       send({ ...command, id: last });
     });
 
-  const take: Take = (tab, text) => {
+  const take: FrameHandler = (tab, text) => {
     if (!hello) early.push([tab, text]);
     else if (text) command(tab, JSON.parse(text));
     else {
@@ -56,25 +61,25 @@ export function multiplex(socket: SocketLike, own: string, connect: string, tell
 
   const command = (tab: string, frame: wire.ClientFrame) => {
     const { id, connect, join, publish, ping, heartbeat_mode } = frame;
-    const answer: Answer = (reply) => tell([tab], JSON.stringify({ ...reply, id }));
+    const answer: Answer = (reply) => forward([tab], JSON.stringify({ ...reply, id }));
     if (connect) {
-      // The tabs cannot count their publishes together: each sends one at a time.
+      // Tabs cannot share an order counter, so each sends one publish at a time.
       answer({ connected: { ...hello, time_ms: hello!.time_ms! + Date.now(), limits: { ...hello!.limits, outstanding: 1 } } });
       tabs.add(tab);
-      // The server may think that somebody looks at the application when nobody does, but not the other way round.
-      if (!connect.heartbeat?.background) ask({ heartbeat_mode: {} });
+      // It is safe for the server to treat a background app as foreground, but not the reverse.
+      if (!connect.heartbeat?.background) request({ heartbeat_mode: {} });
     } else if (!tabs.has(tab)) return;
     else if (join) enter(tab, frame, answer);
     else if (frame.leave) leave(tab, frame.leave.room!, answer);
     else if (heartbeat_mode?.background) answer({ heartbeat_policy: {} });
     else if (!frame.heartbeat_ack) {
       delete publish?.order;
-      ask(frame, (reply) => {
+      request(frame, (reply) => {
         Object.assign(hello!, reply.refreshed); // expires_ms
         answer(reply);
       });
       const before = received;
-      if (ping) setTimeout(() => before === received && socket.onclose?.({ code: 1006, reason: "" }), answerWithin);
+      if (ping) setTimeout(() => before === received && socket.onclose?.({ code: 1006, reason: "" }), pingTimeout);
     }
   };
 
@@ -85,7 +90,7 @@ export function multiplex(socket: SocketLike, own: string, connect: string, tell
       if (room.tabs.size) return answer?.({ left: { room: name } });
       rooms.delete(name);
     }
-    ask({ leave: { room: name } }, answer);
+    request({ leave: { room: name } }, answer);
   };
 
   const enter = (tab: string, frame: wire.ClientFrame, answer: Answer) => {
@@ -94,9 +99,9 @@ export function multiplex(socket: SocketLike, own: string, connect: string, tell
     const room = rooms.get(name);
     if (!room) {
       const fresh: Room = { tabs: new Set(), log: [] };
-      const from = since && Math.max(0, since - earlier);
+      const from = since && Math.max(0, since - resumeBacklog);
       rooms.set(name, fresh);
-      fresh.joining = ask({ join: { ...join, since: from } }, (reply) => {
+      fresh.joining = request({ join: { ...join, since: from } }, (reply) => {
         if (!reply.joined) {
           rooms.delete(name);
           return answer(reply);
@@ -106,7 +111,7 @@ export function multiplex(socket: SocketLike, own: string, connect: string, tell
         fresh.joined = joined;
         fresh.log = messages;
         command(tab, frame);
-        if (!fresh.tabs.size) leave(tab, name); // the tab is gone
+        if (!fresh.tabs.size) leave(tab, name); // the tab has closed
       });
     } else if (!room.joined) room.joining!.then(() => command(tab, frame));
     else {
@@ -139,9 +144,9 @@ export function multiplex(socket: SocketLike, own: string, connect: string, tell
     const { batch, gap, presence, room: state, sanction, heartbeat } = frame;
     const name = (batch ?? gap ?? presence ?? state ?? sanction)?.room;
     if (!name) {
-      // How late it is cannot be said: each tab knows only of its own frames.
+      // No late_ms: each tab sees only its own frames, so none can measure it.
       if (heartbeat) send({ heartbeat_ack: { seq: heartbeat.seq } });
-      return tell([...tabs], line);
+      return forward([...tabs], line);
     }
     const room = rooms.get(name);
     const joined = room?.joined;
@@ -160,7 +165,7 @@ export function multiplex(socket: SocketLike, own: string, connect: string, tell
       joined.state = state;
       joined.role = state.role || joined.role;
     }
-    tell([...room.tabs], line);
+    forward([...room.tabs], line);
     if (sanction?.action === "ban") rooms.delete(name);
   };
 
@@ -175,9 +180,9 @@ export function multiplex(socket: SocketLike, own: string, connect: string, tell
         answers.delete(frame.id);
       } else if (frame.connected) {
         hello = frame.connected as wire.Connected;
-        hello.time_ms! -= Date.now(); // how far our clock is off
-        for (const said of early) take(...said);
-      } else tell([own], line); // what is wrong with our token need not be wrong with those of others
+        hello.time_ms! -= Date.now(); // now the clock offset
+        for (const args of early) take(...args);
+      } else forward([own], line); // our token's error may not apply to other tabs' tokens
     }
   };
   return take;

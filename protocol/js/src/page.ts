@@ -1,20 +1,20 @@
-// The life of a page: looked at and not, frozen, kept in the back/forward cache, without a network.
+// The page lifecycle: visible or hidden, frozen, in the back/forward cache, offline.
 import type { Off } from "./types.js";
 
-/** What a page tells its client. Each call may come twice, and in any order. */
+/** The client's lifecycle callbacks. Each may be called twice, and in any order. */
 export interface PageClient {
-  /** Look now whether the connection stands. Ends what `suspend` began. */
+  /** Checks the connection now, and undoes `suspend`. */
   wake(): void;
   background(hidden: boolean): void;
-  /** The page stops running: close the connection and lose nothing else. */
+  /** The page is about to stop running: closes the connection but keeps all other state. */
   suspend(): void;
-  /** The device says that it has no network. */
+  /** The device reports that it is offline. */
   offline(): void;
 }
 
 /**
- * Calls the client when the life of the page changes. Call it while the script runs for the first time: service workers
- * take no listeners later. A worker has a network but no page; Node and React Native have neither.
+ * Forwards page lifecycle events to the client. Call it during the script's initial run, because service workers accept no
+ * listeners later. Workers have network events but no page events; Node and React Native have neither.
  */
 export const watchPage = ({ wake, background, suspend, offline }: PageClient): Off => {
   const calls: Record<string, (event: any) => void> = {
@@ -24,13 +24,13 @@ export const watchPage = ({ wake, background, suspend, offline }: PageClient): O
       background(document.hidden);
       if (!document.hidden) wake();
     },
-    // An open connection keeps a page out of the back/forward cache, and a frozen page could not answer on one.
+    // An open connection keeps a page out of the back/forward cache, and a frozen page could not answer heartbeats.
     pagehide: suspend,
     freeze: suspend,
     resume: wake,
-    pageshow: (event) => event.persisted && wake(), // the first one belongs to the loading of the page
+    pageshow: (event) => event.persisted && wake(), // ignore the initial page load
   };
-  // Those of the document pass the window on their way.
+  // Document events pass through the window in the capture phase.
   const listen = (how: "addEventListener" | "removeEventListener") => {
     for (const name in calls) globalThis[how]?.(name, calls[name]!, { capture: true });
   };

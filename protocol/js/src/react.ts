@@ -1,50 +1,51 @@
 "use client";
-// A room and the connection in React.
+// React hooks for rooms and the connection state.
 import { useCallback, useMemo, useSyncExternalStore } from "react";
 import { maxMessage } from "./limits.js";
 import type { Client, ConnectionState, Entry, Room, RoomOptions, RoomState } from "./types.js";
 
-/** What {@link useRoom} gives. The functions stay the same for as long as the room does. */
+/** The result of {@link useRoom}. Its functions keep their identity until the client or the room name changes. */
 export interface RoomView<T = undefined> extends Pick<Room<T>, "publish" | "retry" | "discard" | "older"> {
   readonly messages: readonly Entry<T>[];
   readonly state: RoomState;
-  /** For everything else, in effects: its events, `follow`, `members`. Absent until the component is mounted. */
+  /** The room itself, for use in effects: events, `follow`, `members`. Undefined until the component has mounted. */
   readonly room?: Room<T>;
 }
 
-type Able = "publish" | "retry" | "discard" | "older";
+type Method = "publish" | "retry" | "discard" | "older";
 
 /**
- * A room for as long as the component is mounted. It is rendered anew when something has changed, at most 20 times a second. Options
- * are those of the first time, and may be given inline. On a server there are no messages, and nothing is connected.
+ * Joins a room while the component is mounted, and re-renders on changes, at most 20 times a second. Options are read only once,
+ * so they can be passed inline. During server-side rendering it does not connect and returns no messages.
  */
 export function useRoom<T = undefined>(client: Client, name: string, options?: RoomOptions<T>): RoomView<T> {
-  // biome-ignore lint/correctness/useExhaustiveDependencies: options given inline are others each time.
-  const [subscribe, read, first] = useMemo(() => store(client, name, options!), [client, name]);
-  return useSyncExternalStore(subscribe, read, first);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: inline options are a new object on every render.
+  const [subscribe, read, initial] = useMemo(() => store(client, name, options!), [client, name]);
+  return useSyncExternalStore(subscribe, read, initial);
 }
 
 function store<T>(client: Client, name: string, options: RoomOptions<T>) {
   const open = () => client.room(name, options);
-  // Effects of children come before that of the component, and answers after its end: then the room is taken for the call alone.
-  const able =
-    (call: Able) =>
-    (...given: unknown[]) => {
+  // Child effects run before this component subscribes, and callbacks may run after it unmounts. In both cases, open the room
+  // just for the call.
+  const bind =
+    (call: Method) =>
+    (...args: unknown[]) => {
       const room = view.room ?? open();
-      const result = (room[call] as (...given: unknown[]) => unknown)(...given);
+      const result = (room[call] as (...args: unknown[]) => unknown)(...args);
       const leave = () => view.room === room || room.leave();
       Promise.resolve(result).then(leave, leave);
       return result;
     };
-  const first = {
+  const initial = {
     messages: [],
     state: { phase: "joining", members: 0, slowMode: 0, messageBytes: maxMessage },
-    publish: able("publish"),
-    retry: able("retry"),
-    discard: able("discard"),
-    older: able("older"),
+    publish: bind("publish"),
+    retry: bind("retry"),
+    discard: bind("discard"),
+    older: bind("older"),
   } as unknown as RoomView<T>;
-  let view = first;
+  let view = initial;
   return [
     (changed: () => void) => {
       const room = open();
@@ -63,13 +64,13 @@ function store<T>(client: Client, name: string, options: RoomOptions<T>) {
       };
     },
     () => view,
-    () => first,
+    () => initial,
   ] as const;
 }
 
 const idle: ConnectionState = { phase: "idle" };
 
-/** The state of the connection. */
+/** Returns the connection state, and re-renders when it changes. */
 export function useConnection(client: Client): ConnectionState {
   return useSyncExternalStore(
     useCallback((changed) => client.on("state", changed), [client]),

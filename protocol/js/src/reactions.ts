@@ -1,35 +1,35 @@
-// Reactions of a room: totals instead of messages (docs/reference/protocol.md, section 4.4).
+// Reactions, which are delivered as totals rather than messages (docs/reference/protocol.md, section 4.4).
 import type { Extended } from "./extend.js";
 import type { Frame } from "./read.js";
 import type { Off, Room } from "./types.js";
 
 export interface Reaction {
   readonly kind: string;
-  /** Of all users, since the room was created. */
+  /** The count across all users since the room was created. */
   readonly total: number;
-  /** Since the last call; 0 in the first one. */
+  /** The increase since the previous callback; 0 in the first. */
   readonly added: number;
 }
 
 /**
- * Adds `count` reactions, 1 to 20. It never retries, so nothing is counted twice. The result is true if the edge has counted
- * them, and false if the room is not joined or the connection broke. A refusal rejects with a `BarrageError`.
+ * Adds `count` reactions (1 to 20). Never retries, so nothing is counted twice. Resolves to true if the edge counted them, and to
+ * false if the room is not joined or the connection was lost. Rejects with a `BarrageError` if the server refuses.
  */
 export function react<T>(room: Room<T>, kind: string, count = 1): Promise<boolean> {
   const outcome = new Promise<boolean>((resolve, reject) => {
     if (room.state.phase !== "joined") return resolve(false);
     (room as Room<T> & Extended)._send({ react: { room: room.name, kind, count } }, (refused, reply) =>
-      // Not joined: the client is moving to another connection.
+      // `not_joined` means that the client is moving to another connection.
       refused && refused.code !== "not_joined" ? reject(refused) : resolve(!!reply?.reacted),
     );
   });
-  outcome.catch(() => {}); // nobody has to look at it
+  outcome.catch(() => {}); // callers may ignore the promise
   return outcome;
 }
 
 /**
- * Calls `call` with all kinds that the room allows: once it is joined, and then when a total changes, at most twice a second.
- * The function that is returned ends it, and so does leaving the room.
+ * Calls `call` with the totals for every kind that the room allows: once the room is joined, then whenever a total changes, at
+ * most twice a second. To stop, call the returned function or leave the room.
  */
 export function watchReactions<T>(room: Room<T>, call: (reactions: readonly Reaction[]) => void): Off {
   const extended = room as Room<T> & Extended;

@@ -1,5 +1,5 @@
-// Frames of the server, as they are read: with the names that JavaScript and the API of this package have. `time_ms` is `time`,
-// and `slow_mode_ms` is `slowMode`.
+// Parses server frames and converts field names to the package's style: `time_ms` becomes `time`, and `slow_mode_ms` becomes
+// `slowMode`.
 import type * as wire from "./frames.js";
 
 type Name<N> = N extends `${infer Time}_ms`

@@ -1,4 +1,4 @@
-// A room of a client, however many handles it has: joining, resuming, and what arrives (docs/reference/protocol.md, section 4).
+// A room, shared by all its handles: joining, resuming and receiving (docs/reference/protocol.md, section 4).
 import { backOff, between } from "./clock.js";
 import type { Core, Publish } from "./core.js";
 import { BarrageError, temporary } from "./errors.js";
@@ -9,15 +9,15 @@ import { maxHistory, maxMessage, maxRecent } from "./limits.js";
 import type { Session } from "./session.js";
 import { messageList } from "./list.js";
 import { message } from "./message.js";
-import { type Paced, pace, type Shown } from "./pace.js";
+import { type Delayable, delay, type Shown } from "./delay.js";
 import type { Frame, Read } from "./read.js";
-import { behind, type Position, stream } from "./stream.js";
-import { firstJoinPause, linger, longestRetryPause } from "./times.js";
+import { positionAfter, type Position, stream } from "./stream.js";
+import { minJoinBackoff, linger, maxRetryBackoff } from "./times.js";
 import type { Arrival, Member, Message, Room, RoomEvents, RoomOptions, RoomState, Sanction } from "./types.js";
 
 const named = (list: readonly Read<wire.Member>[] = []) => list.map((member) => ({ name: member.user, ...member }) as Member);
 
-/** How often a join is repeated while the edge's replica lacks messages that this client has seen. That takes at most 15 s. */
+/** How often a join is retried while the edge's replica is behind this client. The retries take at most 15 s. */
 const futureTries = 8;
 
 const rules = { slowMode: 0, messageBytes: maxMessage };
@@ -25,15 +25,15 @@ const rules = { slowMode: 0, messageBytes: maxMessage };
 export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) => {
   const { on, emit } = events<RoomEvents<T> & { shown: readonly Arrival<T>[]; push: Frame }>();
   let state: RoomState = { phase: "joining", members: 0, ...rules };
-  let at: Position | undefined; // how far the room has been read
-  let shown: Position | undefined; // how far it has been shown
-  let asked: Session | undefined; // the room was joined there, or is being
-  let pacer: ((arrivals: readonly Arrival<T>[]) => void) | undefined;
-  let lost = false; // `at` is beyond what the edge has: it is to say where it is
-  let refusals = 0; // of the join, in a row
-  let futures = 0; // those of them with the code `future`
+  let at: Position | undefined; // the last position received
+  let shown: Position | undefined; // the last position shown
+  let joinedOn: Session | undefined; // the session on which the join was sent
+  let delayer: ((arrivals: readonly Arrival<T>[]) => void) | undefined;
+  let lost = false; // `at` is ahead of the edge, so the next join starts from the edge's head
+  let refusals = 0; // consecutive join errors
+  let futures = 0; // how many of those were `future`
   let handles = 0;
-  let gone = false;
+  let closed = false;
 
   const setState = (more: Partial<RoomState>) => emit("state", (state = { ...state, error: undefined, ...more }));
   const value = (m: Message) => {
@@ -58,9 +58,9 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
 
   const show = (arrivals: readonly Arrival<T>[]) => {
     for (const arrival of arrivals) {
-      list.arrive([arrival]); // one by one: a purge must not be reported before the messages that it takes back
+      list.arrive([arrival]); // one at a time, so that a purge is not reported before the messages it retracts
       const { gap, message: m } = arrival;
-      shown = behind(arrival);
+      shown = positionAfter(arrival);
       if (gap) emit("gap", gap);
       else if (m!.retracts) emit("retract", m!.retracts);
       else if (!m!.gone) emit("message", m!);
@@ -68,45 +68,45 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     emit("shown", arrivals);
   };
 
-  /** What is missing may have taken back something that is shown. */
-  const reread = async () => {
+  /** Refetches the visible messages after a gap, which may have contained retractions. */
+  const refetch = async () => {
     const from = list.oldest;
-    if (!from || !shown || gone) return;
-    // No further than what is shown: `follow` may be holding the rest back.
+    if (!from || !shown || closed) return;
+    // Stop at the last message shown: `follow` may be delaying the rest.
     const limit = Math.min(shown.seq - from + 1, maxHistory);
     try {
       if (limit > 0) list.addOlder((await page({ from, limit, epoch: shown.epoch })).messages);
-    } catch {} // the user may not read history
+    } catch {} // the user may lack permission to read history
   };
 
-  /** Goes on behind a place, and says what will not come because of that. */
+  /** Advances to a position, and returns a gap for any messages that were skipped. */
   const jump = (epoch: string, seq = 0, reason?: string): Arrival<T>[] => {
     const was = at;
     const same = was?.epoch === epoch;
     if (same && seq <= was.seq) return [];
     at = { epoch, seq };
     if (!was) return [];
-    // Everybody else has the same gap. A sample leaves out no retraction.
-    if (same && reason !== "merged") setTimeout(reread, between(0, 2000));
+    // Add jitter, since other clients have the same gap. Samples never omit retractions, so they need no refetch.
+    if (same && reason !== "merged") setTimeout(refetch, between(0, 2000));
     return [{ gap: { first: same ? was.seq + 1 : 1, last: seq || undefined, reason: same ? reason! : "epoch", epoch } }];
   };
 
-  /** Takes consecutive messages; some may have been left out on purpose. */
-  const take = (arrivals: Arrival<T>[], messages: readonly Read<wire.Message>[] = [], holes?: number | boolean) => {
+  /** Accepts messages, which must be consecutive unless `sampled` is set. */
+  const take = (arrivals: Arrival<T>[], messages: readonly Read<wire.Message>[] = [], sampled?: number | boolean) => {
     for (const m of messages) {
       if (m.seq! <= at!.seq) continue;
-      if (m.seq! > at!.seq + 1 && !holes) {
+      if (m.seq! > at!.seq + 1 && !sampled) {
         core.currentSession!.end(temporary("internal", `In room ${name}, message ${m.seq} followed message ${at!.seq}`));
         break;
       }
       arrivals.push(...jump(at!.epoch, m.seq! - 1, "merged"), { message: message(m, at!.epoch, value) });
       at = { epoch: at!.epoch, seq: m.seq! };
     }
-    if (arrivals[0]) (pacer ?? show)(arrivals);
+    if (arrivals[0]) (delayer ?? show)(arrivals);
   };
 
   const close = () => {
-    gone = true;
+    closed = true;
     core.openRooms.delete(name);
   };
 
@@ -120,16 +120,16 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
   };
 
   const joinRefused = (error: BarrageError) => {
-    // `future`: the edge lags, or the room has lost its newest messages. Only a wait tells which.
-    // `already_joined`: the leave before this join is still under way.
+    // `future`: the edge is lagging, or the room has lost its newest messages. Only waiting tells which.
+    // `already_joined`: the previous leave is still in flight.
     if (!error.temporary && error.code !== "future" && error.code !== "already_joined") return self.lose(error);
     if (error.code === "future") lost = ++futures > futureTries;
-    asked = undefined;
-    setTimeout(self.joinAgain, between(error.retryAfter ?? backOff(firstJoinPause, longestRetryPause, refusals++)));
+    joinedOn = undefined;
+    setTimeout(self.joinAgain, between(error.retryAfter ?? backOff(minJoinBackoff, maxRetryBackoff, refusals++)));
     setState({ error });
   };
 
-  /** The seq after which the answer to a join goes on. */
+  /** The seq just before the first message that this join delivers. */
   const startOf = (joined: Read<wire.Joined>, since?: Position) => {
     const first = joined.messages?.[0];
     if (first) return first.seq! - 1;
@@ -139,8 +139,8 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
   const self = {
     joinAgain() {
       const session = core.currentSession;
-      if (!session || asked === session || gone) return;
-      asked = session;
+      if (!session || joinedOn === session || closed) return;
+      joinedOn = session;
       const since = lost ? undefined : at;
       session.send(
         {
@@ -154,7 +154,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
           },
         },
         (refused, { joined } = {}) => {
-          if (gone) {
+          if (closed) {
             if (joined) session.send({ leave: { room: name } });
           } else if (refused) {
             joinRefused(refused);
@@ -174,7 +174,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
             take(
               jump(joined.epoch!, startOf(joined, since), joined.gap?.reason ?? "trimmed"),
               joined.messages,
-              options.deliverRate !== 0, // a shared connection answers with the sample that it has
+              options.deliverRate !== 0, // a shared connection replies with the sample that it has
             );
             core.tick();
           }
@@ -182,13 +182,13 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
       );
     },
     lose(error: BarrageError) {
-      // A client that has ended may go on, with another token: the room does, too.
+      // Keep the room if the whole client closed: `reconnect()` can revive both.
       if (!core.endedBy) close();
       setState({ phase: "lost", error });
       emit("shown", []);
     },
     receive({ room, batch, gap, presence, sanction, ...more }: Frame) {
-      if (!at) return; // what was under way when the room was left, and is entered again
+      if (!at) return; // a frame left over from before the room was left and rejoined
       if (batch) {
         take(jump(batch.epoch ?? at!.epoch), batch.messages, batch.merged ?? batch.dropped);
       } else if (gap) take(jump(gap.epoch ?? at!.epoch, gap.last, gap.reason));
@@ -206,11 +206,11 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
       if (state.phase === "joined") setState({ phase: "away" });
     },
 
-    /** What an application holds. */
-    newHandle(): Room<T> & Paced<T> {
+    /** Creates a handle for the application. */
+    newHandle(): Room<T> & Delayable<T> {
       let left: RoomState | undefined;
       handles++;
-      const handle: Room<T> & Paced<T> & Pick<Extended, "_send"> = {
+      const handle: Room<T> & Delayable<T> & Pick<Extended, "_send"> = {
         name,
         get state() {
           return left ?? state;
@@ -232,14 +232,14 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
         },
         async history({ before, from = 0, limit = 100 } = {}) {
           if ((before ?? Infinity) > 1) return page({ from: before ? before - 1 : from, limit, reverse: !from });
-          // Nothing is before the first message, but the page still has the room's epoch and bounds.
+          // Nothing precedes the first message, but the page still needs the room's epoch and bounds.
           return { ...(await page({ limit: 1, reverse: true })), more: false, messages: [] };
         },
         stream({ since = shown, signal } = {}) {
           signal?.addEventListener("abort", () => emit("shown", []));
           const next = () =>
             new Promise<readonly Arrival<T>[]>((resolve, reject) => {
-              if (gone) reject(state.error);
+              if (closed) reject(state.error);
               const off = on("shown", (arrivals) => {
                 off();
                 resolve(arrivals);
@@ -261,15 +261,15 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
           emit("shown", []);
           handles--;
           setTimeout(() => {
-            if (handles || gone) return;
+            if (handles || closed) return;
             close();
             core.currentSession?.send({ leave: { room: name } });
             core.tick();
           }, linger);
         },
         _send: (command, answer) => core.currentSession!.send(command, answer),
-        [pace](take) {
-          pacer = take;
+        [delay](take) {
+          delayer = take;
           return { show, replace: list.replace, user: () => core.state.user, now: () => core.time() } as Shown<T>;
         },
       };
@@ -277,7 +277,7 @@ export const openRoom = <T>(core: Core, name: string, options: RoomOptions<T>) =
     },
   };
   core.openRooms.set(name, self);
-  for (const publish of core.outbox.unanswered) if (publish.room === name) watch(publish);
+  for (const publish of core.outbox.pending) if (publish.room === name) watch(publish);
   if (core.endedBy) self.lose(core.endedBy);
   self.joinAgain();
   core.tick();

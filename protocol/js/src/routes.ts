@@ -1,36 +1,36 @@
-// Where the edges are, best first.
+// The list of edge endpoints, best first.
 import { maxRoutes } from "./bounds.js";
 import { BarrageError, temporary } from "./errors.js";
 import type { ClientOptions } from "./types.js";
 
-/** The WebSocket address that an endpoint of the options means: a path in a page, or a server without a path. */
+/** Expands a configured endpoint, which may be just a path or just an origin, to a WebSocket URL. */
 function address(endpoint: string): string {
   const url = endpoint.startsWith("/") && globalThis.location ? location.origin + endpoint : endpoint;
   return url.replace(/^http/, "ws").replace(/^(\w+:\/\/[^/]+)\/?$/, "$1/v1/ws");
 }
 
-/** Puts endpoints in front of those that are known. Servers also name other transports, and a client that has TLS keeps it. */
+/** Prepends endpoints to the known ones. Drops other transports, and never downgrades from TLS. */
 export function merge(endpoints: readonly string[], known: readonly string[]): string[] {
   const usable = known[0]?.startsWith("wss:") ? /^wss:/ : /^wss?:/;
   return [...new Set([...endpoints.filter((url) => usable.test(url)), ...known])].slice(0, maxRoutes);
 }
 
 const discoveryError = (message: string) =>
-  temporary("unreachable", message, { hint: "The option discover must be the address of a federation's GET /v1/endpoints." });
+  temporary("unreachable", message, { hint: "The discover option must be the URL of federation's GET /v1/endpoints." });
 
 async function discovered(url: string): Promise<string[]> {
   let response: Response;
   try {
     response = await fetch(url);
   } catch (error) {
-    throw discoveryError(`No answer from ${url}: ${error}`);
+    throw discoveryError(`No response from ${url}: ${error}`);
   }
   const endpoints: unknown = (await response.json().catch(() => undefined))?.endpoints;
-  if (!Array.isArray(endpoints)) throw discoveryError(`${url} answered with status ${response.status} and no list of endpoints`);
+  if (!Array.isArray(endpoints)) throw discoveryError(`${url} returned status ${response.status} without a list of endpoints`);
   return endpoints;
 }
 
-/** The endpoints that the application names, and what discovery answers; without an answer, those that are known. */
+/** Combines the configured, known and discovered endpoints. Discovery may fail if there are others. */
 export async function endpointsOf(
   { endpoints = [], discover }: ClientOptions,
   known: readonly string[],
@@ -42,8 +42,8 @@ export async function endpointsOf(
     } catch (error) {
       if (!found.length) throw error;
     }
-    if (!found.length) throw discoveryError(`${discover} names no WebSocket endpoint`);
+    if (!found.length) throw discoveryError(`${discover} returned no WebSocket endpoints`);
   }
-  if (!found.length) throw new BarrageError("bad_endpoint", "Neither the option endpoints nor discover names a server");
+  if (!found.length) throw new BarrageError("bad_endpoint", "No server is configured: set the endpoints or discover option");
   return found;
 }

@@ -1,52 +1,52 @@
-// One connection to an edge: frames, and who waits for which answer.
+// One connection to an edge: sends frames and matches replies to commands.
 import { type Due, now } from "./clock.js";
 import { BarrageError, firstCloseCode, refusal, temporary } from "./errors.js";
 import type * as wire from "./frames.js";
 import { type Frame, type Read, read } from "./read.js";
-import { askAfter } from "./times.js";
+import { pingAfter } from "./times.js";
 import type { SocketLike, WebSocketLike } from "./types.js";
 
-/** Gets the reply to a command, an error of the server first, or nothing when the connection ended before it came. */
+/** Receives a command's reply, error first. Called without arguments if the connection ended before the reply. */
 export type Answer = (refused?: BarrageError, reply?: Frame) => void;
 
-/** The publishes to a room on one connection. */
+/** The state of publishes to one room on one connection. */
 export interface Sequence {
-  /** The last one that was given. */
+  /** The last order number assigned. */
   order: number;
-  /** Those without an answer, and how many there may be: one after a refusal for now, and one more with each answer. */
+  /** Publishes in flight, and the window: it drops to one after a temporary error and grows by one with each reply. */
   open: number;
   maxOpen: number;
-  /** Until when nothing is sent. */
-  heldUntil: number;
-  /** Rounds of temporary refusals since the last final answer. */
+  /** Nothing is sent before this time. */
+  pausedUntil: number;
+  /** Rounds of temporary errors since the last final reply. */
   refusals: number;
 }
 
 export interface Session {
   endpoint: string;
-  /** What the edge said to `connect`; absent until then. */
+  /** The edge's reply to `connect`, once it has arrived. */
   hello?: Frame["connected"];
-  /** When that was, and until then when it was opened. */
+  /** When the handshake completed or, until then, when the socket was opened. */
   startedAt: number;
-  /** When the last frame was sent or received, and how long it had been quiet before. */
+  /** When the last frame was sent or received, and the idle time before the last one received. */
   lastAt: number;
   quiet: number;
-  /** Since when there have been unanswered commands and silence; 0: there are none. */
-  owed: number;
-  /** When the edge was asked whether it is there; 0 once it has said something. */
-  asked: number;
-  /** The server has asked us to go. */
+  /** Since when the edge has been silent with replies outstanding; 0 if none are. */
+  waitingSince: number;
+  /** When the edge was pinged; reset to 0 by any frame from it. */
+  pingedAt: number;
+  /** The server has asked the client to reconnect elsewhere. */
   leaving?: boolean;
-  /** When it ended; 0: it lives. */
-  brokeAt: number;
-  /** By the name of the room. */
+  /** When the session ended; 0 while it is open. */
+  endedAt: number;
+  /** Keyed by room name. */
   readonly sequences: Map<string, Sequence>;
-  /** Connects, unless the session has ended meanwhile. */
+  /** Connects, unless the session has already ended. */
   open(Socket: WebSocketLike | undefined, endpoint: string, connect: wire.Connect): void;
   send(command: wire.ClientFrame, answer?: Answer): void;
-  /** Asks whether the edge is there. */
-  ask(): void;
-  /** Looks whether it is. */
+  /** Pings the edge. */
+  ping(): void;
+  /** Pings a silent edge, and ends the session if the ping times out. */
   checkSilence(due: Due, policy: Read<wire.HeartbeatPolicy>): void;
   end(error?: BarrageError, hint?: Frame["reconnect"]): void;
 }
@@ -60,19 +60,19 @@ export const newSession = (
   let id = 0;
   let reason = "";
   let opened = false;
-  let over = false;
+  let closed = false;
 
   const session: Session = {
     endpoint: "",
-    asked: 0,
-    owed: 0,
+    pingedAt: 0,
+    waitingSince: 0,
     lastAt: now(),
     startedAt: now(),
     sequences: new Map(),
     quiet: 0,
-    brokeAt: 0,
+    endedAt: 0,
     open(Socket, endpoint, connect) {
-      if (over) return;
+      if (closed) return;
       if (!Socket) throw new BarrageError("no_websocket", "This runtime has no WebSocket");
       session.endpoint = endpoint;
       session.startedAt = now();
@@ -83,58 +83,59 @@ export const newSession = (
       };
       socket.onopen = () => {
         opened = true;
-        // React Native opens sockets that were closed while they connected.
-        if (!over) session.send({ connect }, (refused) => refused && session.end(refused));
+        // React Native opens sockets even if they were closed while connecting.
+        if (!closed) session.send({ connect }, (refused) => refused && session.end(refused));
       };
       socket.onmessage = (event) => {
         session.quiet = now() - session.lastAt;
         session.lastAt = now();
-        session.asked = 0;
+        session.pingedAt = 0;
         for (const line of `${event.data}`.split("\n")) {
-          if (!line || over) continue;
+          if (!line || closed) continue;
           let frame: Frame;
           try {
             frame = read(line);
           } catch {
-            return session.end(temporary("not_barrage", `${endpoint} sent something that is not a frame of Barrage`));
+            return session.end(temporary("not_barrage", `${endpoint} sent something that is not a Barrage frame`));
           }
           const answer = answers.get(frame.id);
           answers.delete(frame.id);
           receive(session, frame);
           answer?.(frame.error && refusal(frame.error), frame);
         }
-        session.owed = answers.size ? session.lastAt : 0;
+        session.waitingSince = answers.size ? session.lastAt : 0;
       };
       socket.onerror = (event) => {
         reason = event.message ?? "";
-        if (!opened) lost(); // Node's own WebSocket sends no close event after a failed attempt
+        if (!opened) lost(); // Node's built-in WebSocket fires no close event after a failed attempt
       };
       socket.onclose = ({ code, reason: message }) => {
         if (code >= firstCloseCode) session.end(refusal({ code, message }));
         else lost();
       };
     },
-    ask() {
+    ping() {
       session.send({ ping: {} });
-      session.asked = session.lastAt;
+      session.pingedAt = session.lastAt;
     },
     checkSilence(due, { interval = 0, timeout = 4000, watchdog = interval && interval + timeout }) {
-      if (session.asked) {
-        if (due(session.asked + timeout)) session.end(temporary("unreachable", `${session.endpoint} has stopped answering`));
-      } else if ((session.owed && due(session.owed + askAfter)) || (watchdog && due(session.lastAt + watchdog))) session.ask();
+      if (session.pingedAt) {
+        if (due(session.pingedAt + timeout)) session.end(temporary("unreachable", `${session.endpoint} stopped responding`));
+      } else if ((session.waitingSince && due(session.waitingSince + pingAfter)) || (watchdog && due(session.lastAt + watchdog)))
+        session.ping();
     },
     send(command, answer) {
       session.lastAt = now();
       if (!command.heartbeat_ack) {
         command = { id: ++id, ...command };
         answers.set(id, answer);
-        session.owed ||= session.lastAt;
+        session.waitingSince ||= session.lastAt;
       }
       socket!.send(JSON.stringify(command));
     },
     end(error, hint) {
-      if (over) return;
-      over = true;
+      if (closed) return;
+      closed = true;
       socket?.close();
       ended(session, error, hint);
       answers.forEach((answer) => answer?.());

@@ -1,9 +1,9 @@
-// Tabs of a browser that use one connection. A lock decides which of them has it: when that tab is closed or crashes, the browser
-// gives the lock to another one.
-import { multiplex, type Take } from "./multiplex.js";
+// Shares one connection between browser tabs. A Web Lock decides which tab owns it. When that tab closes or crashes, the browser
+// passes the lock to another.
+import { multiplex, type FrameHandler } from "./multiplex.js";
 import type { SocketLike, WebSocketLike } from "./types.js";
 
-/** The parts of a browser that are needed. */
+/** The browser APIs that `share` needs. */
 export interface Browser {
   WebSocket: WebSocketLike;
   BroadcastChannel: new (name: string) => Channel;
@@ -17,29 +17,35 @@ export interface Channel {
 }
 
 /**
- * What tabs say to one another. A tab speaks to the one that has the connection, or to "" before it knows that one, which speaks to lists
- * of tabs. To 0, all who use its connection, it is said why that has ended, and to nobody that there is one now.
+ * A message between tabs. `to` is one of:
+ * - a tab id: a frame for the owner of the connection;
+ * - "": a frame for the owner, from a tab that does not know it yet;
+ * - a list of tab ids: a frame from the owner;
+ * - 0: the connection has closed, for all tabs that use it;
+ * - undefined: the sender is the new owner.
  */
-type Letter = [from: string, to?: string | string[] | 0, said?: string | number];
+type TabMessage = [from: string, to?: string | string[] | 0, payload?: string | number];
 
 /**
- * So long a tab waits for a sign of the one that has the connection, which may be busy. Then it makes one of its own. When that tab is
- * closed, crashes or is frozen, the others do not have to wait.
+ * How many milliseconds a tab waits for a busy owner before it opens its own connection. There is no wait when the owner closes,
+ * crashes or is frozen.
  */
-const patience = 3000;
+const ownerTimeout = 3000;
 
-/** The connection went with its tab, and no network is to blame: connect again. */
+/** The close code for a connection that ended with its tab. The network is fine, so the client reconnects. */
 const moved = 4000;
 
-/** Of what tabs say to one another: builds that speak otherwise do not mix. */
+/** The version of the protocol between tabs. Tabs with different versions do not share. */
 const version = 1;
 
 const soon = Promise.resolve();
 
 /**
- * A class for the option `WebSocket` of `createClient`, with which all tabs of a browser use one connection: an edge accepts only 20
- * of a user. Tabs share when they have the same name here, the same endpoint and `app`, and tokens for the same user and rights.
- * Where the browser cannot do it, each tab has a connection of its own.
+ * Returns a class for the `WebSocket` option of `createClient` that makes all of a browser's tabs share one connection. This
+ * helps because an edge accepts only 20 connections per user.
+ *
+ * Tabs share if they have the same `name`, endpoint and `app`, and tokens for the same user and permissions. In browsers without
+ * the required APIs, each tab opens its own connection.
  */
 export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Browser = globalThis as never): WebSocketLike {
   if (!BroadcastChannel || !navigator?.locks) return WebSocket;
@@ -52,14 +58,14 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
       signal.onabort = done;
     });
     let channel: Channel | undefined;
-    let holder = ""; // the tab whose connection we use
+    let owner = ""; // the tab whose connection we use
     let own: SocketLike | undefined;
-    let take: Take;
+    let take: FrameHandler;
     let serving = false;
     let timer: ReturnType<typeof setTimeout> | undefined;
 
-    const post = (...letter: Letter) => channel?.postMessage(letter);
-    /** Holds a lock for as long as this socket lives. Where locks are forbidden nobody answers, so that each tab connects by itself. */
+    const post = (...message: TabMessage) => channel?.postMessage(message);
+    /** Holds a lock for the life of this socket. If locks are blocked, no owner replies and each tab connects on its own. */
     const lock = (name: string, then: () => void) =>
       navigator.locks
         .request(name, { signal }, () => {
@@ -78,7 +84,7 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
       own?.close();
       fire("onclose", { code, reason });
     };
-    /** The tab that has the connection is gone: all who use it connect anew. */
+    /** The owner is gone: makes every tab that used it reconnect. */
     const handOver = (from: string) => {
       post(from, 0, moved);
       end(moved);
@@ -88,7 +94,7 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
       if (own) return;
       own = new WebSocket(url, protocol);
       own.onclose = ({ code, reason }) => {
-        post(me, 0); // what the server had to say to the others was in a frame
+        post(me, 0); // the other tabs already got the server's reason in a frame
         end(code, reason);
       };
       take = multiplex(own, me, first, (tabs, data) => {
@@ -102,31 +108,31 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
       bufferedAmount: 0,
       send(frame: string) {
         if (own) return take(me, frame);
-        timer ||= setTimeout(() => (holder ? end(moved) : dial(frame)), patience);
-        if (holder) return post(me, holder, frame);
+        timer ||= setTimeout(() => (owner ? end(moved) : dial(frame)), ownerTimeout);
+        if (owner) return post(me, owner, frame);
         const { client, token } = JSON.parse(frame).connect;
-        const group = JSON.stringify([version, name, url, client, bearer(token)]);
-        const greet = () => holder || post(me, "", frame);
+        const group = JSON.stringify([version, name, url, client, identityOf(token)]);
+        const greet = () => owner || post(me, "", frame);
         channel = new BroadcastChannel(group);
-        channel.onmessage = ({ data: [from, to, data] }: { data: Letter }) => {
+        channel.onmessage = ({ data: [from, to, data] }: { data: TabMessage }) => {
           if (serving) {
             if (to !== me && to !== "") return;
             post(me, [from]);
-            if (!to) lock(from, () => take(from)); // it is free when that tab is gone
+            if (!to) lock(from, () => take(from)); // granted once that tab is gone
             take(from, data as string);
-          } else if (to === undefined) holder || own ? end(moved) : greet();
-          else if (to ? to.includes(me) : from === holder) {
+          } else if (to === undefined) owner || own ? end(moved) : greet();
+          else if (to ? to.includes(me) : from === owner) {
             if (own) return end(moved); // the other tab was only busy
             clearTimeout(timer);
             timer = undefined;
-            holder = from;
+            owner = from;
             if (!to) end(data as number);
             else if (data) fire("onmessage", { data });
           }
         };
         lock(me, greet);
         lock(group, () => {
-          if (holder) return handOver(holder); // it has died without a word
+          if (owner) return handOver(owner); // the owner crashed
           dial(frame);
           serving = true;
           post(me);
@@ -140,8 +146,8 @@ export function share(name = "", { WebSocket, BroadcastChannel, navigator }: Bro
   return Shared as unknown as WebSocketLike;
 }
 
-/** Whom a token is for and what it allows: all that it says, but for its times and its number. */
-function bearer(token = ""): unknown {
+/** A token's identity and permissions: all claims except its timestamps and id. */
+function identityOf(token = ""): unknown {
   try {
     const { iat, nbf, exp, jti, ...claims } = JSON.parse(atob(token.split(".")[1]!.replace(/-/g, "+").replace(/_/g, "/")));
     return claims;

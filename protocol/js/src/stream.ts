@@ -1,4 +1,4 @@
-// Everything that happens in a room, for a loop that takes its time.
+// A lossless stream of a room's messages and gaps, for consumers of any speed.
 import type * as wire from "./frames.js";
 import { maxHistory } from "./limits.js";
 import type { Arrival, Page } from "./types.js";
@@ -8,12 +8,12 @@ export interface Position {
   seq: number;
 }
 
-/** Where one goes on behind an arrival. */
-export const behind = <T>(a: Arrival<T>): Position => a.message ?? { epoch: a.gap!.epoch, seq: a.gap!.last ?? 0 };
+/** The position after an arrival. */
+export const positionAfter = <T>(a: Arrival<T>): Position => a.message ?? { epoch: a.gap!.epoch, seq: a.gap!.last ?? 0 };
 
 /**
- * Yields what follows `at`. What arrives while the loop waits is handed over by `next`; what arrives while it works is read from
- * history when its turn has come, so nothing has to be kept. `last` is the place of what has arrived, or null when that is to end.
+ * Yields everything after `at`. While the consumer is waiting, arrivals come from `next`. Those that arrive while it is busy are
+ * fetched from history later, so nothing is buffered. `last` returns the latest position, or null to end the stream.
  */
 export async function* stream<T>(
   at: Position | undefined,
@@ -37,14 +37,14 @@ export async function* stream<T>(
         }
       } catch (error: any) {
         if (error.code === "trimmed") arrivals = [{ gap: { first, last: error.first - 1, reason: "trimmed", epoch } }];
-        // Future: the edge has not heard of them yet.
+        // `future`: the edge does not have these messages yet.
         else if (error.temporary || error.code === "future")
           await new Promise((resolve) => setTimeout(resolve, error.retryAfter ?? 1000));
         else throw error;
       }
     }
     for (const arrival of arrivals) {
-      at = behind(arrival);
+      at = positionAfter(arrival);
       yield arrival;
     }
   }

@@ -1,4 +1,4 @@
-// A Barrage server for the tests of applications: in the same process, without a network.
+// A fake Barrage server for application tests. It runs in the same process and uses no network.
 import type { Code } from "./codes.js";
 import type { Message as Stored, ServerFrame } from "./frames.js";
 import type { Claims } from "./testing/claims.js";
@@ -8,6 +8,7 @@ import type { Command } from "./testing/read.js";
 import { closing, numberOf, refusal } from "./testing/refusal.js";
 import type { Role, Room, User } from "./testing/room.js";
 import { type Sent, Service, type Verdict } from "./testing/service.js";
+import { edges } from "./testing/session.js";
 import { socketClass } from "./testing/socket.js";
 import type { Draft, WebSocketLike } from "./types.js";
 
@@ -15,107 +16,107 @@ export type { Claims, Command, Role, Sent, Stored, User, Verdict };
 
 export interface ServerOptions {
   /**
-   * Who a token belongs to; throw, and it is not accepted. By default a JSON Web Token says it by itself, whoever signed it,
-   * and any other token is the id of the user: `ada`, or `ada/2` for another one of hers. Without a token one is a guest.
+   * Returns a token's claims; throw to reject the token. By default, a JWT is decoded without checking its signature, and any
+   * other token is taken as the user id: `ada`, or `ada/2` for a second token for that user. Clients without a token are guests.
    */
   verify?: (token: string) => Claims;
-  /** What becomes of a message before it is published. */
+  /** Returns the filter's verdict on a message, or undefined to let it through. */
   filter?: (text: string, room: string, user: string) => Verdict | undefined;
-  /** Endpoints that clients are told of. */
+  /** Endpoints to advertise to clients. */
   endpoints?: readonly string[];
-  /** Region of an endpoint. Default `local`. */
+  /** The region of each endpoint. Default `local`. */
   regions?: Readonly<Record<string, string>>;
   /**
-   * Milliseconds of silence until a heartbeat comes: 25000 on a real server. By default there is none, so that
-   * `runAllTimers()` and the like come to an end.
+   * The heartbeat interval in milliseconds; a real server uses 25000. Off by default, so that `runAllTimers()` and similar
+   * helpers terminate.
    */
   heartbeat?: number;
-  /** Unanswered publishes of a connection. Default 1024. */
+  /** Maximum in-flight publishes per connection. Default 1024. */
   outstanding?: number;
-  /** Rooms of a connection. Default 256. */
+  /** Maximum rooms per connection. Default 256. */
   rooms?: number;
-  /** Connections of a user. Default 20. */
+  /** Maximum connections per user. Default 20. */
   connections?: number;
 }
 
 export interface FakeServer {
-  /** For {@link ClientOptions.WebSocket}. Each address that ends in `/v1/ws` is an edge. */
+  /** Pass this as {@link ClientOptions.WebSocket}. Any URL with the path `/v1/ws` acts as an edge. */
   readonly WebSocket: WebSocketLike;
   room(name: string): FakeRoom;
-  /** What clients have sent, oldest first: the last 10,000 commands. */
+  /** The last 10,000 commands that clients sent, oldest first. */
   readonly sent: readonly Sent[];
-  /** The next command of this kind that comes from now on. */
+  /** Resolves with the next command of this kind. */
   next(command: Command): Promise<Sent>;
-  /** Endpoints of the connections that there are. */
+  /** The endpoint of each open connection. */
   readonly connections: readonly string[];
-  /** Every address that was tried, in order. */
+  /** Every URL that clients tried to connect to, in order. */
   readonly dials: readonly string[];
-  /** Milliseconds that everything takes which the server says. */
+  /** The delay on everything that the server sends, in milliseconds. */
   latency: number;
 
-  /** Refuses the next command of this kind, or the next few. One that refuses `connect` is the code of a close. */
+  /** Rejects the next command of this kind, or the next `times` commands. For `connect`, `code` is a close code. */
   refuse(command: Command, code: Code | number, options?: { times?: number; retryAfter?: number; message?: string }): void;
-  /** Commands of this kind wait from now on, until the function that it returns is called. */
+  /** Pauses commands of this kind until the returned function is called. */
   hold(command: Command): () => void;
-  /** Carries the next command of this kind out, and breaks the connection before the answer. */
+  /** Executes the next command of this kind, then drops the connection before replying. */
   lose(command: Command): void;
 
-  /** Breaks all connections, or those to one endpoint. */
+  /** Drops all connections, or those to one endpoint. */
   cut(endpoint?: string): void;
-  /** Breaks connections and takes no new ones, until `up()`. */
+  /** Drops an endpoint's connections and refuses new ones until `up()`. */
   down(endpoint: string): void;
   up(endpoint: string): void;
-  /** The connections that there are stay, and nothing comes or goes on them, as when a phone has lost its network. */
+  /** Leaves current connections open but stops all traffic on them, as when a phone loses its signal. */
   freeze(endpoint?: string): void;
-  /** Asks clients to move to other endpoints, and takes no new ones until `up()`. */
+  /** Asks an endpoint's clients to move elsewhere, and refuses new connections until `up()`. */
   drain(endpoint: string, to?: readonly string[], within?: number): void;
-  /** Ends all connections with a close code. */
+  /** Closes all connections with a close code. */
   close(code: Code | number, message?: string): void;
-  /** The tokens with which a user is connected expire now: it needs another one. */
+  /** Expires the tokens that a user is connected with, so that the client needs a new one. */
   expire(user: string): void;
-  /** Sends a frame as it is to everybody, or to one user. */
+  /** Sends a raw frame to all clients, or to one user. */
   push(frame: ServerFrame, user?: string): void;
 }
 
 export interface FakeRoom {
-  /** The log, as moderators see it. */
+  /** The room's log, as moderators see it. */
   readonly messages: readonly Stored[];
   readonly epoch: string;
-  /** Ids of the users who are in the room. */
+  /** The ids of the users in the room. */
   readonly members: readonly string[];
-  /** Publishes a message as somebody else, and returns its seq. */
+  /** Publishes a message as another user, and returns its seq. */
   publish(message: string | Draft, by?: string | User): number;
-  /** Takes a message back, as a moderator does. */
+  /** Retracts a message, as a moderator would. */
   retract(seq: number, reason?: string): number;
-  /** Without `for`, in milliseconds, until it is lifted. */
+  /** Applies or lifts a sanction. `for` is its duration in milliseconds; without it, the sanction lasts until lifted. */
   sanction(action: SanctionOf, user: string, options?: { for?: number; reason?: string }): void;
-  /** Milliseconds between two messages of a user. */
+  /** Sets slow mode: the minimum time between a user's messages, in milliseconds. */
   slow(ms: number): void;
-  /** The `deliver_rate` of its policy: of the messages that are published at one moment, viewers get so many. 0: all. */
+  /** Sets the policy's `deliver_rate`: how many of the messages published at the same moment viewers receive. 0 means all. */
   deliverRate(rate: 0 | 5 | 10 | 20 | 50): void;
-  /** Others react. A new kind is allowed from then on, also with a count of 0. */
+  /** Adds reactions from other users. A new kind is allowed from then on, even with a count of 0. */
   react(kind: string, count?: number): void;
   /** Gives a user a role. */
   role(user: string, role: Role): void;
-  /** The rights of a user end: it may not be here any more. `admit` gives them back. */
+  /** Revokes a user's access to the room. `admit` restores it. */
   revoke(user: string): void;
   admit(user: string): void;
-  /** History no longer holds what is before this seq. */
+  /** Removes messages before this seq from history. */
   trim(first: number): void;
-  /** So many messages are published that those who are connected do not get: they are told of a gap. */
+  /** Publishes `count` messages without delivering them. Connected clients get a gap. */
   skip(count: number): void;
-  /** The room is made anew, and counts from 1 again. */
+  /** Re-creates the room with a new epoch, so that seqs restart at 1. */
   renew(): void;
 }
 
 const somebody = "somebody";
 
 export function createServer(options: ServerOptions = {}): FakeServer {
-  const service = new Service({ outstanding: 1024, rooms: 256, connections: 20, ...options, ...normal(options) });
+  const service = new Service({ outstanding: 1024, rooms: 256, connections: 20, ...options, ...normalizeEndpoints(options) });
   const at = (endpoint?: string) =>
     [...service.sessions].filter((s) => endpoint === undefined || s.wire.url.href === href(endpoint));
   return {
-    WebSocket: socketClass(service),
+    WebSocket: socketClass(edges(service)),
     room: (name) => fakeRoom(service, service.room(name)),
     sent: service.sent,
     dials: service.dials,
@@ -175,7 +176,7 @@ export function createServer(options: ServerOptions = {}): FakeServer {
       for (const s of at()) s.end(closing(numberOf(code, "close"), message));
     },
     expire: (user) => {
-      for (const s of at().filter((s) => s.user?.id === user)) s.expired();
+      for (const s of at().filter((s) => s.user?.id === user)) s.expireToken();
     },
     push: (frame, user) => {
       for (const s of at()) if (user === undefined || s.user?.id === user) s.send(frame);
@@ -216,30 +217,30 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
       if (was === role) return;
       const action = role === "muted" ? "mute" : was === "muted" ? "unmute" : "";
       const because = action === "mute" ? { reason: "your role does not allow it", code: 121 } : {};
-      if (action) service.tell(room, { sanction: { room: room.name, action, ...because } }, user);
-      service.tell(room, { room: { ...room.state, role } }, user);
+      if (action) service.broadcast(room, { sanction: { room: room.name, action, ...because } }, user);
+      service.broadcast(room, { room: { ...room.state, role } }, user);
     },
     revoke(user) {
-      room.closedTo.add(user);
+      room.revoked.add(user);
       service.expel(room, user, { reason: "your rights do not allow it any more", code: 121 });
     },
-    admit: (user) => void room.closedTo.delete(user),
+    admit: (user) => void room.revoked.delete(user),
     trim: (first) => room.trim(first),
     skip(count) {
       const first = room.head + 1;
       for (let i = 0; i < count; i++) room.append({ sender: somebody, text: `missed ${first + i}` });
-      service.tell(room, { gap: { room: room.name, first, last: room.head, reason: "slow", epoch: room.epoch } });
+      service.broadcast(room, { gap: { room: room.name, first, last: room.head, reason: "slow", epoch: room.epoch } });
     },
     renew() {
       const first = room.head + 1;
       room.renew(service.next().toString(36));
-      service.tell(room, { gap: { room: room.name, first, reason: "epoch", epoch: room.epoch } });
+      service.broadcast(room, { gap: { room: room.name, first, reason: "epoch", epoch: room.epoch } });
     },
   };
 }
 
-/** Endpoints as connections have them. */
-function normal({ endpoints = [], regions = {} }: ServerOptions) {
+/** Normalizes endpoints to the form that connections use. */
+function normalizeEndpoints({ endpoints = [], regions = {} }: ServerOptions) {
   return {
     endpoints: endpoints.map(href),
     regions: Object.fromEntries(Object.entries(regions).map(([endpoint, region]) => [href(endpoint), region])),

@@ -1,31 +1,31 @@
-// The client's patience, in milliseconds.
+// The client's timeouts and delays, in milliseconds.
 
-/** How long a new connection may take. */
-export const patience = 5000;
-/** How long an attempt to connect runs alone before the next endpoint is tried too. */
-export const headStart = 1500;
-/** How long a move waits for the old connection's answers. An edge that has lost core sends none. */
-export const lastAnswers = 1000;
-/** How long a server that owes an answer may say nothing before it is asked whether it is there. */
-export const askAfter = 2000;
-/** How long it may take to say so until another edge is tried beside it. */
-export const besideAfter = 1000;
-/** A connection that held for so long ends the back-off. */
-export const stable = 10_000;
-/** How long a room is kept without a handle: pages drop one and take it again. */
+/** The base timeout for a connection attempt. */
+export const connectTimeout = 5000;
+/** How long a connection attempt runs before the next endpoint is tried in parallel. */
+export const attemptDelay = 1500;
+/** How long a handover waits for replies on the old connection. An edge that has lost core never sends them. */
+export const handoverTimeout = 1000;
+/** How long the server may stay silent with replies outstanding before it is pinged. */
+export const pingAfter = 2000;
+/** How long a ping may go unanswered before another edge is tried in parallel. */
+export const failoverAfter = 1000;
+/** A connection that lasts this long resets the backoff. */
+export const stableAfter = 10_000;
+/** How long a room stays joined without a handle. Pages often release a handle and take a new one right away. */
 export const linger = 500;
-/** The first pause before a failed renewal of the token is tried again, and the longest one. */
-export const firstRenewalPause = 2500;
-export const longestRenewalPause = 20_000;
-/** How long a client stays in another region before it tries its own again. */
-export const awayFromHome = 300_000;
-/** The longest pause between two attempts to connect. */
-export const longest = 30_000;
-/** The first pause before a refused join or publish is sent again, if the server names none, and the longest one. */
-export const firstJoinPause = 200;
-export const firstPublishPause = 100;
-export const longestRetryPause = 1000;
-/** Between two changes of `room.messages`. */
-export const pause = 50;
-/** How long `follow` holds a live message at most. Whoever is further behind watches a recording. */
-export const longestHold = 60_000;
+/** The initial and maximum backoff after a failed token renewal. */
+export const minRenewalBackoff = 2500;
+export const maxRenewalBackoff = 20_000;
+/** How long a client stays in another region before it tries its home region again. */
+export const failbackAfter = 300_000;
+/** The maximum backoff between connection attempts. */
+export const maxReconnectBackoff = 30_000;
+/** The initial and maximum backoff after a rejected join or publish, unless the server specifies a delay. */
+export const minJoinBackoff = 200;
+export const minPublishBackoff = 100;
+export const maxRetryBackoff = 1000;
+/** The minimum time between updates to `room.messages`. */
+export const renderInterval = 50;
+/** The longest that `follow` delays a live message. A player that is further behind is treated as playing a recording. */
+export const maxLiveDelay = 60_000;

@@ -1,41 +1,41 @@
-// The token of the user, from the application.
+// Fetches the user's token from the application.
 import { never } from "./clock.js";
 import { BarrageError } from "./errors.js";
 import type { ClientOptions } from "./types.js";
 
 export interface Tokens {
-  /** When a new one is needed. */
+  /** When to renew the token. */
   renewAt: number;
-  /** When the present one ends, in the server's time of day. */
+  /** When the current token expires, in server time. */
   expires: number;
-  /** The server did not take the last one. */
+  /** The server rejected the last token. */
   refused: boolean;
-  /** What the application has not answered yet. */
-  asking?: Promise<string>;
-  /** Asks the application; who comes while it is being asked gets the same answer. */
+  /** The pending call to the token function. */
+  pending?: Promise<string>;
+  /** Calls the token function. Concurrent callers share one result. */
   get(): Promise<string>;
-  /** What is being asked for is of no use any more. */
+  /** Aborts the pending call. */
   drop(): void;
 }
 
 export const tokens = (option: ClientOptions["token"] = ""): Tokens => {
-  let control: AbortController | undefined;
+  let controller: AbortController | undefined;
 
-  const ask = async () => {
-    // Not every runtime has one.
-    const mine = (control = globalThis.AbortController && new AbortController());
+  const fetchToken = async () => {
+    // Some runtimes lack AbortController.
+    const current = (controller = globalThis.AbortController && new AbortController());
     try {
-      await 0; // `asking` is set first
+      await 0; // let `get` set `pending` first
       const token: unknown =
-        typeof option === "function" ? await option({ signal: mine?.signal, refused: self.refused }) : option;
+        typeof option === "function" ? await option({ signal: current?.signal, refused: self.refused }) : option;
       if (typeof token !== "string") throw Error(`the function returned ${token}`);
       return token.trim();
     } catch (error) {
       const { name, message = error } = (error ?? {}) as Error;
       const temporary = name !== "TokenRefused";
-      throw new BarrageError(temporary ? "token_failed" : "token_refused", `No token: ${message}`, { temporary });
+      throw new BarrageError(temporary ? "token_failed" : "token_refused", `Could not get a token: ${message}`, { temporary });
     } finally {
-      if (control === mine) self.asking = undefined;
+      if (controller === current) self.pending = undefined;
     }
   };
 
@@ -43,10 +43,10 @@ export const tokens = (option: ClientOptions["token"] = ""): Tokens => {
     renewAt: never,
     expires: never,
     refused: false,
-    get: () => (self.asking ??= ask()),
+    get: () => (self.pending ??= fetchToken()),
     drop() {
-      self.asking = undefined;
-      control?.abort();
+      self.pending = undefined;
+      controller?.abort();
     },
   };
   return self;

@@ -1,34 +1,34 @@
-// What an application and the SDK say to each other.
-import type { BarrageError } from "./errors.js";
+// The SDK's public types.
+import type { BarrageError, LocalCode } from "./errors.js";
 
-export type { BarrageError };
+export type { BarrageError, LocalCode };
 
-/** Options of {@link createClient}. One of `endpoints` and `discover` is needed. */
+/** Options for {@link createClient}. Either `endpoints` or `discover` is required. */
 export interface ClientOptions {
   /**
-   * Addresses of edges, best first: `wss://chat.example.com/v1/ws`. `https://chat.example.com` means the same, and so does
-   * a path such as `/` in a page that the edge itself serves.
+   * Edge URLs in order of preference, such as `wss://chat.example.com/v1/ws`. `https://chat.example.com` is equivalent. On a page
+   * served by the edge itself, a path such as `/` also works.
    */
   endpoints?: string | readonly string[];
-  /** Where to ask which endpoints there are: `https://api.example.com/v1/endpoints`. */
+  /** The URL for endpoint discovery, such as `https://api.example.com/v1/endpoints`. */
   discover?: string;
   /**
-   * The token of the user, or a function that gets one. It is called before each connection and before a token ends, never
-   * twice at once. Throw {@link TokenRefused} when there is none to be had; any other error is tried again.
+   * The user's token, or a function that fetches one. The function is called before each connection and before the token expires,
+   * never concurrently. Throw {@link TokenRefused} if no token is available; any other error is retried.
    */
   token?: string | ((ask: TokenRequest) => string | Promise<string>);
-  /** Where the runtime has no WebSocket (Node before 22): that of the package `ws`. Also: `share()` and the fake server. */
+  /** A WebSocket class: the one from the `ws` package (before Node 22), the result of `share()`, or the fake server's. */
   WebSocket?: WebSocketLike;
-  /** Name and version of the application, for the operator's logs. */
+  /** The application's name and version, for the server's logs. */
   app?: string;
-  /** Where a refresh of the page finds its unanswered publishes. Default `sessionStorage`; false: nowhere. */
+  /** Where pending publishes are saved so that they survive a page reload. Default `sessionStorage`; `false` disables this. */
   storage?: StorageLike | false;
 }
 
 export interface TokenRequest {
-  /** Ends when the answer is of no use any more. */
+  /** Aborted when the token is no longer needed. */
   signal: AbortSignal;
-  /** The one before was refused or has expired: do not return it again. */
+  /** The previous token was rejected or has expired, so do not return it again. */
   refused: boolean;
 }
 
@@ -56,17 +56,21 @@ export interface Client {
   readonly state: ConnectionState;
   on<K extends keyof ClientEvents>(event: K, call: (value: ClientEvents[K]) => void): Off;
   /**
-   * A handle of a room, which is joined at once. Handles of one room share it: it is left half a second after the last
-   * `leave()`, so that a page may drop and take one again. Options are those of the first. A client without rooms disconnects.
+   * Joins a room and returns a handle to it. Handles to the same room share its state and use the first handle's options. The
+   * room is left half a second after the last `leave()`, so releasing a handle and taking a new one is cheap. A client with no
+   * rooms disconnects.
    */
   room<T = undefined>(name: string, options?: RoomOptions<T>): Room<T>;
-  /** Look now whether the connection still stands: the device has woken up, or has a network again. Pages do it by themselves. */
+  /** Checks the connection now. Call it when the device wakes up or comes back online. Automatic in browsers. */
   wake(): void;
-  /** Nobody looks at the application, or somebody does again. Pages say it by themselves. */
+  /** Reports that the application has moved to the background (true) or the foreground (false). Automatic in browsers. */
   background(hidden: boolean): void;
-  /** Connect anew, with a new token: the user has signed in, or has another name or other rights. Also after an error that ended the client. */
+  /**
+   * Reconnects with a new token. Call it when the user signs in, or their name or permissions change. It also restarts a client
+   * that an error has closed.
+   */
   reconnect(): void;
-  /** End everything. What waits to be sent is refused as `closed`. */
+  /** Closes the client permanently. Pending publishes are rejected with the code `closed`. */
   close(): void;
 }
 
@@ -80,11 +84,11 @@ export type Phase = "idle" | "connecting" | "online" | "waiting" | "closed";
 
 export interface ConnectionState {
   readonly phase: Phase;
-  /** Waiting: what ended the connection. Closed: why for good. */
+  /** When `waiting`: why the connection was lost. When `closed`: why the client stopped. */
   readonly error?: BarrageError;
-  /** Waiting: when it is tried again, in milliseconds of `Date.now()`. */
+  /** When `waiting`: the time of the next attempt, in Unix milliseconds. */
   readonly retryAt?: number;
-  /** Who and where we are, since the last connection. */
+  /** The user id. This field and the ones below describe the most recent connection. */
   readonly user?: string;
   readonly name?: string;
   readonly region?: string;
@@ -93,47 +97,47 @@ export interface ConnectionState {
 }
 
 export interface RoomOptions<T> {
-  /** How many earlier messages a first join brings. Default 50, at most 200. */
+  /** How many recent messages to load on the first join. Default 50, maximum 200. */
   recent?: number;
   /** How many entries `messages` keeps. Default 200. */
   keep?: number;
   /**
-   * Messages a second above which the room sends a sample. Default: the `deliver_rate` of its policy. 0: every message. What is
-   * left out is a gap with the reason `merged`.
+   * The rate, in messages per second, above which the room sends only a sample. Defaults to `deliver_rate` in the room's policy;
+   * 0 requests every message. Omitted messages are reported as gaps with the reason `merged`.
    */
   deliverRate?: 0 | 5 | 10 | 20 | 50;
-  /** Makes `value` of a message, once. One that throws leaves `value` undefined. */
+  /** Computes a message's `value`, once per message. If it throws, `value` is undefined. */
   decode?: (message: Message) => T;
 }
 
-/** A room of a client. */
+/** A handle to a room, returned by {@link Client.room}. */
 export interface Room<T = undefined> {
   readonly name: string;
   readonly state: RoomState;
   /**
-   * What a page shows: the newest messages, oldest first, with one's own that are on their way, and gaps. It is the same
-   * array until something has changed, and an entry is the same object until it has. It changes at most 20 times a second.
+   * The list to render: the latest messages, oldest first, including gaps and the user's pending messages. The array and each
+   * entry keep their identity until they change. Updates at most 20 times a second.
    */
   readonly messages: readonly Entry<T>[];
   on<K extends keyof RoomEvents<T>>(event: K, call: (value: RoomEvents<T>[K]) => void): Off;
   /**
-   * Publishes a message: resolves once it is safe on disk, rejects with a {@link BarrageError}. Nobody has to look at the
-   * promise: `messages` shows what became of it.
+   * Publishes a message. Resolves once it is durably stored, or rejects with a {@link BarrageError}. You can ignore the promise:
+   * `messages` also shows the outcome.
    */
   publish(message: string | Draft, options?: PublishOptions): Promise<Ack>;
-  /** Sends a failed entry of `messages` once more, under its key. */
+  /** Resends a failed entry from `messages` with the same key. */
   retry(entry: Entry<T>): Promise<Ack>;
-  /** Takes a failed entry off `messages`. */
+  /** Removes a failed entry from `messages`. */
   discard(entry: Entry<T>): void;
-  /** Puts older messages in front of `messages`; resolves to whether there are more. */
+  /** Prepends older messages to `messages`. Resolves to whether there are more. */
   older(limit?: number): Promise<boolean>;
-  /** A page of history, in ascending order. */
+  /** Fetches a page of history, oldest first. */
   history(options?: HistoryOptions): Promise<Page<T>>;
-  /** Every message and gap from now on, or from `since`, one at a time: nothing is lost however slow the loop is. */
+  /** Iterates over every message and gap from now on, or after `since`. Nothing is lost, however slow the consumer is. */
   stream(options?: StreamOptions): AsyncIterable<Arrival<T>>;
-  /** Who is in the room, page by page. */
+  /** Iterates over the room's members, fetching pages as needed. */
   members(): AsyncIterable<Member>;
-  /** What moderators and owners may do. */
+  /** Performs a moderation action. Requires the moderator or owner role. */
   moderate(action: Moderation): Promise<Moderated>;
   leave(): void;
 }
@@ -141,11 +145,11 @@ export interface Room<T = undefined> {
 export interface RoomEvents<T> {
   /** `messages` has changed. */
   messages: readonly Entry<T>[];
-  /** A message to show, in order, each once: none that was taken back, and no retraction. `stream` has those too. */
+  /** A new message, delivered once and in order. Excludes retractions and retracted messages; `stream` includes them. */
   message: Message<T>;
-  /** Messages that will not come. */
+  /** A range of messages that will not be delivered. */
   gap: Gap;
-  /** A message was taken back: its seq. */
+  /** The seq of a message that was retracted. */
   retract: number;
   presence: Presence;
   /** The user was muted, unmuted or banned. */
@@ -155,71 +159,71 @@ export interface RoomEvents<T> {
 
 export interface RoomState {
   readonly phase: "joining" | "joined" | "away" | "lost" | "left";
-  /** Lost: why the room cannot be entered or was taken away. Joining: what the last attempt said. */
+  /** When `lost`: why the join failed or the user was removed. When `joining`: the last attempt's error. */
   readonly error?: BarrageError;
   readonly members: number;
   readonly role?: "owner" | "moderator" | "member" | "muted";
   readonly survive?: string;
-  /** Milliseconds between two messages of a user. */
+  /** The minimum time between a user's messages, in milliseconds. */
   readonly slowMode: number;
-  /** Bytes that text and data of a message may have together. */
+  /** The maximum combined size of a message's text and data, in bytes. */
   readonly messageBytes: number;
 }
 
 export interface Message<T = undefined> {
   readonly epoch: string;
   readonly seq: number;
-  /** When it was committed, in milliseconds of the time of day. Never decides about order. */
+  /** The commit time in Unix milliseconds. Order messages by `seq`, not by time. */
   readonly time: number;
-  /** Id of the user who wrote it. */
+  /** The author's user id. */
   readonly sender: string;
-  /** Display name, or the id where there is none. */
+  /** The author's display name, or the user id if there is none. */
   readonly name: string;
-  /** Empty: plain text. */
+  /** The application-defined message type. Empty for plain text. */
   readonly kind: string;
   readonly text: string;
   readonly data?: Uint8Array;
-  /** What `decode` made of it. */
+  /** The result of the room's `decode` option. */
   readonly value: T;
-  /** The seq of a message that this one takes back; `text` is the reason. */
+  /** The seq of the message that this one retracts. `text` is then the reason. */
   readonly retracts?: number;
-  /** Id of a user whose earlier messages this one takes back, all of them. `retracts` is then one of them, or its own seq. */
+  /** The id of a user whose earlier messages are all retracted. `retracts` is then one of those, or this message's own seq. */
   readonly purge?: string;
-  /** Why there is no content: `retracted`, or `withheld` for one that is for others. */
+  /** Why the content is missing: `retracted`, or `withheld` if this user may not see it. */
   readonly gone?: string;
-  /** Only its author and moderators see it. */
+  /** Visible only to its author and moderators. */
   readonly shadow?: boolean;
-  /** Its author was a moderator or an owner: every sample has it. */
+  /** The author was a moderator or an owner. Samples always include such messages. */
   readonly moderator?: boolean;
 }
 
-/** A line of `messages`. */
+/** An item in `room.messages`. */
 export interface Entry<T = undefined> extends Message<T> {
-  /** Stays the same for as long as the entry is shown: a key for lists. */
+  /** A stable id for the life of the entry. Use it as the key when rendering a list. */
   readonly id: string;
-  /** `gone`: taken back, without content. `gap`: messages that will not come, without a sender. */
+  /** `gone` is a retracted message, which has no content. `gap` marks missing messages and has no sender. */
   readonly status: "pending" | "sent" | "failed" | "gone" | "gap";
   readonly own: boolean;
-  /** Own ones: the key they were published under. */
+  /** For the user's own messages: the idempotency key. */
   readonly key?: string;
-  /** Failed: why. */
+  /** When `failed`: the reason. */
   readonly error?: BarrageError;
   readonly gap?: Gap;
 }
 
 export interface Draft {
   text?: string;
-  /** Up to 32 letters, digits and `-_.:/` that tell the receivers what `data` is. */
+  /** Tells receivers how to interpret `data`. Up to 32 letters, digits and `-_.:/`. */
   kind?: string;
   data?: Uint8Array;
-  /** W3C trace context of the caller. */
+  /** The caller's W3C trace context. */
   traceparent?: string;
 }
 
 export interface PublishOptions {
-  /** Milliseconds, retries included. Default 30 000, at most 60 000. */
+  /** The timeout in milliseconds, including retries. Default 30,000, maximum 60,000. */
   timeout?: number;
-  /** One of your own makes it safe to send the same message again later. */
+  /** An idempotency key, random by default. Set your own to resend the same message safely later. */
   key?: string;
 }
 
@@ -228,25 +232,25 @@ export interface Ack {
   readonly epoch: string;
   readonly seq: number;
   readonly time: number;
-  /** What the message survives the loss of: `zone` or `region`. */
+  /** The largest failure that the message survives: the loss of a `zone` or a `region`. */
   readonly survive: string;
-  /** An earlier attempt under this key had been accepted. */
+  /** An earlier attempt with this key was already accepted. */
   readonly duplicate: boolean;
-  /** The room's filter has replaced words; `text` is what everybody got. */
+  /** The room's filter masked some words; `text` is the published version. */
   readonly masked: boolean;
   readonly text: string;
 }
 
 export interface Gap {
   readonly first: number;
-  /** Absent: nobody knows how many there were. */
+  /** The last missing seq. Undefined if the number of missing messages is unknown. */
   readonly last?: number;
   readonly reason: "trimmed" | "slow" | "epoch" | "merged" | (string & {});
-  /** The epoch from here on. */
+  /** The room's epoch after the gap. */
   readonly epoch: string;
 }
 
-/** What arrives in a room, in its order. */
+/** A message or a gap, in room order. */
 export type Arrival<T = undefined> = { message: Message<T>; gap?: undefined } | { gap: Gap; message?: undefined };
 
 export interface Presence {
@@ -263,10 +267,10 @@ export interface Member {
 
 export interface Sanction {
   readonly action: "mute" | "unmute" | "ban";
-  /** Milliseconds of the time of day; absent: until it is lifted. */
+  /** When the sanction ends, in Unix milliseconds. Undefined if it lasts until lifted. */
   readonly until?: number;
   readonly reason: string;
-  /** Not a moderator: the token, the policy or the role of the user does not allow it any more. */
+  /** Caused by a change to the user's token or role, or to the room's policy, rather than by a moderator. */
   readonly byRights: boolean;
 }
 
@@ -274,7 +278,7 @@ export type Moderation =
   | { action: "retract"; seq: number; reason?: string }
   | { action: "mute" | "ban"; user: string; for?: number; reason?: string }
   | { action: "unmute" | "unban"; user: string }
-  /** Takes back everything that the user has written. `seq`: the message that was clicked. */
+  /** Retracts all of the user's messages. `seq` is the message that the moderator selected. */
   | { action: "purge"; user: string; seq?: number; reason?: string }
   | { action: "ban"; purge: true; user: string; seq?: number; for?: number; reason?: string }
   | { action: "slow"; for: number }
@@ -286,17 +290,17 @@ export interface Moderated {
 }
 
 export interface HistoryOptions {
-  /** Messages before this seq, newest first in the room but in ascending order in the page. Default: the newest. */
+  /** Fetch the messages just before this seq. Default: the latest messages. */
   before?: number;
-  /** Messages from this seq on. */
+  /** Fetch messages starting at this seq. */
   from?: number;
-  /** Default 100, at most 1000. */
+  /** Default 100, maximum 1000. */
   limit?: number;
 }
 
 export interface Page<T = undefined> {
   readonly epoch: string;
-  /** The oldest and the newest seq that there are. */
+  /** The oldest (`first`) and newest (`head`) seq in the room's history. */
   readonly first: number;
   readonly head: number;
   readonly more: boolean;
@@ -307,15 +311,3 @@ export interface StreamOptions {
   since?: { epoch: string; seq: number };
   signal?: AbortSignal;
 }
-
-/** What no server has said. */
-export type LocalCode =
-  | "no_websocket"
-  | "bad_endpoint"
-  | "unreachable"
-  | "not_barrage"
-  | "token_failed"
-  | "token_refused"
-  | "publish_timeout"
-  | "user_changed"
-  | "closed";

@@ -28,7 +28,7 @@ test("a client connects when there is a room, and disconnects when there is none
   assert.equal(ada.state.phase, "online");
 });
 
-test("addresses may be written as people write them", async (t) => {
+test("endpoints may be given in short forms", async (t) => {
   const { server, client } = setup(t);
   for (const endpoints of ["http://a", ["ws://b/"], "https://c/chat/v1/ws", "wss://d"])
     client("ada", { endpoints }).room("lobby");
@@ -36,7 +36,7 @@ test("addresses may be written as people write them", async (t) => {
   assert.deepEqual(server.dials, ["ws://a/v1/ws", "ws://b/v1/ws", "wss://c/chat/v1/ws", "wss://d/v1/ws"]);
 });
 
-test("the pauses grow while nobody answers, and end when the device is back", async (t) => {
+test("the backoff grows while nothing responds, and ends when the device wakes", async (t) => {
   const { server, client, pass } = setup(t);
   server.down(url);
   const ada = client();
@@ -101,7 +101,7 @@ for (const [name, delays, down, endpoint, within] of [
   });
 }
 
-test("if all endpoints are silent, the client says so", async (t) => {
+test("the client reports an error if no endpoint responds", async (t) => {
   const { server, client, pass } = setup(t);
   const { Socket, open } = delayed(server, { [eu]: 1e6, [us]: 1e6 });
   const ada = client("ada", { endpoints: [eu, us], WebSocket: Socket });
@@ -112,7 +112,7 @@ test("if all endpoints are silent, the client says so", async (t) => {
   assert.ok(open.size <= 2, `${open.size} attempts at a time`);
 });
 
-test("an edge that takes everybody and keeps nobody comes last", async (t) => {
+test("an edge that accepts connections and then drops them is tried last", async (t) => {
   const { server, client, pass } = setup(t);
   const ada = client("ada", { endpoints: [eu, us] });
   ada.room("lobby");
@@ -124,7 +124,7 @@ test("an edge that takes everybody and keeps nobody comes last", async (t) => {
   assert.equal(ada.state.endpoint, us);
 });
 
-test("a client that is asked to go moves without an interruption, and returns to its region", async (t) => {
+test("a client that is told to reconnect moves without interruption, and returns to its region", async (t) => {
   const { server, client, pass } = setup(t, { regions: { [eu]: "eu", [us]: "us" } });
   const ada = client("ada", { endpoints: [eu, us] });
   const room = ada.room("lobby");
@@ -171,7 +171,7 @@ test("publishes go on during a move, each once and in order", async (t) => {
   );
 });
 
-test("a server that owes an answer is asked, and another one takes over", async (t) => {
+test("a silent server with replies outstanding is pinged, and another one takes over", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client("ada", { endpoints: [eu, us] }).room("lobby");
   await settle();
@@ -194,7 +194,7 @@ test("a silent connection is noticed by its missing heartbeat", async (t) => {
   assert.equal(room.state.phase, "joined");
 });
 
-test("a device that wakes up looks whether the connection stands", async (t) => {
+test("wake() checks the connection", async (t) => {
   const { server, client, pass } = setup(t, { heartbeat: 25_000 });
   const ada = client();
   ada.room("lobby");
@@ -207,7 +207,7 @@ test("a device that wakes up looks whether the connection stands", async (t) => 
   assert.equal(server.dials.length, 2);
 });
 
-test("a token is asked for before each connection, and renewed before it ends", async (t) => {
+test("a token is fetched before each connection, and renewed before it expires", async (t) => {
   const { server, client, pass } = setup(t, {
     verify: (token) => ({ user: token.split(":")[0], expires: Date.now() + 100_000 }),
   });
@@ -231,7 +231,7 @@ test("a token is asked for before each connection, and renewed before it ends", 
   assert.equal(ada.state.phase, "online");
 });
 
-test("a token function that throws, hangs or returns nothing is a state, and is tried again", async (t) => {
+test("a token function that throws, hangs or returns nothing is reported and retried", async (t) => {
   const { client, pass } = setup(t);
   let answer = () => {
     throw new Error("the back end is away");
@@ -255,7 +255,7 @@ test("a token function that throws, hangs or returns nothing is a state, and is 
   assert.equal(ada.state.user, "ada");
 });
 
-test("without a token for the user the client ends, until it is told to connect anew", async (t) => {
+test("TokenRefused closes the client until reconnect()", async (t) => {
   const { client, pass } = setup(t);
   let user;
   const ada = client(() => {
@@ -277,7 +277,7 @@ test("without a token for the user the client ends, until it is told to connect 
   assert.equal((await room.publish("yes")).seq, 1);
 });
 
-test("what is wrong for good ends the client with advice", async (t) => {
+test("a permanent error closes the client with a hint", async (t) => {
   const { server, client, pass } = setup(t);
   const builtIn = Object.getOwnPropertyDescriptor(globalThis, "WebSocket"); // from Node 22 on
   delete globalThis.WebSocket;
@@ -305,7 +305,7 @@ test("what is wrong for good ends the client with advice", async (t) => {
   assert.doesNotThrow(() => createClient().close());
 });
 
-test("an address that is no Barrage says so, and is tried again", async (t) => {
+test("a server that is not Barrage is reported and retried", async (t) => {
   const { client, pass } = setup(t);
   class Echo {
     constructor() {
@@ -323,7 +323,7 @@ test("an address that is no Barrage says so, and is tried again", async (t) => {
   assert.ok(ada.states.some((state) => state.error?.code === "not_barrage"));
 });
 
-test("the server's pause is kept, also when the device wakes up", async (t) => {
+test("the server's reconnect delay is respected, even after wake()", async (t) => {
   const { server, client, pass } = setup(t);
   const ada = client();
   ada.room("lobby");
@@ -339,7 +339,7 @@ test("the server's pause is kept, also when the device wakes up", async (t) => {
   assert.equal(server.dials.length, 2);
 });
 
-test("closing ends everything, and nothing begins anew", async (t) => {
+test("close() is final", async (t) => {
   const { server, client, pass } = setup(t);
   const ada = client();
   const room = ada.room("lobby");
@@ -355,7 +355,7 @@ test("closing ends everything, and nothing begins anew", async (t) => {
   assert.equal(server.dials.length, 1);
 });
 
-test("the resume token continues a session, and makes a guest the same user", async (t) => {
+test("the resume token continues a session, and keeps a guest's identity", async (t) => {
   const { server, client, pass } = setup(t);
   const guest = client(undefined);
   const room = guest.room("lobby");
@@ -368,7 +368,7 @@ test("the resume token continues a session, and makes a guest the same user", as
   assert.equal(connects(server).length, 2);
 });
 
-test("a clock that is set does no harm", async (t) => {
+test("changing the system clock does no harm", async (t) => {
   const { server, client, pass } = setup(t, { verify: (token) => ({ user: token }) });
   const ada = client();
   const room = ada.room("lobby");
@@ -381,7 +381,7 @@ test("a clock that is set does no harm", async (t) => {
   assert.equal((await room.publish("hello")).seq, 1);
 });
 
-test("a token that has expired and cannot be renewed ends the client with advice", async (t) => {
+test("an expired token that cannot be renewed closes the client with a hint", async (t) => {
   const { server, client, pass } = setup(t);
   const ada = client("ada");
   ada.room("lobby");
@@ -402,7 +402,7 @@ test("discovery that hangs is not blamed on the token", async (t) => {
   assert.equal(ada.states.find(({ error }) => error).error.code, "unreachable");
 });
 
-test("discovery names the endpoints, and may fail", async (t) => {
+test("discovery provides the endpoints, and may fail", async (t) => {
   const { client, pass } = setup(t);
   let answer = async () => {
     throw new TypeError("no network");
@@ -421,7 +421,7 @@ test("discovery names the endpoints, and may fail", async (t) => {
   assert.equal(ada.state.endpoint, eu);
 });
 
-test("a failed attempt without a close event is reported at once, and a publish names it", async (t) => {
+test("a failed attempt without a close event is reported at once, and in publish errors", async (t) => {
   const { client, pass } = setup(t);
   class Refused {
     constructor() {

@@ -6,7 +6,7 @@ import { outcome, settle, setup } from "./core-help.mjs";
 const publishes = (server) => server.sent.filter((sent) => sent.command === "publish");
 const log = (server) => server.room("lobby").messages.map((m) => m.text);
 
-test("a publish resolves to what became of it", async (t) => {
+test("a publish resolves to its ack", async (t) => {
   const { server, client } = setup(t, {
     filter: (text) => (text.includes("damn") ? { mask: text.replace("damn", "****") } : undefined),
   });
@@ -19,7 +19,7 @@ test("a publish resolves to what became of it", async (t) => {
   );
 });
 
-test("an answer that got lost does not double the message", async (t) => {
+test("a lost ack does not duplicate the message", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -32,7 +32,7 @@ test("an answer that got lost does not double the message", async (t) => {
   assert.equal(first.body?.key ?? first.key, second.body?.key ?? second.key);
 });
 
-test("many are on their way at once, and a refusal keeps their order", async (t) => {
+test("publishes are pipelined, and stay in order after a rejection", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -50,7 +50,7 @@ test("many are on their way at once, and a refusal keeps their order", async (t)
   );
 });
 
-test("a permanent refusal holds nobody up", async (t) => {
+test("a permanent rejection does not block later publishes", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -63,7 +63,7 @@ test("a permanent refusal holds nobody up", async (t) => {
   await pass(10);
 });
 
-test("what cannot be sent in time says so", async (t) => {
+test("a publish that cannot be sent in time fails with a timeout", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -79,7 +79,7 @@ test("what cannot be sent in time says so", async (t) => {
   assert.ok(key);
 });
 
-test("an outcome that nobody knows is unknown, and the same key finds out", async (t) => {
+test("an unknown outcome is reported, and resolved by retrying with the same key", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -96,7 +96,7 @@ test("an outcome that nobody knows is unknown, and the same key finds out", asyn
   assert.equal((await again).duplicate, true);
 });
 
-test("nobody has to look at a promise", async (t) => {
+test("ignoring a publish's promise causes no unhandled rejection", async (t) => {
   const { server, client } = setup(t);
   const seen = [];
   const listen = (error) => seen.push(error);
@@ -114,7 +114,7 @@ test("nobody has to look at a promise", async (t) => {
   assert.deepEqual(seen, []);
 });
 
-test("messages that are none are refused with advice, and the connection goes on", async (t) => {
+test("invalid messages are rejected with a hint, and the connection stays open", async (t) => {
   const { client } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -131,7 +131,7 @@ test("messages that are none are refused with advice, and the connection goes on
   assert.equal((await room.publish({ text: "😀", data: Uint8Array.of(1, 2) })).seq, 1);
 });
 
-test("a refresh of the page finishes what had no answer, for the same user only", async (t) => {
+test("pending publishes survive a page reload, for the same user only", async (t) => {
   const { server, client, pass } = setup(t);
   const kept = new Map();
   const storage = {
@@ -162,7 +162,7 @@ test("a refresh of the page finishes what had no answer, for the same user only"
   assert.deepEqual(log(server), ["unsent"]);
 });
 
-test("messages of one user are never said by another", async (t) => {
+test("one user's messages are never sent as another user", async (t) => {
   const { server, client, pass } = setup(t);
   let user = "ada";
   const ada = client(() => user);
@@ -178,7 +178,7 @@ test("messages of one user are never said by another", async (t) => {
   assert.equal(server.room("lobby").messages[0].sender, "eve");
 });
 
-test("a clock that is set back does not change how long a publish is tried", async (t) => {
+test("setting the clock back does not change a publish's timeout", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -194,7 +194,7 @@ test("a clock that is set back does not change how long a publish is tried", asy
   assert.ok(patience > 0 && patience <= 30_000, `${patience}`);
 });
 
-test("a refusal may come before the answers to those in front of it", async (t) => {
+test("a rejection may arrive before the replies to earlier publishes", async (t) => {
   const { client, pass } = setup(t);
   const orders = [];
   class Server {

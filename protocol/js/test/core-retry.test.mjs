@@ -19,7 +19,7 @@ test("a join keeps its position while the edge lags", async (t) => {
   assert.deepEqual(positions, [undefined, 1, 1, 1, 1], "the position is kept");
 });
 
-test("the pauses between refused joins grow", async (t) => {
+test("rejected joins back off", async (t) => {
   const { server, client, pass } = setup(t);
   server.refuse("join", "unavailable", { times: 1000 });
   client().room("lobby");
@@ -27,7 +27,7 @@ test("the pauses between refused joins grow", async (t) => {
   assert.ok(count(server, "join") > 5 && count(server, "join") < 16, `${count(server, "join")} joins`);
 });
 
-test("the pauses between refused publishes grow, and are short again after a success", async (t) => {
+test("rejected publishes back off, and a success resets the backoff", async (t) => {
   const { server, client, pass } = setup(t);
   const room = client().room("lobby");
   await settle();
@@ -43,7 +43,7 @@ test("the pauses between refused publishes grow, and are short again after a suc
   assert.equal(server.room("lobby").messages.length, 2);
 });
 
-test("a token service that is down is asked less and less often", async (t) => {
+test("token renewal backs off while the token service is down", async (t) => {
   const { client, pass } = setup(t, { verify: (user) => ({ user, expires: Date.now() + 1_000_000 }) });
   let asked = 0;
   client(() => {
@@ -55,7 +55,7 @@ test("a token service that is down is asked less and less often", async (t) => {
   assert.ok(asked > 4 && asked < 14, `asked ${asked} times`);
 });
 
-test("a token function that returns its cached token is told so, until it brings a new one", async (t) => {
+test("a token function that returns a cached token gets refused: true until it returns a new one", async (t) => {
   const ends = { old: 100_000, fresh: 200_000, last: 1_000_000 };
   const { client, pass } = setup(t, { verify: (token) => ({ user: "ada", expires: 1_700_000_000_000 + ends[token] }) });
   const tokens = ["old", "old", "fresh", "last"];
@@ -66,7 +66,7 @@ test("a token function that returns its cached token is told so, until it brings
   assert.deepEqual(told, [false, false, true, false]);
 });
 
-test("reading again after a gap shows nothing that follow holds back", async (t) => {
+test("refetching after a gap does not reveal messages that follow is delaying", async (t) => {
   const { server, client, pass } = setup(t);
   const lobby = server.room("lobby");
   lobby.publish("kick-off");
@@ -106,7 +106,7 @@ const socketThat = (act) =>
 
 const firstError = (client) => client.states.find((state) => state.error).error;
 
-test("a WebSocket close code has its name, also without the server's last frame", async (t) => {
+test("a WebSocket close code gets its name even without a close frame from the server", async (t) => {
   const { client, pass } = setup(t);
   for (const [status, code] of [
     [4301, "unauthenticated"],
@@ -119,7 +119,7 @@ test("a WebSocket close code has its name, also without the server's last frame"
   }
 });
 
-test("JSON that is no frame is not Barrage", async (t) => {
+test("JSON that is not a frame gives not_barrage", async (t) => {
   const { client, pass } = setup(t);
   const ada = client("ada", { WebSocket: socketThat((socket) => socket.onmessage({ data: "null" })) });
   ada.room("lobby");
@@ -127,7 +127,7 @@ test("JSON that is no frame is not Barrage", async (t) => {
   assert.equal(firstError(ada).code, "not_barrage");
 });
 
-test("a timeout says who did not answer", async (t) => {
+test("a timeout error names what timed out", async (t) => {
   const { client, pass } = setup(t);
   const [edge, token] = [client("ada", { WebSocket: socketThat(() => {}) }), client(() => new Promise(() => {}))];
   edge.room("lobby");
@@ -138,7 +138,7 @@ test("a timeout says who did not answer", async (t) => {
   assert.match(firstError(token).hint, /called again/);
 });
 
-test("discovery that fails says why", async (t) => {
+test("a discovery error includes its cause", async (t) => {
   const { client, pass } = setup(t);
   const answers = {
     "https://down/": [() => Promise.reject(new TypeError("no network")), /no network/],
@@ -167,7 +167,7 @@ test("common refusals have a hint", async (t) => {
   }
 });
 
-test("data of every length arrives as it was sent, and what is not bytes is refused", async (t) => {
+test("data of any length arrives intact, and data that is not bytes is rejected", async (t) => {
   const { server, client } = setup(t);
   const room = client().room("lobby");
   for (let length = 1; length < 8; length++) {
@@ -178,6 +178,6 @@ test("data of every length arrives as it was sent, and what is not bytes is refu
   }
   for (const data of ['{"color":1}', { color: 1 }, new ArrayBuffer(3)]) {
     const { code, message } = await outcome(room.publish({ data }));
-    assert.deepEqual([code, message], ["malformed", "The data of a message must be a Uint8Array"]);
+    assert.deepEqual([code, message], ["malformed", "Message data must be a Uint8Array"]);
   }
 });

@@ -5,7 +5,7 @@ import { record, settle, setup } from "./core-help.mjs";
 
 const texts = (lines) => lines.filter((line) => !/^(joining|joined|away|lost)/.test(line));
 
-test("a room brings earlier messages, then those that come", async (t) => {
+test("a room delivers recent messages, then live ones", async (t) => {
   const { server, client } = setup(t);
   for (const text of ["one", "two", "three"]) server.room("lobby").publish(text, { id: "bob", name: "Bob" });
   const room = client().room("lobby", { recent: 2 });
@@ -28,7 +28,7 @@ test("a room brings earlier messages, then those that come", async (t) => {
   assert.equal(room.state.members, 1);
 });
 
-test("nothing is missing and nothing comes twice after a break", async (t) => {
+test("nothing is lost or duplicated across a reconnect", async (t) => {
   const { server, client, pass } = setup(t);
   const lobby = server.room("lobby");
   const lines = record(client().room("lobby"));
@@ -44,7 +44,7 @@ test("nothing is missing and nothing comes twice after a break", async (t) => {
   assert.deepEqual(lines, ["joined", "one", "away", "joined", "two", "three", "four"]);
 });
 
-test("what history no longer holds is a gap", async (t) => {
+test("messages trimmed from history are reported as a gap", async (t) => {
   const { server, client, pass } = setup(t);
   const lobby = server.room("lobby");
   const lines = record(client().room("lobby"));
@@ -57,7 +57,7 @@ test("what history no longer holds is a gap", async (t) => {
   assert.deepEqual(texts(lines), ["one", "gap trimmed 2-6", "7", "8"]);
 });
 
-test("a room that was made anew says so, live and after a break", async (t) => {
+test("a re-created room is reported, both live and after a reconnect", async (t) => {
   const { server, client, pass } = setup(t);
   const lobby = server.room("lobby");
   const lines = record(client().room("lobby"));
@@ -75,7 +75,7 @@ test("a room that was made anew says so, live and after a break", async (t) => {
   assert.deepEqual(texts(lines), ["one", "gap epoch 1-", "first", "gap epoch 1-", "anew", "more"]);
 });
 
-test("a message that skips others ends the connection, and they come after all", async (t) => {
+test("a skipped seq causes a reconnect, which recovers the missing messages", async (t) => {
   const { server, client, pass } = setup(t);
   const lobby = server.room("lobby");
   const lines = record(client().room("lobby"));
@@ -92,7 +92,7 @@ test("a message that skips others ends the connection, and they come after all",
   assert.deepEqual(texts(lines), ["one", "two", "gap merged 3-4", "five"]);
 });
 
-test("after a gap the shown messages are read again, and what was taken back is erased", async (t) => {
+test("after a gap, visible messages are refetched and retracted ones are erased", async (t) => {
   const { server, client, pass } = setup(t);
   const lobby = server.room("lobby");
   const room = client().room("lobby");
@@ -116,7 +116,7 @@ test("after a gap the shown messages are read again, and what was taken back is 
   assert.equal(room.messages.find((entry) => entry.seq === 1).status, "gone");
 });
 
-test("retractions are told as such, tombstones are not told at all", async (t) => {
+test("retractions emit retract, and tombstones emit nothing", async (t) => {
   const { server, client } = setup(t);
   const lobby = server.room("lobby");
   lobby.publish("gone before");
@@ -129,7 +129,7 @@ test("retractions are told as such, tombstones are not told at all", async (t) =
   assert.deepEqual(texts(lines), ["retract 1", "bad", "retract 3"]);
 });
 
-test("a decoder makes values, and may fail", async (t) => {
+test("decode computes values, and may throw", async (t) => {
   const { server, client } = setup(t);
   const room = client().room("lobby", { decode: (m) => JSON.parse(m.text) });
   const values = [];
@@ -170,7 +170,7 @@ test("a ban ends the room, a mute does not", async (t) => {
   assert.match(room.state.error.message, /spam/);
 });
 
-test("a room that may not be entered is lost, one that cannot be entered now is tried again", async (t) => {
+test("a permanent join error loses the room, and a temporary one is retried", async (t) => {
   const { server, client, pass } = setup(t);
   server.room("secret").revoke("ada");
   server.refuse("join", "unavailable", { retryAfter: 500 });
@@ -187,7 +187,7 @@ test("a room that may not be entered is lost, one that cannot be entered now is 
   assert.equal(later.state.error, undefined);
 });
 
-test("handles share a room, which is left half a second after the last", async (t) => {
+test("handles share a room, which is left half a second after the last leave()", async (t) => {
   const { server, client, pass } = setup(t);
   const ada = client();
   const first = ada.room("lobby");
@@ -209,7 +209,7 @@ test("handles share a room, which is left half a second after the last", async (
   assert.deepEqual(server.room("lobby").members, []);
 });
 
-test("nobody hears of a room after leaving it, not even in the same moment", async (t) => {
+test("no events fire after leave(), even those already queued", async (t) => {
   const { server, client } = setup(t);
   const room = client().room("lobby");
   const seen = [];
@@ -275,7 +275,7 @@ test("a stream loses nothing, however slow the loop is", async (t) => {
   assert.equal(await done, "ended");
 });
 
-test("a stream begins where it is told, and says what is missing", async (t) => {
+test("a stream starts at since, and reports gaps", async (t) => {
   const { server, client } = setup(t);
   const lobby = server.room("lobby");
   for (let i = 1; i < 10; i++) lobby.publish(`${i}`);
@@ -316,7 +316,7 @@ test("members are listed one by one", async (t) => {
   assert.deepEqual(users.sort().slice(-2), ["bob", "eve"]);
 });
 
-test("moderators moderate", async (t) => {
+test("moderators can perform moderation actions", async (t) => {
   const { server, client } = setup(t);
   server.room("lobby").role("mia", "moderator");
   const room = client("mia").room("lobby");
@@ -331,7 +331,7 @@ test("moderators moderate", async (t) => {
   assert.equal(refused.code, "forbidden");
 });
 
-test("a stream waits for an edge that lags, and does not turn in circles where history has nothing", async (t) => {
+test("a stream waits for a lagging edge, and does not spin on empty history", async (t) => {
   const { server, client, pass } = setup(t);
   const lobby = server.room("lobby");
   for (let i = 1; i < 4; i++) lobby.publish(`${i}`);

@@ -46,7 +46,7 @@ async function watch(t, { delay = 20 * second, log = [], options, recent = 200, 
   return { server, far, client, room, player, events, end, pass, shown: () => room.messages.map((m) => m.text || m.status) };
 }
 
-test("live: a message waits until the player shows its moment", async (t) => {
+test("live: a message is delayed until playback reaches its time", async (t) => {
   const { far, room, events, pass, shown } = await watch(t);
   far.publish("goal!");
   await pass(5 * second, second);
@@ -66,7 +66,7 @@ test("live: a message waits until the player shows its moment", async (t) => {
   assert.equal(room.messages[0].seq, 1);
 });
 
-test("one's own messages show at once, and retractions act at once", async (t) => {
+test("the user's own messages and retractions are not delayed", async (t) => {
   const { far, room, events, pass, shown } = await watch(t);
   const bad = far.publish("spoiler");
   far.publish("from the other tab", "ada");
@@ -87,7 +87,7 @@ test("one's own messages show at once, and retractions act at once", async (t) =
   assert.deepEqual(shown(), ["gone", "mine"]);
 });
 
-test("the order is that of the room, where the time steps back", async (t) => {
+test("room order is kept when timestamps go backwards", async (t) => {
   const { far, events, pass, room } = await watch(t);
   far.publish("first");
   const now = Date.now();
@@ -104,7 +104,7 @@ test("the order is that of the room, where the time steps back", async (t) => {
   );
 });
 
-test("without a date from the player everything passes, and so does what waits when it is gone", async (t) => {
+test("without a date from the player nothing is delayed, and the queue is flushed", async (t) => {
   const { far, player, pass, shown } = await watch(t);
   far.publish("waits");
   await pass(second);
@@ -116,7 +116,7 @@ test("without a date from the player everything passes, and so does what waits w
   assert.deepEqual(shown(), ["waits", "passes"]);
 });
 
-test("a clock that throws, or gives no time of day, holds nothing", async (t) => {
+test("a clock that throws or returns no date delays nothing", async (t) => {
   const { room, far, end, pass, shown } = await watch(t);
   end();
   let texts = 0;
@@ -129,7 +129,7 @@ test("a clock that throws, or gives no time of day, holds nothing", async (t) =>
   }
 });
 
-test("an encoder whose clock is slow", async (t) => {
+test("offset corrects a slow encoder clock", async (t) => {
   const { far, pass, shown } = await watch(t, { skew: 8 * second, options: { offset: 8 * second } });
   far.publish("hi");
   await pass(19 * second, second);
@@ -138,7 +138,7 @@ test("an encoder whose clock is slow", async (t) => {
   assert.deepEqual(shown(), ["hi"]);
 });
 
-test("live: a message waits a minute at most, and 5000 at most wait", async (t) => {
+test("live: a message waits at most a minute, and at most 5000 are queued", async (t) => {
   const { far, player, pass, events } = await watch(t);
   player.paused = Date.now() - player.delay;
   far.publish("before the pause");
@@ -151,7 +151,7 @@ test("live: a message waits a minute at most, and 5000 at most wait", async (t) 
   assert.equal(events.length, 11);
 });
 
-test("the end lets everything go", async (t) => {
+test("stopping flushes the queue", async (t) => {
   const { far, end, pass, shown } = await watch(t);
   far.publish("waits");
   await pass(200);
@@ -164,7 +164,7 @@ test("the end lets everything go", async (t) => {
 /** A match of two hours, one message every ten seconds, that ended an hour ago. */
 const match = Array.from({ length: 720 }, (_, i) => [start - 3 * 60 * minute + i * 10 * second, `${i}`]);
 
-test("a recording: what was said around that moment, and on as the player goes on", async (t) => {
+test("recording: shows the messages around the seek target, then follows playback", async (t) => {
   const { far, player, pass, shown, events, server } = await watch(t, { log: match, delay: 150 * minute }); // 30 min into it
   await pass(second);
   assert.deepEqual([shown().length, shown().at(-1)], [50, "180"], "nothing from later");
@@ -208,7 +208,7 @@ test("a recording that is played to its end reads everything once and in order",
   );
 });
 
-test("live: somebody goes back for a look, and returns", async (t) => {
+test("live: the viewer seeks back, then returns", async (t) => {
   const { far, player, pass, shown } = await watch(t);
   for (let i = 0; i < 40; i++) {
     far.publish(`${i}`);
@@ -231,7 +231,7 @@ test("live: somebody goes back for a look, and returns", async (t) => {
   );
 });
 
-test("live: a long pause, and on from there", async (t) => {
+test("live: playback resumes after a long pause", async (t) => {
   const { far, player, pass, shown } = await watch(t);
   player.paused = Date.now() - player.delay;
   for (let i = 0; i < 150; i++) {
@@ -247,7 +247,7 @@ test("live: a long pause, and on from there", async (t) => {
   assert.deepEqual(shown(), ["0", "1", "2", "3", "4", "5", "6"]);
 });
 
-test("a gap waits too, whatever else is shown at once", async (t) => {
+test("gaps are delayed too, even when other messages are shown at once", async (t) => {
   const { far, room, pass, shown } = await watch(t);
   far.publish("before");
   far.skip(3);
@@ -269,7 +269,7 @@ test("a server whose clock is a day fast", async (t) => {
   assert.deepEqual(events, ["from tomorrow"]);
 });
 
-test("a live picture that is more than a minute late costs a few questions, not one for each message", async (t) => {
+test("live video more than a minute behind causes a few history requests, not one per message", async (t) => {
   const { server, far, pass, shown } = await watch(t, { delay: 90 * second });
   for (let i = 0; i < 200; i++) {
     far.publish(`${i}`);
@@ -280,7 +280,7 @@ test("a live picture that is more than a minute late costs a few questions, not 
   assert.ok(asked < 20, `${asked} questions`);
 });
 
-test("the end of following a recording brings the newest messages", async (t) => {
+test("stopping during a recording shows the latest messages", async (t) => {
   const { far, end, pass, shown } = await watch(t, { log: match, delay: 150 * minute });
   await pass(second);
   end();
@@ -289,7 +289,7 @@ test("the end of following a recording brings the newest messages", async (t) =>
   assert.deepEqual(shown().slice(-3), ["718", "719", "now"]);
 });
 
-test("the end while a moment is looked for", async (t) => {
+test("stopping during a seek", async (t) => {
   const { server, far, player, end, pass, shown } = await watch(t, { log: match, delay: 0 });
   const go = server.hold("history");
   player.delay = 150 * minute;

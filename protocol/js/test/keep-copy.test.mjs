@@ -8,7 +8,7 @@ import { timeInSteps } from "./steps.mjs";
 
 timeInSteps();
 
-test("what both tabs send again is one message", async (t) => {
+test("a publish that two tabs both resend is stored once", async (t) => {
   const server = createServer();
   const page = (items) => {
     const storage = {

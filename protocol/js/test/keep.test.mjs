@@ -48,7 +48,7 @@ async function left(server, store, ...drafts) {
 
 const texts = (server) => server.room("lobby").messages.map((message) => message.text);
 
-test("unanswered messages are sent by the next page, in order, with all that they have", async () => {
+test("pending publishes are sent after a reload, in order and with all their fields", async () => {
   const [server, store] = [createServer(), storage()];
   await left(server, store, "one 👋", { text: "two", kind: "sticker", data: new Uint8Array([0, 200, 255]) });
   const { room } = open(server, store);
@@ -58,7 +58,7 @@ test("unanswered messages are sent by the next page, in order, with all that the
   assert.deepEqual([server.room("lobby").messages[1].kind, server.room("lobby").messages[1].data], ["sticker", "AMj/"]);
 });
 
-test("what has expired is neither sent nor kept", async (t) => {
+test("expired publishes are neither sent nor kept", async (t) => {
   const [server, store] = [createServer(), storage()];
   await left(server, store, "old");
   const now = Date.now();
@@ -71,7 +71,7 @@ test("what has expired is neither sent nor kept", async (t) => {
   assert.ok(!store.text().includes("old"));
 });
 
-test("storage that is full, forbidden or absent costs the next page what was kept, and nothing else", async () => {
+test("full, blocked or missing storage only loses the saved state", async () => {
   const forbidden = new Proxy(
     {},
     {
@@ -90,7 +90,7 @@ test("storage that is full, forbidden or absent costs the next page what was kep
   }
 });
 
-test("an old copy does not stay because the new one does not fit", async () => {
+test("stale state is removed if the new state does not fit", async () => {
   const [server, store] = [createServer(), storage(400)];
   const { client, room } = open(server, store);
   await until(() => room.state.phase === "joined");
@@ -103,7 +103,7 @@ test("an old copy does not stay because the new one does not fit", async () => {
   assert.equal(store.text(), "");
 });
 
-test("rubbish in the storage is passed over", async () => {
+test("garbage in storage is ignored", async () => {
   const probe = storage();
   open(createServer(), probe).client.background(true);
   const [name] = probe.items.keys();

@@ -21,7 +21,7 @@ function setup(t) {
   return { list, calls };
 }
 
-test("at most 20 times a second, soon after a silence, with everything that is there", (t) => {
+test("updates come at most 20 times a second, promptly after a quiet period, and complete", (t) => {
   const { list, calls } = setup(t);
   for (let ms = 0; ms < 1000; ms += 2) {
     list.arrive([message(ms + 1)]);
@@ -37,7 +37,7 @@ test("at most 20 times a second, soon after a silence, with everything that is t
   assert.equal(calls.length, before + 1);
 });
 
-test("never while the page is hidden, and once when somebody looks again", (t) => {
+test("no updates come while the page is hidden, and one comes when it is visible again", (t) => {
   const frames = [];
   globalThis.requestAnimationFrame = (call) => frames.push(call); // browsers call none of a hidden page
   t.after(() => delete globalThis.requestAnimationFrame);

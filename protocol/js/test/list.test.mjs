@@ -42,7 +42,7 @@ const view = (messages) =>
     return `${e.seq || "?"} ${e.text || "-"}${e.status === "sent" ? "" : ` ${e.status}`}`;
   });
 
-test("a message of one's own is shown at once, and is the same entry when it is answered", () => {
+test("an own message is shown at once, and keeps its entry when acknowledged", () => {
   const l = list();
   l.arrive(batch(1, 2));
   l.pending("k", { text: "hello" });
@@ -59,7 +59,7 @@ test("a message of one's own is shown at once, and is the same entry when it is 
   assert.deepEqual(view(l), ["1 m1", "2 m2", "3 hello", "4 m4"]);
 });
 
-test("a batch before the answer does not show one's own message twice", () => {
+test("an own message that arrives before its ack is not shown twice", () => {
   const l = list();
   l.pending("k", { text: "damn" });
   l.arrive(batch(1, mine(2, "be nice"), 3)); // as the room's filter has written it
@@ -69,7 +69,7 @@ test("a batch before the answer does not show one's own message twice", () => {
   assert.deepEqual([l.entries[1].key, l.entries[1].id, l.entries[1].value], ["k", "k", 7]);
 });
 
-test("the first message of a room, whose batch brings more", () => {
+test("a room's first message arrives in a batch with others", () => {
   const l = list();
   l.pending("k", { text: "first" });
   l.arrive(batch(mine(1, "first"), 2));
@@ -78,7 +78,7 @@ test("the first message of a room, whose batch brings more", () => {
   assert.equal(l.entries[0].id, "k");
 });
 
-test("a masked text is shown as everybody got it, and its value is made anew", () => {
+test("masked text is shown as published, and decoded again", () => {
   const l = list();
   l.pending("k", { text: "damn it" });
   l.accepted("k", ack(1, "**** it!", { masked: true }));
@@ -98,7 +98,7 @@ test("the same user in another tab", () => {
   assert.deepEqual(view(l), ["1 hi", "2 hi", "3 from the other tab", "? next pending"], "what was shown stays");
 });
 
-test("what one said long ago is shown, whatever is on its way", () => {
+test("the user's old messages are shown while a publish is pending", () => {
   const l = list();
   l.arrive(batch(8, mine(9, "hi")));
   l.pending("k", { text: "waits for slow mode" });
@@ -106,7 +106,7 @@ test("what one said long ago is shown, whatever is on its way", () => {
   assert.deepEqual(view(l), ["6 m6", "7 hi", "8 m8", "9 hi", "? waits for slow mode pending"]);
 });
 
-test("what waits is last, what has failed keeps its place", () => {
+test("pending messages come last, and failed ones keep their position", () => {
   const l = list();
   l.arrive(batch(1));
   l.pending("a", { text: "first" });
@@ -148,7 +148,7 @@ test("an unknown outcome of a message that had arrived already", () => {
   assert.deepEqual(view(l), ["1 hi", "2 m2"]);
 });
 
-test("a refused message is not taken for an equal one", () => {
+test("a rejected message is not confused with an identical one", () => {
   const l = list();
   l.pending("k", { text: "hi" });
   l.failed("k", { code: "muted", outcome: "refused" });
@@ -156,7 +156,7 @@ test("a refused message is not taken for an equal one", () => {
   assert.deepEqual(view(l), ["? hi failed", "1 hi"]);
 });
 
-test("retractions leave a line without content, also of what is not here yet", () => {
+test("retractions erase content, even of messages that arrive later", () => {
   const l = list();
   const data = new Uint8Array([1]);
   l.arrive(batch(5, message(6, "bad", { data }), message(7, "off topic", { retracts: 6 }), message(8, "x", { retracts: 3 })));
@@ -167,7 +167,7 @@ test("retractions leave a line without content, also of what is not here yet", (
   assert.deepEqual(view(l), ["3 - gone", "5 m5", "6 - gone"]);
 });
 
-test("what a page of history knows to be taken back is not shown any longer", () => {
+test("a page of history erases the messages that it shows as retracted", () => {
   const l = list();
   l.arrive(batch(1, 2, 3));
   l.arrive([gap(4, 9)]);
@@ -186,7 +186,7 @@ test("gaps are entries, and history fills them", () => {
   );
 });
 
-test("a room that was made anew", () => {
+test("a re-created room", () => {
   const l = list();
   l.arrive(batch(40, 41));
   l.pending("k", { text: "hi" });
@@ -198,14 +198,14 @@ test("a room that was made anew", () => {
   assert.equal(new Set(l.entries.map((e) => e.id)).size, 5);
 });
 
-test("a room that has lost its newest messages, and gives their numbers to others", () => {
+test("a room that has lost its newest messages and reuses their seqs", () => {
   const l = list();
   l.arrive(batch(1, 2, 3));
   l.arrive(batch(message(2, "another", { time: 5000 })));
   assert.deepEqual(view(l), ["1 m1", "2 another", "3 m3"]);
 });
 
-test("one's own message before its turn, as with follow()", () => {
+test("an own message arrives early, as with follow()", () => {
   const l = list();
   l.arrive(batch(1));
   l.pending("k", { text: "goal!" });
@@ -214,7 +214,7 @@ test("one's own message before its turn, as with follow()", () => {
   assert.deepEqual(view(l), ["1 m1", "2 m2", "3 m3", "50 goal!"]);
 });
 
-test("an answer of long ago does not tear a hole", () => {
+test("an ack for a very old message leaves no hole", () => {
   const l = list({ keep: 2 });
   l.arrive(batch(8, 9));
   l.pending("k", { text: "once" });
@@ -222,7 +222,7 @@ test("an answer of long ago does not tear a hole", () => {
   assert.deepEqual(view(l), ["9 m9"]);
 });
 
-test("the list is bounded, and scrolling back holds on for a while", () => {
+test("the list is bounded, and grows temporarily when scrolling back", () => {
   const l = list({ keep: 100 });
   for (let seq = 10001; seq <= 10500; seq++) l.arrive(batch(seq));
   assert.equal(l.entries.length, 100);
@@ -251,7 +251,7 @@ test("an application that keeps nothing", () => {
   assert.deepEqual(l.entries, []);
 });
 
-test("after a seek other messages are shown, and what was not sent", () => {
+test("a seek replaces the messages but keeps unsent ones", () => {
   const l = list();
   l.arrive(batch(500, 501, mine(502, "live")));
   l.pending("a", { text: "failed" });
@@ -262,7 +262,7 @@ test("after a seek other messages are shown, and what was not sent", () => {
   assert.deepEqual(view(l), ["10 m10", "11 m11", "12 m12", "13 m13", "? failed failed", "? on its way pending"]);
 });
 
-test("the array and its entries are the same until they change", () => {
+test("the array and its entries keep their identity until they change", () => {
   const l = list();
   assert.equal(l.entries, l.entries);
   l.arrive(batch(1, 2));

@@ -28,7 +28,7 @@ before(async () => {
 
 after(() => rm(dir, { recursive: true, force: true }));
 
-test("what is typed compiles", async () => {
+test("the guide's TypeScript examples compile", async () => {
   const typed = blocks.filter(({ language }) => /^tsx?$/.test(language));
   assert.ok(typed.length >= 9, `only ${typed.length} blocks are TypeScript`);
   for (const [i, { language, code }] of typed.entries()) {
@@ -39,7 +39,7 @@ test("what is typed compiles", async () => {
   await run(join(root, "node_modules/.bin/tsc"), ["-p", dir]);
 });
 
-test("the example of a test passes", async () => {
+test("the guide's example test passes", async () => {
   await writeFile(join(dir, "chat.test.mjs"), block("chat.test.mjs"));
   const { stdout } = await run(process.execPath, ["--test", "--test-reporter=tap", "chat.test.mjs"]);
   assert.match(stdout, /^# pass 1$/m);

@@ -68,9 +68,9 @@ before(async () => {
 
 after(() => rm(dir, { recursive: true, force: true }));
 
-test("publint has nothing to say", () => tool("publint", ["run", tarball, "--strict"]));
+test("publint reports no problems", () => tool("publint", ["run", tarball, "--strict"]));
 
-test("types are found by every way to resolve a module", () => tool("attw", [tarball, "--profile", "esm-only"]));
+test("types resolve in every module resolution mode", () => tool("attw", [tarball, "--profile", "esm-only"]));
 
 test("another clone packs the same bytes", async () => {
   const second = await clone(join(dir, "second"));

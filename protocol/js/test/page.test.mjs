@@ -29,7 +29,7 @@ function browser({ document = true } = {}) {
   return { window, page, calls, client, happen };
 }
 
-test("a page says when it is looked at", () => {
+test("visibility changes are reported", () => {
   const { page, client, happen, calls } = browser();
   watchPage(client);
   assert.deepEqual(calls, [], "nothing at the beginning of a page that is looked at");
@@ -39,7 +39,7 @@ test("a page says when it is looked at", () => {
   assert.deepEqual(happen(page, "visibilitychange"), ["background false", "wake"]);
 });
 
-test("a page that begins in the background says so", () => {
+test("a page that starts hidden is reported as in the background", () => {
   const { page, client, calls } = browser();
   page.hidden = true;
   watchPage(client);
@@ -69,7 +69,7 @@ test("a worker has a network but no page", () => {
   assert.deepEqual(happen(window, "online"), ["wake"]);
 });
 
-test("after the end nothing is said any more", () => {
+test("nothing is reported after unwatching", () => {
   const { window, page, client, happen } = browser();
   watchPage(client)();
   assert.deepEqual([...happen(window, "online"), ...happen(page, "visibilitychange")], []);

@@ -86,7 +86,7 @@ test("a room in StrictMode: messages, one's own at once, and one join", async (t
   assert.ok(seen.renders <= 20, `${seen.renders} renders`);
 });
 
-test("another name is another room, and the old one is left", async (t) => {
+test("changing the name joins the new room and leaves the old one", async (t) => {
   const { server, client, joins } = setup(t);
   server.room("a").publish("in a", "bob");
   server.room("b").publish("in b", "bob");
@@ -117,7 +117,7 @@ test("quick remounts neither leave the room nor join it twice", async (t) => {
   assert.deepEqual(joins(), ["lobby"]);
 });
 
-test("a child that publishes when it is mounted, and an answer after the end", async (t) => {
+test("a child can publish on mount, and a callback after unmount", async (t) => {
   const { server, client } = setup(t);
   const Child = ({ publish }) => {
     useEffect(() => {
@@ -138,7 +138,7 @@ test("a child that publishes when it is mounted, and an answer after the end", a
   await until(() => server.room("lobby").members.length === 0);
 });
 
-test("follow() in an effect holds what the hook shows", async (t) => {
+test("follow() in an effect delays what the hook returns", async (t) => {
   const { server, client } = setup(t);
   const Player = () => {
     const { room, messages } = useRoom(client, "lobby");
@@ -166,7 +166,7 @@ test("the connection's state", async (t) => {
   server.up("ws://test/v1/ws");
 });
 
-test("on a server nothing is connected, and the page takes over without a mismatch", async (t) => {
+test("server-side rendering does not connect, and hydrates without a mismatch", async (t) => {
   const { server, client } = setup(t);
   const Page = () => {
     const { phase } = useConnection(client);

@@ -43,7 +43,7 @@ test("thirty tabs have one connection, and each gets what all of them write", as
   assert.equal(server.connections.length, 1);
 });
 
-test("messages of one tab keep their order, also when some are refused for now", async () => {
+test("a tab's messages stay in order, even after temporary rejections", async () => {
   const server = createServer();
   const one = browser(server);
   const pages = [open(one.tab()), open(one.tab())];
@@ -90,7 +90,7 @@ for (const [how, end] of Object.entries({
   });
 }
 
-test("a server that drains is left by all tabs", async () => {
+test("all tabs leave a draining server", async () => {
   const server = createServer();
   const one = browser(server);
   const pages = Array.from({ length: 4 }, () => open(one.tab()));

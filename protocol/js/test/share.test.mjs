@@ -114,7 +114,7 @@ test("tabs that join at the same time join once", async () => {
   assert.equal(server.sent.filter((sent) => sent.command === "join").length, 1);
 });
 
-test("a room that cannot be entered is refused to each tab", async () => {
+test("a rejected join is reported to each tab", async () => {
   const { server, list } = await tabs(2);
   server.room("lobby").revoke("ada");
   const replies = await Promise.all(list.map((client) => client.ask("join", { room: "lobby" })));
@@ -123,7 +123,7 @@ test("a room that cannot be entered is refused to each tab", async () => {
   assert.ok((await list[1].ask("join", { room: "lobby" })).joined);
 });
 
-test("a tab that has missed more than there is, is told of a gap", async () => {
+test("a tab that has missed more than is cached gets a gap", async () => {
   const { server, list } = await tabs(2);
   const room = server.room("lobby");
   const [a, b] = list;
@@ -149,7 +149,7 @@ test("a gap is never hidden from a tab that comes later", async () => {
   assert.deepEqual([joined.gap.first, joined.gap.last, texts(joined)], [3, 7, ["m8"]]);
 });
 
-test("a room that was made anew is told as such", async () => {
+test("a re-created room is reported to the tabs", async () => {
   const { server, list } = await tabs(2);
   const room = server.room("lobby");
   const [a, b] = list;
@@ -219,7 +219,7 @@ test("when the tab with the connection is closed, the others connect through the
   assert.equal(server.connections.length, 1);
 });
 
-test("the same when it crashes", async () => {
+test("when the tab with the connection crashes, the others connect through the next one", async () => {
   const { server, list } = await tabs(4);
   list[0].tab.crash();
   await until(() => list.slice(1).every((client) => client.closed?.code === 4000));
@@ -227,7 +227,7 @@ test("the same when it crashes", async () => {
   assert.equal(server.connections.length, 1);
 });
 
-test("when it hangs, a tab that has something to say makes a connection of its own", async () => {
+test("when the tab with the connection hangs, a tab that needs to send opens its own", async () => {
   const { server, list } = await tabs(2);
   const [a, b] = list;
   a.tab.hangs = true;
@@ -269,7 +269,7 @@ test("tabs of different users, rights, endpoints, applications and names do not 
   assert.equal(server.connections.length, 6);
 });
 
-test("the code of the server's close goes to all", async () => {
+test("the server's close code reaches all tabs", async () => {
   const { server, list } = await tabs(3);
   server.close("token_expired", "get a new one");
   await until(() => list.every((client) => client.closed));
@@ -279,7 +279,7 @@ test("the code of the server's close goes to all", async () => {
   }
 });
 
-test("a token that is refused is the matter of its tab", async () => {
+test("a rejected token affects only its own tab", async () => {
   let tries = 0;
   const server = createServer({
     verify: (token) => {
@@ -295,7 +295,7 @@ test("a token that is refused is the matter of its tab", async () => {
   assert.ok(b.frames[0].connected, "its own attempt, with its own token");
 });
 
-test("a connection that does not answer a ping is given up for all", async () => {
+test("a ping timeout closes the connection for all tabs", async () => {
   const { server, list } = await tabs(2);
   server.freeze();
   list[1].socket.send('{"id":1,"ping":{}}');
@@ -304,7 +304,7 @@ test("a connection that does not answer a ping is given up for all", async () =>
   await until(() => list.every((client) => client.closed?.code === 1006));
 });
 
-test("heartbeats are answered once, and told to all", async () => {
+test("heartbeats are acknowledged once, and forwarded to all tabs", async () => {
   const { server, list } = await tabs(3, { server: createServer({ heartbeat: 50 }) });
   await until(() => list.every((client) => client.pushes("heartbeat").length > 1));
   for (const client of list) client.socket.send('{"heartbeat_ack":{"seq":1}}');
@@ -314,7 +314,7 @@ test("heartbeats are answered once, and told to all", async () => {
   assert.equal(list[0].closed, undefined);
 });
 
-test("the server never thinks that nobody looks while somebody does", async () => {
+test("the server never sees background mode while a tab is visible", async () => {
   const { server, one, list } = await tabs(1, { hello: { token: "ada", heartbeat: { background: true } } });
   const modes = () => server.sent.filter((sent) => sent.command === "heartbeat_mode").map((sent) => !!sent.body.background);
   await open(one.tab(), { token: "ada", heartbeat: { background: true } });
@@ -326,7 +326,7 @@ test("the server never thinks that nobody looks while somebody does", async () =
   assert.deepEqual(modes(), [false, false]);
 });
 
-test("a tab that comes later knows the server's time and when the token ends", async () => {
+test("a tab that joins later gets the server's time and the token's expiry", async () => {
   const jwt = (claims) => `h.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.s`;
   const soon = Math.floor(Date.now() / 1000) + 60;
   const { one, list } = await tabs(1, { hello: { token: jwt({ sub: "ada", exp: soon }) } });
@@ -337,7 +337,7 @@ test("a tab that comes later knows the server's time and when the token ends", a
   assert.equal(connected.expires_ms, (soon + 100) * 1000);
 });
 
-test("a server that cannot be reached is told to all", async () => {
+test("an unreachable server is reported to all tabs", async () => {
   const server = createServer();
   server.down("ws://test/v1/ws");
   const one = browser(server);

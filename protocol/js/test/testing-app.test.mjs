@@ -26,7 +26,7 @@ async function begin(t, options) {
   return { server, client, room, lobby: server.room("lobby"), pass, shown };
 }
 
-test("what others say is shown, and what one says oneself", async (t) => {
+test("other users' messages and the user's own are shown", async (t) => {
   const { room, lobby, pass, shown } = await begin(t);
   lobby.publish("hello", "bob");
   room.publish("hi");
@@ -50,7 +50,7 @@ test("a message is pending until it has an answer, and failed when it is refused
   assert.deepEqual(shown(), ["sent late", "failed bad"]);
 });
 
-test("nothing is lost or doubled while the server is away", async (t) => {
+test("nothing is lost or duplicated while the server is down", async (t) => {
   const { server, client, room, lobby, pass, shown } = await begin(t);
   server.lose("publish");
   room.publish("mine");
@@ -65,7 +65,7 @@ test("nothing is lost or doubled while the server is away", async (t) => {
   assert.equal(lobby.messages.length, 2);
 });
 
-test("a phone that has lost its network notices, by the heartbeat", async (t) => {
+test("the heartbeat detects a lost network", async (t) => {
   const { server, client, lobby, pass, shown } = await begin(t, { heartbeat: 25_000 });
   server.freeze();
   lobby.publish("missed", "bob");
@@ -120,7 +120,7 @@ test("reactions count once, and are watched across connections", async (t) => {
   assert.equal(await react(room, "heart"), false);
 });
 
-test("a purge takes back what is shown and what waits for the picture", async (t) => {
+test("a purge retracts both visible messages and those that follow is delaying", async (t) => {
   const { room, lobby, pass, shown } = await begin(t);
   const retracted = [];
   room.on("retract", (seq) => retracted.push(seq));

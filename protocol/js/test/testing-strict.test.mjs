@@ -30,11 +30,11 @@ test("every example of a client's frame is read", () => {
   assert.ok(examples.length > 10);
   for (const name of examples) {
     const [read] = readFrames(readFileSync(new URL(name, folder), "utf8"));
-    assert.deepEqual([name, read.wrong, typeof read.command], [name, undefined, "string"]);
+    assert.deepEqual([name, read.invalid, typeof read.command], [name, undefined, "string"]);
   }
 });
 
-test("a breach of the frames' rules ends the connection", async () => {
+test("a framing violation closes the connection", async () => {
   const deep = `{"id":9,"ping":{"x":${"[".repeat(20)}${"]".repeat(20)}}}`;
   const many = `{"id":9,"ping":{${Array.from({ length: 33 }, (_, i) => `"m${i}":0`).join()}}}`;
   const cases = [
@@ -56,7 +56,7 @@ test("a breach of the frames' rules ends the connection", async () => {
   }
 });
 
-test("what is wrong inside a frame costs its command", async () => {
+test("an invalid field fails only its command", async () => {
   const ada = await connect(createServer());
   const cases = [
     ['{"id":9,"publish":{"room":"lobby","key":"a","text":"\\ud83d","order":1}}', 100],
@@ -99,7 +99,7 @@ test("connect comes first, once, and in time", async (t) => {
   assert.equal((await connect(server)).closed.code, 4102);
 });
 
-test("who does not answer a heartbeat is closed, by either rule", async (t) => {
+test("a client that misses a heartbeat is disconnected, in fixed and adaptive mode", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
   const pass = async (ms) => {
     t.mock.timers.tick(ms);

@@ -35,7 +35,7 @@ test("two clients see one log", async () => {
   );
 });
 
-test("a publish under a used key is the first one or a conflict", async () => {
+test("reusing a key gives a duplicate or a conflict", async () => {
   const server = createServer();
   server.lose("publish");
   const before = await connect(server);
@@ -65,7 +65,7 @@ test("publishes are taken in their order", async () => {
   assert.equal((await ada.ask("publish", say("3", 3))).published.seq, 2, "the number of a refusal for good is used up");
 });
 
-test("a resume brings what was missed, or names it", async () => {
+test("a resume delivers the missed messages, or reports a gap", async () => {
   const server = createServer();
   const room = server.room("lobby");
   for (let i = 1; i <= 250; i++) room.publish(`m${i}`);
@@ -93,7 +93,7 @@ test("a resume brings what was missed, or names it", async () => {
   );
 });
 
-test("history reads both ways, and says what it does not hold", async () => {
+test("history reads in both directions, and reports what it lacks", async () => {
   const server = createServer();
   const room = server.room("lobby");
   for (let i = 1; i <= 10; i++) room.publish(`m${i}`);
@@ -157,7 +157,7 @@ test("moderators retract, sanction and approve", async () => {
   assert.ok(name === "slow_mode" && retry_after_ms > 4000);
 });
 
-test("a purge takes back everything that a user has written", async () => {
+test("a purge retracts all of a user's messages", async () => {
   const server = createServer();
   server.room("lobby").role("mia", "moderator");
   const [mia, eve, bob] = [
@@ -181,7 +181,7 @@ test("a purge takes back everything that a user has written", async () => {
   assert.deepEqual(await left(), ["retracted", "retracted", "retracted", ["eve", 3], ["bob", 5]]);
 });
 
-test("rights end and come back", async () => {
+test("access can be revoked and restored", async () => {
   const server = createServer();
   const room = server.room("lobby");
   const ada = await connect(server);
@@ -215,7 +215,7 @@ test("tokens name the user, expire, and are renewed", async () => {
   assert.equal((await connect(server, { token: "ada/2" })).frames[0].connected.user, "ada");
   server.refuse("connect", "edge_full");
   assert.equal((await connect(server, { token: "ada/3" })).closed.code, 4100);
-  assert.throws(() => server.refuse("publish", "edge_full"), /no error with the name edge_full/);
+  assert.throws(() => server.refuse("publish", "edge_full"), /unknown error code edge_full/);
   assert.equal((await connect(server, { token: "not a user" })).closed.code, 4301);
   const guest = (await connect(server, {})).frames[0].connected;
   assert.equal((await connect(server, { resume: guest.resume })).frames[0].connected.user, guest.user);
@@ -246,7 +246,7 @@ test("edges go down, are drained, and fall silent", async () => {
   assert.deepEqual([server.connections, server.dials.length], [[a], 5]);
 });
 
-test("commands are held back, looked at and late", async () => {
+test("commands can be paused, inspected and delayed", async () => {
   const server = createServer();
   const ada = await connect(server);
   const release = server.hold("publish");
@@ -263,7 +263,7 @@ test("commands are held back, looked at and late", async () => {
   assert.ok(Date.now() - began >= 39);
 });
 
-test("a gap is told to those who are there", async () => {
+test("a gap is sent to the room's members", async () => {
   const server = createServer();
   const room = server.room("lobby");
   const ada = await connect(server);

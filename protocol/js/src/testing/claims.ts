@@ -1,28 +1,28 @@
-// Who a token belongs to.
+// Token claims.
 import { badUser } from "./names.js";
 
-/** What a token says of its user. */
+/** The claims in a user's token. */
 export interface Claims {
   user: string;
   /** Display name. */
   name?: string | undefined;
-  /** When the token ends, in milliseconds of the time of day. */
+  /** When the token expires, in Unix milliseconds. */
   expires?: number | undefined;
 }
 
 /**
- * The claims of a JSON Web Token, whose signature is not looked at; any other token is the user's id itself, up to a slash.
- * Throws when it names no user.
+ * Decodes a JWT without checking its signature. Any other token is taken as a user id, up to the first slash. Throws if the user
+ * id is invalid.
  */
 export function readToken(token: string): Claims {
   let claims: Claims = { user: token.replace(/\/.*/s, "") };
   const payload = /^[\w-]+\.([\w-]+)\.[\w-]*$/.exec(token)?.[1];
   if (payload) {
     const raw = atob(payload.replace(/-/g, "+").replace(/_/g, "/"));
-    const said = JSON.parse(new TextDecoder().decode(Uint8Array.from(raw, (c) => c.charCodeAt(0))));
-    claims = { user: String(said.sub ?? ""), name: said.name, expires: said.exp && said.exp * 1000 };
+    const decoded = JSON.parse(new TextDecoder().decode(Uint8Array.from(raw, (c) => c.charCodeAt(0))));
+    claims = { user: String(decoded.sub ?? ""), name: decoded.name, expires: decoded.exp && decoded.exp * 1000 };
   }
-  const wrong = badUser(claims.user);
-  if (wrong) throw new Error(`the user id of a token ${wrong}`);
+  const invalid = badUser(claims.user);
+  if (invalid) throw new Error(`the token's user id ${invalid}`);
   return claims;
 }

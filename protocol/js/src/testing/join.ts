@@ -1,13 +1,13 @@
-// Joining and leaving rooms of the fake server: docs/reference/protocol.md, section 4.1.
+// Joining and leaving rooms on the fake server: docs/reference/protocol.md, section 4.1.
 import type { Join, Leave, ServerFrame } from "../frames.js";
 import { maxRecent } from "../limits.js";
 import { badEpoch, badRoom, feedPrefix } from "./names.js";
 import { type Refusal, refusal } from "./refusal.js";
 import { deliverRates } from "./sample.js";
-import { page, type Session } from "./session.js";
+import { maxBatch, type Session } from "./service.js";
 
-/** Why the user of a connection may not read in a room. */
-export function barred({ service, user }: Session, name = ""): Refusal | undefined {
+/** Returns an error if the session's user may not read the room. */
+export function readError({ service, user }: Session, name = ""): Refusal | undefined {
   const bad = badRoom(name);
   if (bad) return bad;
   const id = user?.id ?? "";
@@ -18,13 +18,13 @@ export function barred({ service, user }: Session, name = ""): Refusal | undefin
       : refusal(121, "this is the moderation feed of a room; it is for the room's moderators");
   }
   const room = service.room(name);
-  return room.closedTo.has(id) ? refusal(121, "the token does not allow this in this room") : room.sanctioned(id, "ban");
+  return room.revoked.has(id) ? refusal(121, "the token does not allow this in this room") : room.sanctioned(id, "ban");
 }
 
 export function join(session: Session, request: Join): ServerFrame {
   const { room: name = "", epoch, since, recent = 0, samples, deliver_rate: rate = 0 } = request;
   const { service, user = { id: "" } } = session;
-  const refused = barred(session, name) ?? badEpoch(epoch);
+  const refused = readError(session, name) ?? badEpoch(epoch);
   if (refused) return refused;
   const room = service.room(name);
   if (recent > maxRecent) return refusal(108, `recent must be at most ${maxRecent}; read more with history`);
@@ -40,7 +40,7 @@ export function join(session: Session, request: Join): ServerFrame {
   }
   session.rooms.add(room);
   if ((samples || rate) && !name.startsWith(feedPrefix)) session.samples.set(name, rate);
-  room.begun = true;
+  room.exists = true;
   service.presence(room, "joined", user, session);
   const role = service.role(user.id, room);
   const read = (from: number, to: number) => room.read(from, to, user.id, service.moderates(user.id, room));
@@ -59,11 +59,13 @@ export function join(session: Session, request: Join): ServerFrame {
     if (since === undefined) return { joined: { ...all, messages } };
     return { joined: { ...all, gap: { room: name, first: since + 1, reason: "epoch", epoch: room.epoch }, messages } };
   }
-  // Only the first of what was missed comes with the reply, the rest in batches behind it.
+  // The reply carries the first missed messages; the rest follow in batches.
   const lost = since + 1 < first;
-  const messages = lost ? [] : read(since + 1, since + page);
-  for (let next = lost ? first : since + 1 + messages.length; next <= head; next += page) {
-    session.behind.push({ batch: { room: name, epoch: room.epoch, messages: read(next, Math.min(head, next + page - 1)) } });
+  const messages = lost ? [] : read(since + 1, since + maxBatch);
+  for (let next = lost ? first : since + 1 + messages.length; next <= head; next += maxBatch) {
+    session.afterReply.push({
+      batch: { room: name, epoch: room.epoch, messages: read(next, Math.min(head, next + maxBatch - 1)) },
+    });
   }
   if (!lost) return { joined: { ...all, recovered: true, messages } };
   return { joined: { ...all, gap: { room: name, first: since + 1, last: first - 1, reason: "trimmed", epoch: room.epoch } } };

@@ -1,11 +1,10 @@
-// What moderators do on the fake server: docs/reference/protocol.md, section 7.
+// Moderation on the fake server: docs/reference/protocol.md, section 7.
 import type { Message, Moderate, ServerFrame } from "../frames.js";
 import { maxReason, maxSanction, maxSlowMode } from "../limits.js";
 import { badUser, bytes, feedPrefix } from "./names.js";
 import { refusal } from "./refusal.js";
 import type { Role, Room, User } from "./room.js";
-import type { Service } from "./service.js";
-import type { Session } from "./session.js";
+import type { Service, Session } from "./service.js";
 
 export type SanctionOf = "mute" | "unmute" | "ban" | "unban";
 
@@ -13,21 +12,23 @@ const ranks: readonly Role[] = ["muted", "member", "moderator", "owner"];
 const ofUser = ["mute", "unmute", "ban", "unban", "purge"];
 
 export function moderate({ service, user = { id: "" } }: Session, m: Moderate): ServerFrame {
-  const { room: name = "", action = "", user: whom = "", seq = 0, duration_ms = 0, reason = "" } = m;
+  const { room: name = "", action = "", user: target = "", seq = 0, duration_ms = 0, reason = "" } = m;
   const room = service.room(name);
   if (!service.moderates(user.id, room)) return refusal(121, "the token does not allow moderate in this room");
-  const wrong = misuse(m);
-  if (wrong) return refusal(108, wrong);
+  const invalid = validate(m);
+  if (invalid) return refusal(108, invalid);
   const moderated = { room: name, action };
   switch (action) {
     case "retract": {
-      const said = retract(service, room, seq, user, reason);
-      return said ? { moderated: { ...moderated, seq: said } } : refusal(131, "the room's history does not have this message");
+      const result = retract(service, room, seq, user, reason);
+      return result
+        ? { moderated: { ...moderated, seq: result } }
+        : refusal(131, "the room's history does not have this message");
     }
     case "approve": {
-      const said = approve(service, room, seq);
-      return said
-        ? { moderated: { ...moderated, seq: said } }
+      const result = approve(service, room, seq);
+      return result
+        ? { moderated: { ...moderated, seq: result } }
         : refusal(108, `message ${seq} of the moderation feed was not held`);
     }
     case "purge":
@@ -36,13 +37,13 @@ export function moderate({ service, user = { id: "" } }: Session, m: Moderate): 
       slow(service, room, duration_ms);
       return { moderated };
   }
-  const standing = (id: string) => ranks.indexOf(room.roles.get(id) ?? "member");
-  if (standing(whom) >= standing(user.id)) return refusal(121, "sanctions reach only users of a lower role");
-  const until_ms = sanction(service, room, action as SanctionOf, whom, duration_ms, reason);
+  const rank = (id: string) => ranks.indexOf(room.roles.get(id) ?? "member");
+  if (rank(target) >= rank(user.id)) return refusal(121, "sanctions reach only users of a lower role");
+  const until_ms = sanction(service, room, action as SanctionOf, target, duration_ms, reason);
   return { moderated: { ...moderated, until_ms, ...(m.purge && { seq: purge(service, room, m, user) }) } };
 }
 
-function misuse({ action = "", user = "", seq = 0, duration_ms = 0, reason = "", purge }: Moderate): string | undefined {
+function validate({ action = "", user = "", seq = 0, duration_ms = 0, reason = "", purge }: Moderate): string | undefined {
   const ofMessage = action === "retract" || action === "approve";
   const limit = action === "slow" ? maxSlowMode : action === "mute" || action === "ban" ? maxSanction : 0;
   if (bytes(reason) > maxReason) return `a reason must have at most ${maxReason} bytes`;
@@ -56,20 +57,20 @@ function misuse({ action = "", user = "", seq = 0, duration_ms = 0, reason = "",
   return duration_ms > limit ? `duration_ms must be at most ${limit} for ${action}` : undefined;
 }
 
-/** Returns the seq of the message that says so; 0: there is none to take back. */
+/** Returns the seq of the retraction, or 0 if the message does not exist. */
 export function retract(service: Service, room: Room, seq: number, by: User, reason: string): number {
-  if (!room.bury(seq)) return 0;
-  const said = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq });
-  service.deliver(room, [said]);
-  return said.seq ?? 0;
+  if (!room.tombstone(seq)) return 0;
+  const result = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq });
+  service.deliver(room, [result]);
+  return result.seq ?? 0;
 }
 
-/** Takes back everything that a user has written. Returns the seq of the message that says so. */
+/** Retracts all of a user's messages. Returns the seq of the purge message. */
 function purge(service: Service, room: Room, { user, seq, reason = "" }: Moderate, by: User): number {
   const next = room.first + room.log.length;
-  for (const m of room.log) if (m.sender === user) room.bury(m.seq!, false);
-  const said = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq || next, purge: user });
-  service.deliver(room, [said]);
+  for (const m of room.log) if (m.sender === user) room.tombstone(m.seq!, false);
+  const result = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq || next, purge: user });
+  service.deliver(room, [result]);
   return next;
 }
 
@@ -90,16 +91,16 @@ function approve(service: Service, room: Room, seq: number): number {
 
 export function slow(service: Service, room: Room, ms: number): void {
   room.slowMode = ms;
-  service.tell(room, { room: room.state });
+  service.broadcast(room, { room: room.state });
 }
 
-/** Gives or lifts a sanction, and tells the user. Returns when it ends; 0: never. */
+/** Applies or lifts a sanction and notifies the user. Returns its end time, or 0 if it has none. */
 export function sanction(service: Service, room: Room, action: SanctionOf, user: string, ms: number, reason: string): number {
   const until = ms ? Date.now() + ms : 0;
   const what = action.replace("un", "");
   if (action !== what) room.sanctions.delete(`${what} ${user}`);
   else room.sanctions.set(`${what} ${user}`, { until, reason });
   if (action === "ban") service.expel(room, user, { until_ms: until, reason });
-  else if (what === "mute") service.tell(room, { sanction: { room: room.name, action, until_ms: until, reason } }, user);
+  else if (what === "mute") service.broadcast(room, { sanction: { room: room.name, action, until_ms: until, reason } }, user);
   return until;
 }

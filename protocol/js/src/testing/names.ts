@@ -1,4 +1,4 @@
-// What names, keys and kinds may be: docs/reference/protocol.md, section 2.
+// Validation of names, keys and kinds: docs/reference/protocol.md, section 2.
 import { maxRoomName } from "../limits.js";
 import { refusal, type Refusal } from "./refusal.js";
 
@@ -15,13 +15,13 @@ function fault(name: string, form: RegExp): string | undefined {
   if (!name) return "must not be empty";
   if (bytes(name) > maxRoomName) return `must have at most ${maxRoomName} bytes`;
   if (!form.test(name) || /\p{M}{5}/u.test(name))
-    return "begins with a letter or a digit and has letters, digits and -_.:~@+= only";
+    return "must start with a letter or digit and contain only letters, digits and -_.:~@+=";
   return name === name.normalize("NFC") ? undefined : "must be in Unicode normalisation form C; send name.normalize('NFC')";
 }
 
 export function badRoom(name: string): Refusal | undefined {
-  const wrong = fault(name, roomName);
-  return wrong ? refusal(102, `a room name ${wrong}`) : undefined;
+  const invalid = fault(name, roomName);
+  return invalid ? refusal(102, `a room name ${invalid}`) : undefined;
 }
 
 export function badUser(id: string): string | undefined {

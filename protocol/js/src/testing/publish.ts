@@ -4,47 +4,22 @@ import { maxPublishTimeout } from "../limits.js";
 import { badKey, badKind, badRoom, bytes, feedPrefix } from "./names.js";
 import { type Refusal, refusal } from "./refusal.js";
 import type { Room } from "./room.js";
-import type { Session } from "./session.js";
+import type { Session } from "./service.js";
 
-/** How far a connection has counted its publishes to each room. */
-export class Orders {
-  private readonly rooms = new Map<string, { next: number; skip: boolean }>();
-
-  unexpected(room: string, order: number): Refusal | undefined {
-    const { next, skip } = this.of(room);
-    return !order || order === next || (skip && order === next + 1)
-      ? undefined
-      : refusal(202, `expected order ${next}, got ${order}`);
-  }
-
-  accepted(room: string, order: number): void {
-    if (order) this.rooms.set(room, { next: order + 1, skip: false });
-  }
-
-  /** A number that was refused for good is used up, but may be used again. */
-  refused(room: string, order: number, code: number): void {
-    if (order) this.rooms.set(room, { next: order, skip: code < 200 });
-  }
-
-  private of(room: string): { next: number; skip: boolean } {
-    return this.rooms.get(room) ?? { next: 1, skip: false };
-  }
-}
-
-export function publish(session: Session, p: Publish, wrong?: string): ServerFrame {
+export function publish(session: Session, p: Publish, invalid?: string): ServerFrame {
   const { service, orders, user = { id: "" } } = session;
   const name = typeof p.room === "string" ? p.room : "";
   const order = Number.isSafeInteger(p.order) ? (p.order ?? 0) : 0;
   const unexpected = badRoom(name) ?? orders.unexpected(name, order);
-  if (unexpected) return wrong ? refusal(100, wrong) : unexpected;
+  if (unexpected) return invalid ? refusal(100, invalid) : unexpected;
   const refuse = (reply: Refusal) => {
     orders.refused(name, order, reply.error.code ?? 0);
     return reply;
   };
-  if (wrong) return refuse(refusal(100, wrong));
-  const ordered = service.refusal("publish");
-  if (ordered && "error" in ordered) return refuse(ordered);
-  if (session.open > service.settings.outstanding) {
+  if (invalid) return refuse(refusal(100, invalid));
+  const injected = service.refusal("publish");
+  if (injected && "error" in injected) return refuse(injected);
+  if (session.inFlight > service.settings.outstanding) {
     return refuse(refusal(203, "too many messages are unanswered; wait for their answers", { retry_after_ms: 100 }));
   }
   const bad = badKey(p.key ?? "") ?? badKind(p.kind ?? "");
@@ -57,7 +32,7 @@ export function publish(session: Session, p: Publish, wrong?: string): ServerFra
     orders.accepted(name, order);
     return { published: { room: name, seq: was.seq, time_ms: was.at, survive: "zone", epoch: room.epoch, duplicate: true } };
   }
-  const denied = denial(session, room, p);
+  const denied = publishError(session, room, p);
   if (denied) return refuse(denied);
 
   const verdict = service.settings.filter?.(p.text ?? "", name, user.id);
@@ -86,12 +61,12 @@ export function publish(session: Session, p: Publish, wrong?: string): ServerFra
   } as ServerFrame;
 }
 
-/** Why a room does not take a message. */
-function denial({ service, user = { id: "" } }: Session, room: Room, p: Publish): Refusal | undefined {
+/** Returns an error if the room does not accept the message. */
+function publishError({ service, user = { id: "" } }: Session, room: Room, p: Publish): Refusal | undefined {
   const { id } = user;
   if (room.name.startsWith(feedPrefix))
     return refusal(121, "clients cannot publish to a moderation feed; publish to the room instead");
-  if (room.closedTo.has(id)) return refusal(121, "the token does not allow publish in this room");
+  if (room.revoked.has(id)) return refusal(121, "the token does not allow publish in this room");
   const sanction = room.sanctioned(id, "ban", "mute");
   if (sanction) return sanction;
   if (service.role(id, room) === "muted") return refusal(123, "you may read this room, but not publish in it");

@@ -1,10 +1,9 @@
-// Reactions on the fake server: docs/reference/protocol.md, section 4.4. Every change is pushed at once.
+// Reactions on the fake server: docs/reference/protocol.md, section 4.4. Every change is pushed immediately.
 import type { React, ServerFrame, WatchReactions } from "../frames.js";
 import { maxReactionCount } from "../limits.js";
 import { refusal } from "./refusal.js";
 import type { Room } from "./room.js";
-import type { Service } from "./service.js";
-import type { Session } from "./session.js";
+import type { Service, Session } from "./service.js";
 
 const notJoined = () => refusal(106, "this connection is not in the room; join it first");
 

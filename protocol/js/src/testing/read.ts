@@ -1,4 +1,4 @@
-// Reads what a client sends, as strictly as docs/reference/protocol.md says in section 1.2.
+// Parses client frames as strictly as docs/reference/protocol.md, section 1.2, requires.
 import { maxClientFrame } from "../limits.js";
 
 type Field = "text" | "bytes" | "number" | "flag" | Fields;
@@ -10,7 +10,7 @@ const memory: Fields = { proven_ms: "number", dead_ms: "number", state: "number"
 const lost: Fields = { how: "text", interval_ms: "number", away_ms: "number", moved: "flag", server: "text" };
 const hello: Fields = { background: "flag", memory, lost, trials: "flag", trial_ms: "number" };
 
-/** The commands with their members, as wire.proto has them. */
+/** The commands and their fields, as defined in wire.proto. */
 export const commands = {
   connect: { token: "text", client: "text", network: "text", resume: "text", version: "number", heartbeat: hello },
   refresh: { token: "text" },
@@ -39,16 +39,16 @@ export const commands = {
 
 export type Command = keyof typeof commands;
 
-/** A frame from a client. With `wrong` only this command cannot be used; without a command it is one that nobody knows. */
+/** A parsed client frame. `invalid` says why this one command must be rejected. `command` is absent if it is unknown. */
 export interface Read {
   id: number;
   command?: Command;
   body: any;
-  wrong?: string;
+  invalid?: string;
 }
 
-/** What ends a connection: a close code, and why. */
-export class Breach extends Error {
+/** A protocol violation, which closes the connection with `code`. */
+export class ProtocolError extends Error {
   constructor(
     readonly code: number,
     message: string,
@@ -58,9 +58,9 @@ export class Breach extends Error {
 }
 
 export function readFrames(message: unknown): Read[] {
-  if (typeof message !== "string") throw new Breach(4306, "text frames are spoken here, not binary ones");
+  if (typeof message !== "string") throw new ProtocolError(4306, "expected a text frame, got a binary frame");
   const size = new TextEncoder().encode(message).length;
-  if (size > maxClientFrame) throw new Breach(4302, `a message of ${size} bytes; the limit is ${maxClientFrame}`);
+  if (size > maxClientFrame) throw new ProtocolError(4302, `the message is ${size} bytes; the limit is ${maxClientFrame}`);
   return message
     .split("\n")
     .filter((line) => line.trim())
@@ -72,32 +72,33 @@ function readFrame(line: string): Read {
   try {
     frame = JSON.parse(line);
   } catch {
-    throw new Breach(4300, `not JSON: ${line.slice(0, 80)}`);
+    throw new ProtocolError(4300, `not JSON: ${line.slice(0, 80)}`);
   }
-  if (!frame || typeof frame !== "object" || Array.isArray(frame)) throw new Breach(4300, "a frame is one JSON object");
-  let wrong = inspect(line);
+  if (!frame || typeof frame !== "object" || Array.isArray(frame))
+    throw new ProtocolError(4300, "a frame must be one JSON object");
+  let invalid = inspect(line);
   const names = (Object.keys(commands) as Command[]).filter((name) => name in frame);
   const command = names[0];
   const id = frame.id ?? 0;
-  if (names.length > 1) wrong ??= `one command is in a frame, not ${names.join(" and ")}`;
-  if (command) wrong ??= misfit(frame[command], commands[command], command);
+  if (names.length > 1) invalid ??= `a frame must contain one command, not ${names.join(" and ")}`;
+  if (command) invalid ??= schemaError(frame[command], commands[command], command);
   const usable = Number.isSafeInteger(id) && id > 0;
-  if (!usable && (wrong || command !== "heartbeat_ack")) {
-    throw new Breach(4300, wrong ?? "a command has an id, a whole number from 1 to 2^53-1");
+  if (!usable && (invalid || command !== "heartbeat_ack")) {
+    throw new ProtocolError(4300, invalid ?? "a command must have an integer id from 1 to 2^53-1");
   }
   const read: Read = { id, body: command && frame[command] };
   if (command) read.command = command;
-  if (wrong) read.wrong = wrong;
+  if (invalid) read.invalid = invalid;
   return read;
 }
 
 const tokens = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 
-/** Looks for what JSON.parse lets pass. Throws what ends the connection, returns what costs the command. */
+/** Checks what JSON.parse tolerates. Throws errors that close the connection; returns errors that only fail the command. */
 function inspect(line: string): string | undefined {
-  const around: (Set<string> | undefined)[] = []; // the names in each object; undefined: a list
-  let wrong: string | undefined;
-  let named = false; // the next string is a member's name
+  const around: (Set<string> | undefined)[] = []; // the keys of each enclosing object; undefined for an array
+  let invalid: string | undefined;
+  let named = false; // the next string is a key
   for (const [token] of line.matchAll(tokens)) {
     const names = around.at(-1);
     if (token === "}" || token === "]") {
@@ -108,30 +109,31 @@ function inspect(line: string): string | undefined {
     } else if (token === ":") {
       named = false;
     } else if (around.length > 16) {
-      throw new Breach(4300, "JSON nested more than 16 levels deep");
+      throw new ProtocolError(4300, "JSON nested more than 16 levels deep");
     } else if (token === "{" || token === "[") {
       named = token === "{";
       around.push(named ? new Set() : undefined);
     } else if (named && names) {
-      if (token.includes("\\")) throw new Breach(4300, `an escape in the name of a member: ${token}`);
-      if (names.has(token)) throw new Breach(4300, `the member ${token} appears twice`);
-      if (names.add(token).size > 32) throw new Breach(4300, "more than 32 members in an object");
+      if (token.includes("\\")) throw new ProtocolError(4300, `escape sequence in a member name: ${token}`);
+      if (names.has(token)) throw new ProtocolError(4300, `the member ${token} appears twice`);
+      if (names.add(token).size > 32) throw new ProtocolError(4300, "more than 32 members in an object");
     } else if (token[0] === '"') {
-      if (/\p{Surrogate}/u.test(JSON.parse(token))) wrong ??= "half of an emoji; cut texts between characters";
+      if (/\p{Surrogate}/u.test(JSON.parse(token)))
+        invalid ??= "unpaired surrogate (half of an emoji); truncate text between characters";
     } else if (/\d/.test(token) && !(/^(0|-?[1-9]\d*)$/.test(token) && Number.isSafeInteger(+token))) {
-      wrong ??= `numbers are whole and at most 2^53-1, not ${token}`;
+      invalid ??= `numbers must be integers up to 2^53-1, not ${token}`;
     }
   }
-  return wrong;
+  return invalid;
 }
 
-/** Says what does not fit the schema. */
-function misfit(value: unknown, field: Field, path: string): string | undefined {
+/** Describes the first schema violation, if any. */
+function schemaError(value: unknown, field: Field, path: string): string | undefined {
   if (typeof field === "object") {
     if (!value || typeof value !== "object" || Array.isArray(value)) return `${path} must be an object`;
     for (const [name, inner] of Object.entries(field)) {
-      const wrong = name in value ? misfit((value as any)[name], inner, `${path}.${name}`) : undefined;
-      if (wrong) return wrong;
+      const invalid = name in value ? schemaError((value as any)[name], inner, `${path}.${name}`) : undefined;
+      if (invalid) return invalid;
     }
     return undefined;
   }

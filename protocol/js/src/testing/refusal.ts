@@ -1,4 +1,4 @@
-// The frames of errors and closes, by the codes of docs/reference/protocol.md, section 10.
+// Error and close frames, with the codes from docs/reference/protocol.md, section 10.
 import { type Code, codes } from "../codes.js";
 import type { Close, Error as Refused, Reconnect } from "../frames.js";
 
@@ -24,10 +24,10 @@ function nameOf(code: number): string {
   return (codes as Record<number, string>)[code] ?? `code_${code}`;
 }
 
-/** The number of a code. Some names are those of an error and of a close. */
+/** Returns a code's number. Some names are both an error code and a close code. */
 export function numberOf(code: Code | number, of: "error" | "close"): number {
   if (typeof code === "number") return code;
   const found = Object.keys(codes).find((n) => (codes as Record<string, string>)[n] === code && +n >= 4000 === (of === "close"));
-  if (!found) throw new TypeError(`there is no ${of} with the name ${code}; docs/reference/protocol.md, section 10, has them all`);
+  if (!found) throw new TypeError(`unknown ${of} code ${code}; see docs/reference/protocol.md, section 10`);
   return +found;
 }

@@ -1,4 +1,4 @@
-// A room of the fake server: its log, the keys of publishes, and who may do what. It knows no connections.
+// A room on the fake server: its log, idempotency keys and permissions. It knows nothing about connections.
 import type { Message, Publish, RoomState } from "../frames.js";
 import { keyWindow } from "../limits.js";
 import { refusal, type Refusal } from "./refusal.js";
@@ -11,12 +11,12 @@ export interface User {
 export type Role = "owner" | "moderator" | "member" | "muted";
 
 export interface Sanctioned {
-  /** Milliseconds of the time of day; 0: until it is lifted. */
+  /** Unix milliseconds; 0 means until lifted. */
   until: number;
   reason: string;
 }
 
-/** How many messages a room's history holds. */
+/** How many messages a room's history keeps. */
 const kept = 10_000;
 
 interface Known {
@@ -27,19 +27,19 @@ interface Known {
 
 export class Room {
   epoch: string;
-  /** Somebody has been in it, or has published there. */
-  begun = false;
+  /** The room has been joined or published to. */
+  exists = false;
   first = 1;
   log: Message[] = [];
   slowMode = 0;
   deliverRate = 0;
   messageBytes = 4096;
-  /** The kinds of reactions that it allows, with their totals. */
+  /** The allowed reaction kinds and their totals. */
   readonly reactions = new Map(["heart", "like", "laugh", "wow"].map((kind) => [kind, 0]));
   readonly roles = new Map<string, Role>();
-  /** Users whose rights do not let them in. */
-  readonly closedTo = new Set<string>();
-  /** By action and user. */
+  /** Users whose access has been revoked. */
+  readonly revoked = new Set<string>();
+  /** Keyed by action and user. */
   readonly sanctions = new Map<string, Sanctioned>();
   private readonly keys = new Map<string, Known>();
   private readonly lastOf = new Map<string, number>();
@@ -59,11 +59,11 @@ export class Room {
     return { room: this.name, survive: "zone", slow_mode_ms: this.slowMode, message_bytes: this.messageBytes };
   }
 
-  /** What an earlier publish under this key has come to. */
+  /** Looks up an earlier publish with the same key. */
   known(user: string, p: Publish): Known | Refusal | undefined {
     const now = Date.now();
     for (const [name, key] of this.keys) {
-      if (key.at + keyWindow > now) break; // they are in the order of time
+      if (key.at + keyWindow > now) break; // keys are in chronological order
       this.keys.delete(name);
     }
     const was = this.keys.get(`${user} ${p.key}`);
@@ -73,7 +73,7 @@ export class Room {
 
   append(message: Message): Message {
     const seq = this.head + 1;
-    this.begun = true;
+    this.exists = true;
     const full = { ...message, seq, time_ms: message.time_ms ?? Date.now() };
     const role = this.roles.get(message.sender ?? "");
     if ((role === "moderator" || role === "owner") && !message.retracts && !message.shadow) full.moderator = true;
@@ -109,8 +109,8 @@ export class Room {
     return undefined;
   }
 
-  /** Puts a tombstone in the place of a message. */
-  bury(seq: number, named = true): boolean {
+  /** Replaces a message with a tombstone. */
+  tombstone(seq: number, named = true): boolean {
     const at = seq - this.first;
     const was = this.log[at];
     if (!was) return false;
@@ -125,7 +125,7 @@ export class Room {
     this.first += count;
   }
 
-  /** Begins anew, with nothing in it. */
+  /** Empties the room and starts a new epoch. */
   renew(epoch: string): void {
     this.epoch = epoch;
     this.first = 1;
@@ -134,13 +134,13 @@ export class Room {
     for (const kind of this.reactions.keys()) this.reactions.set(kind, 0);
   }
 
-  /** Messages from one seq to another, as somebody sees them. */
+  /** Returns a range of messages as `reader` sees them. */
   read(from: number, to: number, reader: string, moderates: boolean): Message[] {
     return this.log.slice(from - this.first, to - this.first + 1).map((m) => view(m, reader, moderates));
   }
 }
 
-/** A message as somebody sees it: a shadowed one is for its sender and for moderators. */
+/** Returns a message as `reader` sees it. Only the sender and moderators see a shadowed message. */
 export function view(message: Message, reader: string, moderates: boolean): Message {
   if (!message.shadow || moderates) return message;
   if (message.sender === reader) return { ...message, shadow: false };

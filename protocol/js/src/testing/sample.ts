@@ -1,4 +1,5 @@
-// Samples of the fake server: docs/reference/protocol.md, section 4.5. What is published at one moment counts as one second.
+// Sampling on the fake server: docs/reference/protocol.md, section 4.5. Messages published at the same moment count as one
+// second's worth.
 import type { Batch, Message } from "../frames.js";
 
 export const deliverRates = [5, 10, 20, 50];

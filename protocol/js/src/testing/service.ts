@@ -1,21 +1,21 @@
-// What the edges of the fake server have in common: rooms, connections, and the mishaps that a test has ordered.
+// State shared by the fake server's edges: rooms, sessions and the faults that a test has injected.
 import type { Message, Reconnect, ServerFrame } from "../frames.js";
 import { type Claims, readToken } from "./claims.js";
+import type { Orders } from "./orders.js";
 import type { Command } from "./read.js";
-import { type Closing, closing, type Refusal } from "./refusal.js";
+import type { Closing, Refusal } from "./refusal.js";
 import { type Role, Room, type User, view } from "./room.js";
-import { Session } from "./session.js";
-import type { Edges, Peer, Wire } from "./socket.js";
+import type { Wire } from "./socket.js";
 
 /** A command that a client has sent. */
 export interface Sent {
   readonly command: Command | "unknown";
-  /** What the command holds, as docs/reference/protocol.md has it. */
+  /** The command's fields, as described in docs/reference/protocol.md. */
   readonly body: any;
-  /** The user, once it has connected. */
+  /** The user id, once the client has connected. */
   readonly user?: string | undefined;
   readonly endpoint: string;
-  /** Milliseconds of the time of day. */
+  /** Unix milliseconds. */
   readonly at: number;
 }
 
@@ -32,19 +32,47 @@ export interface Settings {
 
 export type Verdict = "block" | "hold" | "shadow" | { mask: string };
 
-/** How many commands are remembered. */
-const remembered = 10_000;
+/** How many commands `sent` keeps. */
+const maxSent = 10_000;
 
-export class Service implements Edges {
+/** The maximum number of messages in a batch. */
+export const maxBatch = 100;
+
+/** A connection, as the service and the command handlers see it. */
+export interface Session {
+  readonly service: Service;
+  readonly wire: Wire;
+  readonly user: User | undefined;
+  readonly rooms: Set<Room>;
+  /** The rooms whose reactions the client is watching. */
+  readonly watched: Set<Room>;
+  /** The rooms in which the client accepts samples, with its chosen rate or 0. */
+  readonly samples: Map<string, number>;
+  readonly orders: Orders;
+  /** The number of publishes awaiting a reply. */
+  readonly inFlight: number;
+  /** Frames to send after the next reply. */
+  readonly afterReply: ServerFrame[];
+  send(frame: ServerFrame): void;
+  depart(room: Room): void;
+  /** Sends a close frame and closes the connection. */
+  end(last: Closing): void;
+  cut(): void;
+  freeze(): void;
+  /** Expires the session's token now. */
+  expireToken(): void;
+}
+
+export class Service {
   latency = 0;
   readonly sessions = new Set<Session>();
   readonly sent: Sent[] = [];
   readonly dials: string[] = [];
-  /** Endpoints that take nobody, and where they send those who come. */
+  /** Endpoints that are down or draining, and where the draining ones redirect clients. */
   readonly away = new Map<string, Reconnect | "down">();
-  /** Users by the session that they may resume. */
+  /** The user for each resume token. */
   readonly resumes = new Map<string, string>();
-  readonly spent = new Set<string>();
+  readonly expiredTokens = new Set<string>();
   readonly refusals: { command: Command; reply: Refusal | Closing }[] = [];
   readonly losses: Command[] = [];
   readonly gates = new Map<Command, (() => void)[]>();
@@ -53,17 +81,6 @@ export class Service implements Edges {
   private count = 0;
 
   constructor(readonly settings: Settings) {}
-
-  accept(wire: Wire): Peer | string | undefined {
-    this.dials.push(wire.url.href);
-    if (wire.url.pathname !== "/v1/ws") return `404: an edge listens at /v1/ws, not at ${wire.url.pathname}`;
-    const away = this.away.get(wire.url.href);
-    if (away === "down") return undefined;
-    const session = new Session(this, wire);
-    this.sessions.add(session);
-    if (away) session.end(closing(4000, "this edge is shutting down; connect to another one", away));
-    return session;
-  }
 
   next(): number {
     return ++this.count;
@@ -92,7 +109,7 @@ export class Service implements Edges {
   }
 
   note(sent: Sent): void {
-    if (this.sent.push(sent) > remembered) this.sent.shift();
+    if (this.sent.push(sent) > maxSent) this.sent.shift();
     for (const listener of [...this.listeners]) listener(sent);
   }
 
@@ -100,8 +117,8 @@ export class Service implements Edges {
     return [...this.sessions].filter((s) => s.rooms.has(room));
   }
 
-  /** Sends a frame to those who are in a room, or to one user among them. */
-  tell(room: Room, frame: ServerFrame, user?: string): void {
+  /** Sends a frame to everyone in a room, or to one user in it. */
+  broadcast(room: Room, frame: ServerFrame, user?: string): void {
     for (const s of this.members(room)) if (user === undefined || s.user?.id === user) s.send(frame);
   }
 
@@ -113,16 +130,16 @@ export class Service implements Edges {
     }
   }
 
-  presence(room: Room, change: "joined" | "left", user: User, but?: Session): void {
+  presence(room: Room, change: "joined" | "left", user: User, except?: Session): void {
     const members = this.members(room);
     const { id, name } = user;
     for (const s of members) {
-      if (s !== but)
+      if (s !== except)
         s.send({ presence: { room: room.name, members: members.length, [change]: [{ user: id, name, sessions: 1 }] } });
     }
   }
 
-  /** Takes a user out of a room, and says why. */
+  /** Removes a user from a room and sends the reason. */
   expel(room: Room, user: string, sanction: { until_ms?: number; reason: string; code?: number }): void {
     for (const s of this.members(room).filter((s) => s.user?.id === user)) {
       s.depart(room);
@@ -130,7 +147,7 @@ export class Service implements Edges {
     }
   }
 
-  /** The refusal that a test has ordered for the next command of this kind. */
+  /** Takes the injected error for the next command of this kind, if any. */
   refusal(command: Command): Refusal | Closing | undefined {
     const at = this.refusals.findIndex((r) => r.command === command);
     return at < 0 ? undefined : this.refusals.splice(at, 1)[0]?.reply;

@@ -1,72 +1,84 @@
-// One connection to the fake server: it takes commands and answers them as an edge does.
+// One connection to the fake server. It handles commands the way an edge does.
 import type { Connect, ServerFrame } from "../frames.js";
 import { keyWindow, maxClientFrame, maxHistory, maxMessage, maxToken } from "../limits.js";
 import type { Claims } from "./claims.js";
-import { beat, type Heart } from "./heart.js";
+import { startHeartbeat, type Heartbeat } from "./heartbeat.js";
 import { join, leave } from "./join.js";
 import { moderate } from "./moderate.js";
-import { Orders, publish } from "./publish.js";
+import { Orders } from "./orders.js";
+import { publish } from "./publish.js";
 import { react, watch } from "./reactions.js";
-import { Breach, type Command, type Read, readFrames } from "./read.js";
-import { history, members } from "./reads.js";
-import { closing, refusal } from "./refusal.js";
+import { ProtocolError, type Command, type Read, readFrames } from "./read.js";
+import { history, members } from "./queries.js";
+import { type Closing, closing, refusal } from "./refusal.js";
 import type { Room, User } from "./room.js";
 import { sample } from "./sample.js";
-import type { Service } from "./service.js";
-import type { Peer, Wire } from "./socket.js";
+import { maxBatch, type Service, type Session } from "./service.js";
+import type { Edges, Peer, Wire } from "./socket.js";
 
-/** How many messages a batch has at most. */
-export const page = 100;
-const handshake = 10_000;
+const handshakeTimeout = 10_000;
 
-export class Session implements Peer {
+/** Accepts connections to the service on any endpoint. */
+export const edges = (service: Service): Edges => ({
+  get latency() {
+    return service.latency;
+  },
+  accept(wire) {
+    service.dials.push(wire.url.href);
+    if (wire.url.pathname !== "/v1/ws") return `404: an edge listens at /v1/ws, not at ${wire.url.pathname}`;
+    const away = service.away.get(wire.url.href);
+    if (away === "down") return undefined;
+    const session = new EdgeSession(service, wire);
+    service.sessions.add(session);
+    if (away) session.end(closing(4000, "this edge is shutting down; connect to another one", away));
+    return session;
+  },
+});
+
+class EdgeSession implements Session, Peer {
   user: User | undefined;
   readonly rooms = new Set<Room>();
-  /** The rooms whose reactions it has asked for. */
   readonly watched = new Set<Room>();
-  /** The rooms of which it accepts samples, with the rate that it has chosen, or 0. */
   readonly samples = new Map<string, number>();
   readonly orders = new Orders();
-  /** Publishes that wait for their answer. */
-  open = 0;
-  /** What is to be sent behind the next reply. */
-  behind: ServerFrame[] = [];
+  inFlight = 0;
+  readonly afterReply: ServerFrame[] = [];
   private token = "";
-  private over = false;
+  private closed = false;
   private out: ServerFrame[] = [];
-  private heart: Heart | undefined;
+  private heartbeat: Heartbeat | undefined;
   private timers: ReturnType<typeof setTimeout>[] = [];
 
   constructor(
     readonly service: Service,
     readonly wire: Wire,
   ) {
-    this.after(handshake, () => this.user || this.end(closing(4005, "connect did not come in time")));
+    this.after(handshakeTimeout, () => this.user || this.end(closing(4005, "connect did not come in time")));
   }
 
   take(message: unknown): void {
     try {
       for (const read of readFrames(message)) {
-        if (this.over) return;
+        if (this.closed) return;
         this.receive(read);
       }
     } catch (error) {
-      if (!(error instanceof Breach)) throw error;
+      if (!(error instanceof ProtocolError)) throw error;
       this.end(closing(error.code, error.message));
     }
   }
 
   gone(): void {
-    if (this.over) return;
-    this.over = true;
-    this.heart?.stop();
+    if (this.closed) return;
+    this.closed = true;
+    this.heartbeat?.stop();
     for (const timer of this.timers) clearTimeout(timer);
     this.service.sessions.delete(this);
     for (const room of [...this.rooms]) this.depart(room);
   }
 
   send(frame: ServerFrame): void {
-    if (this.over) return;
+    if (this.closed) return;
     const last = this.out.at(-1)?.batch;
     const { batch } = frame;
     if (
@@ -74,7 +86,7 @@ export class Session implements Peer {
       batch?.messages &&
       last.room === batch.room &&
       last.epoch === batch.epoch &&
-      (last.messages.length < page || this.rate(batch.room))
+      (last.messages.length < maxBatch || this.rate(batch.room))
     ) {
       last.messages.push(...batch.messages);
       return;
@@ -82,9 +94,8 @@ export class Session implements Peer {
     if (this.out.push(frame) === 1) void Promise.resolve().then(() => this.flush());
   }
 
-  /** Sends the last frame and closes. */
-  end(last: ReturnType<typeof closing>): void {
-    if (this.over) return;
+  end(last: Closing): void {
+    if (this.closed) return;
     this.send(last);
     this.flush();
     this.gone();
@@ -98,12 +109,11 @@ export class Session implements Peer {
 
   freeze(): void {
     this.wire.freeze();
-    this.gone(); // the edge has given it up by the time that anybody looks
+    this.gone(); // the edge would have timed it out by the time a test checks
   }
 
-  /** The token with which it came ends now. */
-  expired(): void {
-    this.service.spent.add(this.token);
+  expireToken(): void {
+    this.service.expiredTokens.add(this.token);
     this.end(closing(4200, "the token has expired"));
   }
 
@@ -113,16 +123,16 @@ export class Session implements Peer {
     if (this.rooms.delete(room) && this.user) this.service.presence(room, "left", this.user);
   }
 
-  /** The rate of its sample of a room; 0: it gets every message. */
+  /** The session's sample rate for a room; 0 means every message. */
   private rate(name = ""): number {
     return this.samples.has(name) ? this.samples.get(name) || this.service.room(name).deliverRate : 0;
   }
 
   private flush(): void {
     if (!this.out.length) return;
-    this.heart?.spoke();
+    this.heartbeat?.sent();
     const frames = this.out.map((f) => (f.batch ? { ...f, batch: sample(f.batch, this.rate(f.batch.room)) } : f));
-    this.wire.send(frames.map((frame) => JSON.stringify(frame, lean)).join("\n"));
+    this.wire.send(frames.map((frame) => JSON.stringify(frame, omitDefaults)).join("\n"));
     this.out = [];
   }
 
@@ -135,7 +145,7 @@ export class Session implements Peer {
   private receive(read: Read): void {
     const { service } = this;
     const { command } = read;
-    this.heart?.heard();
+    this.heartbeat?.received();
     service.note({
       command: command ?? "unknown",
       body: read.body,
@@ -148,38 +158,38 @@ export class Session implements Peer {
       return;
     }
     const gate = command && service.gates.get(command);
-    if (command === "publish") this.open++;
+    if (command === "publish") this.inFlight++;
     if (gate) gate.push(() => this.answer(read));
     else this.answer(read);
   }
 
   private answer(read: Read): void {
     const { command, id } = read;
-    if (this.over && command !== "publish" && command !== "moderate") return; // what was on its way to the rooms still happens
+    if (this.closed && command !== "publish" && command !== "moderate") return; // writes already in flight still take effect
     const before = this.out.length;
-    const reply = this.carryOut(read);
-    if (command === "publish") this.open--;
+    const reply = this.execute(read);
+    if (command === "publish") this.inFlight--;
     if (command && this.service.loses(command)) {
       this.cut();
       return;
     }
-    if (!reply || this.over) return;
-    // A client's own message may come before or after `published`: here every other one comes after it.
+    if (!reply || this.closed) return;
+    // A client's own message may arrive before or after `published`, so alternate between the two.
     if (reply.published?.seq && reply.published.seq % 2 && this.out.length > before) this.out.splice(before, 0, { id, ...reply });
     else this.send({ id, ...reply });
-    for (const frame of this.behind.splice(0)) this.send(frame);
+    for (const frame of this.afterReply.splice(0)) this.send(frame);
   }
 
-  private carryOut({ command, body, wrong }: Read): ServerFrame | undefined {
-    if (command === "publish") return publish(this, body, wrong);
-    if (wrong) return refusal(100, wrong);
+  private execute({ command, body, invalid }: Read): ServerFrame | undefined {
+    if (command === "publish") return publish(this, body, invalid);
+    if (invalid) return refusal(100, invalid);
     if (!command) return refusal(101, "this server does not support the command");
-    const ordered = this.service.refusal(command);
-    if (ordered && "close" in ordered) return this.end(ordered) as undefined;
-    return ordered ?? this.does[command](body);
+    const injected = this.service.refusal(command);
+    if (injected && "close" in injected) return this.end(injected) as undefined;
+    return injected ?? this.handlers[command](body);
   }
 
-  private readonly does: Record<Exclude<Command, "publish">, (body: any) => ServerFrame | undefined> = {
+  private readonly handlers: Record<Exclude<Command, "publish">, (body: any) => ServerFrame | undefined> = {
     connect: (c) => this.connect(c),
     refresh: ({ token = "" }) => this.refresh(token),
     join: (j) => join(this, j),
@@ -191,8 +201,8 @@ export class Session implements Peer {
     watch_reactions: (w) => watch(this, w),
     ping: () => ({ pong: { time_ms: Date.now() } }),
     heartbeat_ack: () => undefined,
-    heartbeat_mode: () => ({ heartbeat_policy: this.heart?.policy ?? {} }),
-    heartbeat_trial: () => ({ heartbeat_policy: this.heart?.policy ?? {} }),
+    heartbeat_mode: () => ({ heartbeat_policy: this.heartbeat?.policy ?? {} }),
+    heartbeat_trial: () => ({ heartbeat_policy: this.heartbeat?.policy ?? {} }),
   };
 
   private connect(c: Connect): ServerFrame | undefined {
@@ -211,7 +221,7 @@ export class Session implements Peer {
     this.expire(claims);
     if (settings.heartbeat) {
       const silent = () => this.end(closing(4002, "no answer to the heartbeat"));
-      this.heart = beat(settings.heartbeat, !!c.heartbeat, (frame) => this.send(frame), silent);
+      this.heartbeat = startHeartbeat(settings.heartbeat, !!c.heartbeat, (frame) => this.send(frame), silent);
     }
     const session = `s${service.next()}`;
     service.resumes.set(session, claims.user);
@@ -235,7 +245,7 @@ export class Session implements Peer {
         region: settings.regions?.[href] ?? "local",
         edge: host,
         limits,
-        heartbeat: this.heart?.policy ?? {},
+        heartbeat: this.heartbeat?.policy ?? {},
         expires_ms: claims.expires ?? 0,
         endpoints: [...(settings.endpoints ?? [])].filter((e) => e !== href),
         resume: session,
@@ -244,9 +254,9 @@ export class Session implements Peer {
     };
   }
 
-  private verify(token: string, resume = ""): Claims | ReturnType<typeof closing> {
+  private verify(token: string, resume = ""): Claims | Closing {
     if (new TextEncoder().encode(token).length > maxToken) return closing(4301, `a token has at most ${maxToken} bytes`);
-    if (this.service.spent.has(token)) return closing(4200, "the token has expired");
+    if (this.service.expiredTokens.has(token)) return closing(4200, "the token has expired");
     if (!token) return { user: this.service.resumes.get(resume) ?? `guest-${this.service.next()}` };
     try {
       const claims = this.service.claims(token);
@@ -271,7 +281,7 @@ export class Session implements Peer {
   }
 }
 
-/** Leaves out what has its default, as the server does. */
-function lean(_: string, value: unknown): unknown {
+/** Omits default values, as the real server does. */
+function omitDefaults(_: string, value: unknown): unknown {
   return value === 0 || value === "" || value === false || (Array.isArray(value) && !value.length) ? undefined : value;
 }

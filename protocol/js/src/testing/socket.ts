@@ -1,30 +1,30 @@
-// The WebSocket class of the fake server. It keeps the rules of a browser's, without a network: events come later than the
-// call that causes them, and by promises, which fake timers leave alone.
+// The fake server's WebSocket class. It behaves like a browser's, without a network. Events are asynchronous and use promises, so
+// fake timers do not affect them.
 import type { SocketLike, WebSocketLike } from "../types.js";
 
 /** The edge's end of a connection. */
 export interface Peer {
   take(message: unknown): void;
-  /** The client has closed, or the connection is cut. */
+  /** Called when the client closes or the connection is dropped. */
   gone(): void;
 }
 
-/** What the edge can do with a connection. */
+/** The operations that an edge can perform on a connection. */
 export interface Wire {
   readonly url: URL;
   send(text: string): void;
-  /** Closes behind what was sent. */
+  /** Closes after delivering what was already sent. */
   end(code: number, reason: string): void;
-  /** Breaks: what is on its way is lost. */
+  /** Drops the connection, losing anything in flight. */
   cut(): void;
-  /** Nothing comes or goes any more, and nobody is told, as when a machine loses its power. */
+  /** Silently stops all traffic, as when a machine loses power. */
   freeze(): void;
 }
 
 export interface Edges {
-  /** Milliseconds that everything takes which the server says. */
-  latency: number;
-  /** Undefined: nobody listens there. A string: the handshake is refused, and why. */
+  /** The delay on everything that the server sends, in milliseconds. */
+  readonly latency: number;
+  /** Returns undefined if nothing is listening, or a string with the reason if the handshake is rejected. */
   accept(wire: Wire, protocols: readonly string[]): Peer | string | undefined;
 }
 
@@ -54,7 +54,7 @@ export function socketClass(edges: Edges): WebSocketLike {
     constructor(address: string, protocols: string | readonly string[] = []) {
       const url = new URL(address); // throws as a browser does
       if (!/^wss?:$/.test(url.protocol))
-        throw new SyntaxError(`a WebSocket's address begins with ws: or wss:, not ${url.protocol}`);
+        throw new SyntaxError(`a WebSocket URL must start with ws: or wss:, not ${url.protocol}`);
       this.url = url.href;
       const wire: Wire = {
         url,
@@ -62,7 +62,7 @@ export function socketClass(edges: Edges): WebSocketLike {
         end: (code, reason) => this.later(() => this.finish(code, reason, true)),
         cut: () => {
           this.arrived = Promise.resolve();
-          if (this.readyState < closing) this.readyState = closing; // what is on its way is not delivered
+          if (this.readyState < closing) this.readyState = closing; // discard anything in flight
           this.peer?.gone();
           void this.arrived.then(() => this.finish(1006, "", false));
         },
@@ -75,7 +75,7 @@ export function socketClass(edges: Edges): WebSocketLike {
         if (this.readyState !== connecting) return;
         const answer = offered.includes(subprotocol)
           ? edges.accept(wire, offered)
-          : `400: name the subprotocol ${subprotocol}; the fake server speaks no other`;
+          : `400: the fake server supports only the subprotocol ${subprotocol}`;
         if (typeof answer !== "object") {
           this.finish(1006, "", false, answer ?? "connection refused");
           return;
@@ -101,25 +101,25 @@ export function socketClass(edges: Edges): WebSocketLike {
 
     close(code?: number, reason = ""): void {
       if (code !== undefined && code !== 1000 && !(code >= 3000 && code <= 4999)) {
-        throw new Error(`InvalidAccessError: a page may close with 1000 or 3000 to 4999, not ${code}`);
+        throw new Error(`InvalidAccessError: the close code must be 1000 or 3000 to 4999, not ${code}`);
       }
       if (this.readyState >= closing) return;
       this.readyState = closing;
-      if (this.frozen) return; // a browser waits long for an answer that does not come
+      if (this.frozen) return; // a browser would wait a long time for the close handshake
       void Promise.resolve().then(() => {
         this.peer?.gone();
         this.finish(code ?? 1005, reason, true);
       });
     }
 
-    private finish(code: number, reason: string, wasClean: boolean, message = "the connection broke"): void {
+    private finish(code: number, reason: string, wasClean: boolean, message = "the connection was dropped"): void {
       if (this.readyState === closed || this.frozen) return;
       this.readyState = closed;
       if (!wasClean) this.onerror?.({ type: "error", message });
       this.onclose?.({ code, reason, wasClean });
     }
 
-    /** Does it after what comes before, and after the latency. */
+    /** Runs `act` after the latency, and after all earlier events. */
     private later(act: () => void): void {
       const ms = edges.latency;
       const taken = ms > 0 ? new Promise<void>((done) => setTimeout(done, ms)) : undefined;

@@ -1,21 +1,21 @@
-// What is read from the fake server page by page: history and members.
+// The fake server's paginated queries: history and members.
 import type { History, Member, Members, ServerFrame } from "../frames.js";
 import { maxHistory, maxMembers } from "../limits.js";
-import { barred } from "./join.js";
+import { readError } from "./join.js";
 import { badEpoch } from "./names.js";
 import { refusal } from "./refusal.js";
-import type { Session } from "./session.js";
+import type { Session } from "./service.js";
 
-const nowhere = () => refusal(130, "the room does not exist at the moment");
+const notFound = () => refusal(130, "the room does not exist at the moment");
 
 export function history(session: Session, { room: name = "", from = 0, limit = 0, reverse, epoch }: History): ServerFrame {
-  const refused = barred(session, name) ?? badEpoch(epoch);
+  const refused = readError(session, name) ?? badEpoch(epoch);
   if (refused) return refused;
   if (limit > maxHistory) return refusal(108, `limit must be at most ${maxHistory}`);
   const { service, user } = session;
   const id = user?.id ?? "";
   const room = service.room(name);
-  if (!room.begun) return nowhere();
+  if (!room.exists) return notFound();
   const { first, head } = room;
   if (epoch && epoch !== room.epoch) return refusal(133, "the room has been re-created since then", { epoch: room.epoch });
   if (from && from < first)
@@ -29,11 +29,11 @@ export function history(session: Session, { room: name = "", from = 0, limit = 0
 }
 
 export function members(session: Session, { room: name = "", cursor = "", limit = 0 }: Members): ServerFrame {
-  const refused = barred(session, name);
+  const refused = readError(session, name);
   if (refused) return refused;
   if (limit > maxMembers) return refusal(108, `limit must be at most ${maxMembers}`);
   const room = session.service.room(name);
-  if (!room.begun) return nowhere();
+  if (!room.exists) return notFound();
   const byUser = new Map<string, Member>();
   for (const { user } of session.service.members(room)) {
     if (!user) continue;
