@@ -51,27 +51,27 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
   }
   async function add(name, settings) {
     const { webhooks } = await api("GET", "/v1/webhooks");
-    if (webhooks.some((w) => w.name === name)) throw new Error(`There is already a webhook ${name}. Choose another name.`);
+    if (webhooks.some((w) => w.name === name)) throw new Error(`A webhook named ${name} already exists. Choose another name.`);
     return keys(await api("PUT", path(name), settings));
   }
   const edit = (w) => ({
     title: w ? `Change ${w.name}` : "Add a webhook",
     content: [
       w ? null : field("name", "Name: letters, digits, - and _", { required: "", pattern: "[\\w\\-]+" }),
-      field("url", "URL of the receiver", { required: "", value: w?.url, placeholder: "https://example.com/barrage" }),
+      field("url", "Receiver URL", { required: "", value: w?.url, placeholder: "https://example.com/barrage" }),
       field("rooms", "Rooms, such as live:* lobby", { value: w?.rooms.join(" "), placeholder: "all" }),
       field("events", "Events, such as member.left message.published", {
         value: w?.events.join(" "),
         placeholder: "all but message.*"
       }),
-      field("keep", "MiB of events that a shard keeps", {
+      field("keep", "Events kept per shard, in MiB", {
         type: "number",
         min: 1,
         step: "any",
         value: w && w.keep_bytes / MIB,
         placeholder: "default"
       }),
-      field("age", "Minutes for which events can be replayed", {
+      field("age", "Replay window, in minutes", {
         type: "number",
         min: 0,
         step: "any",
@@ -94,9 +94,9 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
     }
   });
   const keys = (w) => ({
-    title: `Keys of ${w.name}`,
+    title: `Keys for ${w.name}`,
     content: [
-      note("The receiver verifies signatures with one of them."),
+      note("The receiver verifies signatures with either key."),
       field("public", "Public key", { readonly: "", value: w.public_key }),
       field("secret", "Secret", { readonly: "", value: w.secret })
     ]
@@ -104,19 +104,19 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
   const switchOff = (w) => ({
     title: `Switch ${w.name} off?`,
     content: [
-      note("Events that wait, and those that happen while it is off, are never sent."),
+      note("Queued events, and any that occur while it is off, will never be sent."),
       field("off", "Why?", { maxlength: 80 })
     ],
     action: { label: "switch off", run: () => change(w.name, { off: value("off") || "switched off in the console" }) }
   });
   const switchOn = (w) => ({
     title: `Switch ${w.name} on?`,
-    content: [note("It receives the events from now on.")],
+    content: [note("It will receive events from now on.")],
     action: { label: "switch on", run: () => change(w.name, { off: "" }) }
   });
   const remove = (w) => ({
     title: `Delete ${w.name}?`,
-    content: [note("Events that were not delivered are lost.")],
+    content: [note("Undelivered events will be lost.")],
     action: { label: "delete", run: () => api("DELETE", path(w.name)).then(() => void 0) }
   });
   function attempts(all) {
@@ -124,7 +124,7 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
     const item = (a) => el(
       "li",
       {},
-      el("b", {}, `${a.status ?? "no answer"}`),
+      el("b", {}, `${a.status ?? "no response"}`),
       el("span", { class: "soft" }, `${plural(a.events, "event")} · ${a.took_ms} ms`),
       el("time", { class: "right", datetime: a.time }, clock(a.time)),
       a.error ? el("span", { class: "detail alarm" }, a.error) : null
@@ -140,13 +140,13 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
     const answer = await api("GET", `${path(w.name)}/deliveries`);
     return {
       title: `Deliveries to ${w.name}`,
-      content: [note("The last requests of this federation process."), attempts(answer.deliveries)]
+      content: [note("The most recent requests from this federation process."), attempts(answer.deliveries)]
     };
   }
   const replay = (w) => ({
     title: `Replay events to ${w.name}?`,
     content: [
-      note("They are sent again with the same ids. New events wait behind them."),
+      note("Events are resent with the same ids. New events are queued behind them."),
       field("last", "How many minutes back?", { type: "number", required: "", min: 1, max: 24 * 60, value: 10 })
     ],
     action: {
@@ -156,8 +156,8 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
           last_ms: amount("last", MINUTE)
         });
         return {
-          title: "The replay has begun",
-          content: [el("p", {}, `The events since ${clock(r.since)} are sent again.`), r.missing ? note(r.missing) : null]
+          title: "Replay started",
+          content: [el("p", {}, `Resending events since ${clock(r.since)}.`), r.missing ? note(r.missing) : null]
         };
       }
     }

@@ -1,5 +1,5 @@
-// The console's section for webhooks. Operators list, test and replay them; admins also change them.
-// "make gen" makes page/webhooks.js of this file.
+// The console's webhooks section. Operators can list, test and replay webhooks; admins can also edit them.
+// "make gen" builds page/webhooks.js from this file.
 
 /** What the rest of the console provides. */
 interface Page {
@@ -31,7 +31,7 @@ interface Attempt {
   error?: string;
 }
 
-/** What the dialog shows. Its action may lead to another sheet; otherwise the dialog closes. */
+/** The dialog's content. Its action may return another sheet; otherwise the dialog closes. */
 interface Sheet {
   title: string;
   content: (HTMLElement | null)[];
@@ -52,8 +52,8 @@ const explain = (e: unknown) => [(e as Error).message, (e as { hint?: string }).
 export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
   const dialog = $<HTMLDialogElement>("hook-dialog");
   const submit = $<HTMLButtonElement>("hook-do");
-  let sheet: Sheet | undefined; // in the dialog
-  let shown = ""; // data of the list that is on the page
+  let sheet: Sheet | undefined; // currently in the dialog
+  let shown = ""; // the data of the list currently on the page
 
   const note = (text: string) => el("p", { class: "soft" }, text);
   const field = (name: string, label: string, attributes: object) =>
@@ -92,7 +92,7 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
     }
   }
 
-  // change reads the webhook first, so that it keeps what others have changed since the list was drawn.
+  // change rereads the webhook first, to preserve edits that others made since the list was drawn.
   async function change(name: string, changes: object): Promise<undefined> {
     const { url, rooms, events, off } = await api<Webhook>("GET", path(name));
     await api("PUT", path(name), { url, rooms, events, off, ...changes });
@@ -100,7 +100,7 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
 
   async function add(name: string, settings: object) {
     const { webhooks } = await api<{ webhooks: Webhook[] }>("GET", "/v1/webhooks");
-    if (webhooks.some((w) => w.name === name)) throw new Error(`There is already a webhook ${name}. Choose another name.`);
+    if (webhooks.some((w) => w.name === name)) throw new Error(`A webhook named ${name} already exists. Choose another name.`);
     return keys(await api("PUT", path(name), settings));
   }
 
@@ -108,20 +108,20 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
     title: w ? `Change ${w.name}` : "Add a webhook",
     content: [
       w ? null : field("name", "Name: letters, digits, - and _", { required: "", pattern: "[\\w\\-]+" }),
-      field("url", "URL of the receiver", { required: "", value: w?.url, placeholder: "https://example.com/barrage" }),
+      field("url", "Receiver URL", { required: "", value: w?.url, placeholder: "https://example.com/barrage" }),
       field("rooms", "Rooms, such as live:* lobby", { value: w?.rooms.join(" "), placeholder: "all" }),
       field("events", "Events, such as member.left message.published", {
         value: w?.events.join(" "),
         placeholder: "all but message.*",
       }),
-      field("keep", "MiB of events that a shard keeps", {
+      field("keep", "Events kept per shard, in MiB", {
         type: "number",
         min: 1,
         step: "any",
         value: w && w.keep_bytes / MIB,
         placeholder: "default",
       }),
-      field("age", "Minutes for which events can be replayed", {
+      field("age", "Replay window, in minutes", {
         type: "number",
         min: 0,
         step: "any",
@@ -145,9 +145,9 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
   });
 
   const keys = (w: Webhook): Sheet => ({
-    title: `Keys of ${w.name}`,
+    title: `Keys for ${w.name}`,
     content: [
-      note("The receiver verifies signatures with one of them."),
+      note("The receiver verifies signatures with either key."),
       field("public", "Public key", { readonly: "", value: w.public_key }),
       field("secret", "Secret", { readonly: "", value: w.secret }),
     ],
@@ -156,7 +156,7 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
   const switchOff = (w: Webhook): Sheet => ({
     title: `Switch ${w.name} off?`,
     content: [
-      note("Events that wait, and those that happen while it is off, are never sent."),
+      note("Queued events, and any that occur while it is off, will never be sent."),
       field("off", "Why?", { maxlength: 80 }),
     ],
     action: { label: "switch off", run: () => change(w.name, { off: value("off") || "switched off in the console" }) },
@@ -164,13 +164,13 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
 
   const switchOn = (w: Webhook): Sheet => ({
     title: `Switch ${w.name} on?`,
-    content: [note("It receives the events from now on.")],
+    content: [note("It will receive events from now on.")],
     action: { label: "switch on", run: () => change(w.name, { off: "" }) },
   });
 
   const remove = (w: Webhook): Sheet => ({
     title: `Delete ${w.name}?`,
-    content: [note("Events that were not delivered are lost.")],
+    content: [note("Undelivered events will be lost.")],
     action: { label: "delete", run: () => api("DELETE", path(w.name)).then(() => undefined) },
   });
 
@@ -180,7 +180,7 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
       el(
         "li",
         {},
-        el("b", {}, `${a.status ?? "no answer"}`),
+        el("b", {}, `${a.status ?? "no response"}`),
         el("span", { class: "soft" }, `${plural(a.events, "event")} · ${a.took_ms} ms`),
         el("time", { class: "right", datetime: a.time }, clock(a.time)),
         a.error ? el("span", { class: "detail alarm" }, a.error) : null,
@@ -198,14 +198,14 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
     const answer = await api<{ deliveries: Attempt[] }>("GET", `${path(w.name)}/deliveries`);
     return {
       title: `Deliveries to ${w.name}`,
-      content: [note("The last requests of this federation process."), attempts(answer.deliveries)],
+      content: [note("The most recent requests from this federation process."), attempts(answer.deliveries)],
     };
   }
 
   const replay = (w: Webhook): Sheet => ({
     title: `Replay events to ${w.name}?`,
     content: [
-      note("They are sent again with the same ids. New events wait behind them."),
+      note("Events are resent with the same ids. New events are queued behind them."),
       field("last", "How many minutes back?", { type: "number", required: "", min: 1, max: 24 * 60, value: 10 }),
     ],
     action: {
@@ -215,8 +215,8 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
           last_ms: amount("last", MINUTE),
         });
         return {
-          title: "The replay has begun",
-          content: [el("p", {}, `The events since ${clock(r.since)} are sent again.`), r.missing ? note(r.missing) : null],
+          title: "Replay started",
+          content: [el("p", {}, `Resending events since ${clock(r.since)}.`), r.missing ? note(r.missing) : null],
         };
       },
     },
@@ -273,13 +273,13 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
     if (!may("operator")) return draw([], "This needs the role operator.");
     try {
       const { webhooks } = await api<{ webhooks: Webhook[] }>("GET", "/v1/webhooks");
-      if (may("operator")) draw(webhooks, "No webhooks yet."); // otherwise the user has left in the meantime
+      if (may("operator")) draw(webhooks, "No webhooks yet."); // the user may have signed out in the meantime
     } catch (e) {
       draw([], explain(e));
     }
   }
 
-  // clear removes what the next user may not be allowed to see.
+  // clear removes data that the next user may not be allowed to see.
   function clear() {
     show();
     draw([], "");

@@ -63,7 +63,7 @@ function notice(text, action, stay = false) {
 // visitor.ts
 import { TokenRefused } from "/sdk/barrage.js";
 var pick = (list) => list[Math.floor(Math.random() * list.length)];
-var inventName = () => `${pick(["Quiet", "Neon", "Paper", "Velvet", "Comet", "Maple", "Silver", "Lucky"])} ${pick(["Fox", "Heron", "Otter", "Lynx", "Moth", "Crane", "Koi", "Panda"])}`;
+var randomName = () => `${pick(["Quiet", "Neon", "Paper", "Velvet", "Comet", "Maple", "Silver", "Lucky"])} ${pick(["Fox", "Heron", "Otter", "Lynx", "Moth", "Crane", "Koi", "Panda"])}`;
 var remembered = (key, create) => {
   const value = memory.get(key) || create();
   memory.set(key, value);
@@ -74,12 +74,12 @@ var idOf = (name) => {
   const letters = [...name.normalize("NFC").toLowerCase()].filter((c) => /[\p{L}\p{N} ]/u.test(c)).slice(0, 24);
   return `${letters.join("").trim().replace(/ +/g, "-") || "guest"}-${browser}`.normalize("NFC");
 };
-var asked = new URLSearchParams(location.search).get("name") ?? "";
-var first = asked || remembered("name", inventName);
+var nameInUrl = new URLSearchParams(location.search).get("name") ?? "";
+var first = nameInUrl || remembered("name", randomName);
 var visitor = {
   name: first,
-  /** The id stays when the name changes: older messages are still one's own. */
-  user: asked ? idOf(asked) : remembered("user", () => idOf(first)),
+  /** The id survives a name change, so earlier messages still belong to the visitor. */
+  user: nameInUrl ? idOf(nameInUrl) : remembered("user", () => idOf(first)),
   moderator: false
 };
 var access = () => {
@@ -87,7 +87,7 @@ var access = () => {
   if (given) memory.set("access", given);
   return given || memory.get("access");
 };
-function ask(path, options = {}) {
+function request(path, options = {}) {
   const token2 = access();
   return fetch(path, { ...options, headers: token2 ? { Authorization: `Bearer ${token2}` } : {} });
 }
@@ -95,7 +95,7 @@ var ahead = 0;
 var serverTime = () => Date.now() + ahead;
 async function token({ signal }) {
   const who = new URLSearchParams({ user: visitor.user, name: visitor.name, role: visitor.moderator ? "moderator" : "member" });
-  const answer = await ask(`/dev/token?${who}`, { signal });
+  const answer = await request(`/dev/token?${who}`, { signal });
   const date = Date.parse(answer.headers.get("Date") ?? "");
   if (date) ahead = date - Date.now();
   const text = await answer.text();
@@ -131,13 +131,13 @@ var Desk = class {
   words = at("words");
   room;
   feed;
-  /** Places in the feed: it does not say itself what became of a message. */
+  /** Feed positions already handled. The feed itself does not record decisions. */
   decided = /* @__PURE__ */ new Set();
-  /** Whether the user moderates this room now. */
+  /** Whether the user is currently moderating this room. */
   get open() {
     return this.feed !== void 0;
   }
-  /** Opens the desk of a room, or closes it. */
+  /** Opens the panel for a room, or closes it. */
   show(room2) {
     this.feed?.leave();
     this.feed = void 0;
@@ -154,38 +154,34 @@ var Desk = class {
     this.rules(room2);
     void this.readWords();
   }
-  /** The room's rules have changed. */
+  /** Shows the room's current settings. */
   rules(room2) {
     const pause = String(room2.state.slowMode);
     if (![...this.slow.options].some((o) => o.value === pause)) this.slow.add(new Option(`${Number(pause) / 1e3} s`, pause));
     this.slow.value = pause;
   }
-  /** What may be done about a message. */
+  /** The moderation buttons for a message. */
   tools(entry) {
     if (!this.room) return void 0;
     const who = entry.name || entry.sender;
     const tools = make(
       "div",
       "tools",
-      button("Take back", () => this.act({ action: "retract", seq: entry.seq }, "The message was retracted."))
+      button("Retract", () => this.act({ action: "retract", seq: entry.seq }, "The message was retracted."))
     );
     if (entry.own) return tools;
     const lift = (action) => ({
       label: "Undo",
-      run: () => void this.act({ action, user: entry.sender }, `${who} is welcome again.`)
+      run: () => void this.act({ action, user: entry.sender }, `${who} was ${action === "unmute" ? "unmuted" : "unbanned"}.`)
     });
     tools.append(
       button(
         "Mute for a minute",
-        () => this.act({ action: "mute", user: entry.sender, for: MINUTE }, `${who} may not write for a minute.`, lift("unmute"))
+        () => this.act({ action: "mute", user: entry.sender, for: MINUTE }, `${who} is muted for a minute.`, lift("unmute"))
       ),
       button(
         "Ban for 10 minutes",
-        () => this.act(
-          { action: "ban", user: entry.sender, for: 10 * MINUTE },
-          `${who} may not come in for 10 minutes.`,
-          lift("unban")
-        )
+        () => this.act({ action: "ban", user: entry.sender, for: 10 * MINUTE }, `${who} is banned for 10 minutes.`, lift("unban"))
       )
     );
     return tools;
@@ -214,7 +210,7 @@ var Desk = class {
         text.dir = "auto";
         const approve = button("Approve", async () => {
           approve.disabled = true;
-          if (await this.act({ action: "approve", seq: entry.seq }, "The message is in the room.")) decide(entry);
+          if (await this.act({ action: "approve", seq: entry.seq }, "The message was approved.")) decide(entry);
           else approve.disabled = false;
         });
         return make(
@@ -227,7 +223,7 @@ var Desk = class {
             "div",
             "tools",
             approve,
-            button("Leave out", () => decide(entry))
+            button("Dismiss", () => decide(entry))
           )
         );
       })
@@ -235,7 +231,7 @@ var Desk = class {
   }
   async readWords() {
     try {
-      const answer = await ask("/dev/words");
+      const answer = await request("/dev/words");
       if (answer.ok) this.words.value = (await answer.json()).join(", ");
     } catch {
     }
@@ -244,9 +240,9 @@ var Desk = class {
     const words = this.words.value.split(",").map((w) => w.trim()).filter(Boolean);
     const query = new URLSearchParams(words.map((w) => ["word", w]));
     try {
-      const answer = await ask(`/dev/words?${query}`, { method: "POST" });
+      const answer = await request(`/dev/words?${query}`, { method: "POST" });
       if (!answer.ok) throw new Error((await answer.text()).trim());
-      notice(words.length ? "Messages with these words now wait here for a decision." : "No message is held any more.");
+      notice(words.length ? "Messages with these words are now held for review." : "Messages are no longer held.");
     } catch (error) {
       notice(`That did not work: ${error.message}`);
     }
@@ -273,14 +269,14 @@ var Lines = class {
   reading = false;
   // older messages are being loaded
   more = true;
-  /** Begins anew, in another room. */
+  /** Resets the list for another room. */
   clear() {
     this.list.replaceChildren();
     this.shown.clear();
     this.more = true;
     this.count(0);
   }
-  /** Draws every line again: what may be done about messages has changed. */
+  /** Redraws every line after the user's moderation rights have changed. */
   redraw() {
     const entries = [...this.shown.values()].map((s) => s.entry);
     this.shown.clear();
@@ -334,13 +330,13 @@ var Lines = class {
     const text = make(
       "span",
       "text",
-      entry.status === "gone" ? "taken back" : entry.text || (entry.kind ? `(${entry.kind})` : "")
+      entry.status === "gone" ? "retracted" : entry.text || (entry.kind ? `(${entry.kind})` : "")
     );
     text.dir = "auto";
     line.append(author, " ", text);
     if (entry.seq) line.dataset.seq = String(entry.seq);
     if (entry.time) line.title = new Date(entry.time).toLocaleTimeString();
-    if (entry.shadow) line.append(make("small", "", "only its author and moderators see this"));
+    if (entry.shadow) line.append(make("small", "", "only its author and moderators can see this"));
     if (entry.status === "pending") line.append(make("small", "", "sending …"));
     if (entry.status === "failed") line.append(this.failure(entry));
     if (entry.status === "sent") {
@@ -351,7 +347,7 @@ var Lines = class {
   }
   failure(entry) {
     const held = entry.error?.code === "held";
-    const why = held ? "A moderator checks it first." : `Not sent: ${entry.error?.message ?? "no answer"}`;
+    const why = held ? "Waiting for a moderator's approval." : `Not sent: ${entry.error?.message ?? "no answer"}`;
     const box = make("div", "failure", make("small", "", why));
     if (!held) box.append(button("Send again", () => this.actions.retry(entry)));
     box.append(button(held ? "Hide" : "Discard", () => this.actions.discard(entry)));
@@ -413,9 +409,9 @@ var SYMBOLS = /* @__PURE__ */ new Map([
   ["wow", "😮"]
 ]);
 var PUSH = 500;
-var MOST = 8;
+var MAX_SYMBOLS = 8;
 var compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
-var calm = matchMedia("(prefers-reduced-motion: reduce)");
+var reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 function showReactions(room2) {
   let controls = [];
   at("reactions").replaceChildren();
@@ -441,13 +437,13 @@ function control(room2, kind) {
   const update = (total, added) => {
     count2.textContent = total ? compact.format(total) : "";
     element.setAttribute("aria-label", `${kind}: ${total}`);
-    for (let i = Math.min(added - own, MOST); i > 0; i--) rise(element, symbol, Math.random() * PUSH);
+    for (let i = Math.min(added - own, MAX_SYMBOLS); i > 0; i--) rise(element, symbol, Math.random() * PUSH);
     own = Math.max(0, own - added);
   };
   return { kind, element, update };
 }
 function rise(from, symbol, delay) {
-  if (calm.matches || document.hidden) return;
+  if (reducedMotion.matches || document.hidden) return;
   const element = make("i", "", symbol);
   from.append(element);
   const height = at("stage").clientHeight * (0.3 + Math.random() * 0.25);
@@ -458,8 +454,8 @@ function rise(from, symbol, delay) {
 
 // rooms.ts
 var KEPT = 8;
-var BEGIN = "lobby";
-var roomInAddress = () => new URLSearchParams(location.search).get("room")?.normalize("NFC") || BEGIN;
+var DEFAULT_ROOM = "lobby";
+var roomInUrl = () => new URLSearchParams(location.search).get("room")?.normalize("NFC") || DEFAULT_ROOM;
 var visited = () => {
   try {
     const list = JSON.parse(memory.get("rooms") || "[]");
@@ -476,7 +472,7 @@ function roomDialog(enter2) {
   const name = at("room-name");
   const go = (room2) => {
     dialog.close();
-    if (room2 === roomInAddress()) return;
+    if (room2 === roomInUrl()) return;
     const address = new URL(location.href);
     address.searchParams.set("room", room2);
     history.pushState(null, "", address);
@@ -484,11 +480,11 @@ function roomDialog(enter2) {
   };
   at("room").addEventListener("click", () => {
     name.value = "";
-    const rooms = [.../* @__PURE__ */ new Set([...visited(), BEGIN])];
+    const rooms = [.../* @__PURE__ */ new Set([...visited(), DEFAULT_ROOM])];
     at("visited").replaceChildren(
       ...rooms.map((room2) => {
         const choice = button(`#${room2}`, () => go(room2));
-        if (room2 === roomInAddress()) choice.setAttribute("aria-current", "true");
+        if (room2 === roomInUrl()) choice.setAttribute("aria-current", "true");
         return make("li", "", choice);
       })
     );
@@ -502,7 +498,7 @@ function roomDialog(enter2) {
   dialog.addEventListener("click", (event) => {
     if (event.target === dialog) dialog.close();
   });
-  addEventListener("popstate", () => enter2(roomInAddress()));
+  addEventListener("popstate", () => enter2(roomInUrl()));
 }
 
 // sample.ts
@@ -520,7 +516,7 @@ function showSample(room2) {
   room2.on("gap", ({ reason, first: first2, last = first2 }) => {
     if (reason !== "merged") return;
     leftOut += last - first2 + 1;
-    note.textContent = `This room is too fast to read. You see ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
+    note.textContent = `This room is too fast to read. Showing ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
     note.hidden = false;
     clearTimeout(timer);
     timer = setTimeout(hide, LINGER);
@@ -535,19 +531,19 @@ var Tracks = class {
     this.last = Array.from({ length: count2 }, (_, i) => this.last[i]);
   }
   /**
-   * Finds a track for something width wide at speed px/s, in a picture of the given breadth,
-   * at now seconds: its number, or -1 when all are taken.
+   * Finds a track for a message `width` px wide that flies at `speed` px/s across a stage `stageWidth` px
+   * wide, at time `now` in seconds. Returns its index, or -1 if all tracks are busy.
    */
-  place(width, speed, breadth, now) {
+  place(width, speed, stageWidth, now) {
     const free = (before) => {
       if (!before) return true;
-      const tail = breadth - (now - before.began) * before.speed + before.width + GAP;
-      if (tail > breadth) return false;
+      const tail = stageWidth - (now - before.startedAt) * before.speed + before.width + GAP;
+      if (tail > stageWidth) return false;
       const gone = tail / before.speed;
-      return breadth / speed >= gone || speed <= before.speed;
+      return stageWidth / speed >= gone || speed <= before.speed;
     };
     const track = this.last.findIndex(free);
-    if (track >= 0) this.last[track] = { width, speed, began: now };
+    if (track >= 0) this.last[track] = { width, speed, startedAt: now };
     return track;
   }
 };
@@ -558,7 +554,7 @@ var MAX_LETTERS = 60;
 var MAX_NAME2 = 18;
 var FONT = 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", "PingFang SC", "Microsoft YaHei", sans-serif';
 var Flying = class {
-  /** still: for those who want no motion, messages stand for a moment instead. */
+  /** `still`: for reduced motion, messages appear in place for a moment instead of flying. */
   constructor(canvas, still) {
     this.canvas = canvas;
     this.still = still;
@@ -575,7 +571,7 @@ var Flying = class {
   ratio = 1;
   size = 27;
   top = 0;
-  /** top is how much of the picture is covered from above. */
+  /** `top` is the height of the area covered by the top bar. */
   resize(width, height, top) {
     this.ratio = Math.min(2, devicePixelRatio || 1);
     this.width = width;
@@ -594,7 +590,7 @@ var Flying = class {
     this.queue.push(message);
     if (this.queue.length > MAX_QUEUED) this.queue.splice(0, this.queue.length - MAX_QUEUED);
   }
-  /** Ends a message that was taken back, wherever it is. */
+  /** Removes a retracted message, whether queued or flying. */
   drop(seq) {
     this.queue = this.queue.filter((m) => m.seq !== seq);
     this.air = this.air.filter((m) => m.seq !== seq);
@@ -603,7 +599,7 @@ var Flying = class {
     this.queue = [];
     this.air = [];
   }
-  /** How many are in the air. */
+  /** The number of messages on screen. */
   get count() {
     return this.air.length;
   }
@@ -613,37 +609,37 @@ var Flying = class {
     c.setTransform(ratio, 0, 0, ratio, 0, 0);
     c.clearRect(0, 0, this.width, this.height);
     this.air = this.air.filter((m) => {
-      const age = now - m.began;
+      const age = now - m.startedAt;
       if (this.still) {
         if (age > 6) return false;
         c.globalAlpha = Math.min(1, (6 - age) / 0.6);
-        c.drawImage(m.picture, Math.max(6, (this.width - m.width) / 2), m.y, m.width, m.height);
+        c.drawImage(m.sprite, Math.max(6, (this.width - m.width) / 2), m.y, m.width, m.height);
         c.globalAlpha = 1;
         return true;
       }
       const x = this.width - age * m.speed;
       if (x < -m.width) return false;
-      c.drawImage(m.picture, x, m.y, m.width, m.height);
+      c.drawImage(m.sprite, x, m.y, m.width, m.height);
       return true;
     });
   }
   launch(now) {
     for (let next = this.queue[0]; next; next = this.queue[0]) {
-      next.picture ??= paint(next, this.size, this.ratio);
-      const { picture } = next;
-      const width = picture.width / this.ratio;
+      next.sprite ??= paint(next, this.size, this.ratio);
+      const { sprite } = next;
+      const width = sprite.width / this.ratio;
       const speed = (this.width + width) / (this.width < 560 ? 6.5 : 10);
       const track = this.still ? this.freeTrack() : this.tracks.place(width, speed, this.width, now);
       if (track < 0) return;
       this.air.push({
         seq: next.seq,
-        picture,
+        sprite,
         width,
         speed,
         track,
-        height: picture.height / this.ratio,
+        height: sprite.height / this.ratio,
         y: this.top + track * this.trackHeight,
-        began: now
+        startedAt: now
       });
       this.queue.shift();
     }
@@ -654,8 +650,8 @@ var Flying = class {
   }
 };
 function paint({ name, text, colour, mine }, size, ratio) {
-  const picture = document.createElement("canvas");
-  const c = picture.getContext("2d");
+  const sprite = document.createElement("canvas");
+  const c = sprite.getContext("2d");
   const who = shorten(name, MAX_NAME2);
   const words = shorten(text.replace(/\s+/g, " "), MAX_LETTERS);
   const nameFont = `600 ${Math.round(size * 0.55)}px ${FONT}`;
@@ -666,8 +662,8 @@ function paint({ name, text, colour, mine }, size, ratio) {
   c.font = textFont;
   const width = nameWidth + c.measureText(words).width + 2 * pad;
   const height = size * 1.6;
-  picture.width = Math.ceil(width * ratio);
-  picture.height = Math.ceil(height * ratio);
+  sprite.width = Math.ceil(width * ratio);
+  sprite.height = Math.ceil(height * ratio);
   c.scale(ratio, ratio);
   c.textBaseline = "middle";
   c.lineJoin = "round";
@@ -690,7 +686,7 @@ function paint({ name, text, colour, mine }, size, ratio) {
   };
   write(who, nameFont, pad, height / 2 + size * 0.12, "rgb(255 255 255 / .82)", 3);
   write(words, textFont, pad + nameWidth, height / 2 + 1, colour, size * 0.16);
-  return picture;
+  return sprite;
 }
 
 // scene.ts
@@ -777,12 +773,12 @@ var Scene = class {
   lightsContext;
   lightsPixels;
   stars = [];
-  /** light: in the morning instead of at night. */
-  resize(breadth, tall, light) {
+  /** `light` selects morning instead of night. */
+  resize(cssWidth, cssHeight, light) {
     const { canvas } = this;
     const ratio = Math.min(1, devicePixelRatio || 1);
-    const width = Math.max(1, Math.round(breadth * ratio));
-    const height = Math.max(1, Math.round(tall * ratio));
+    const width = Math.max(1, Math.round(cssWidth * ratio));
+    const height = Math.max(1, Math.round(cssHeight * ratio));
     canvas.width = width;
     canvas.height = height;
     this.colours = light ? MORNING : NIGHT;
@@ -802,7 +798,7 @@ var Scene = class {
       y: rnd() ** 1.5 * this.horizon * 0.85,
       size: (0.5 + rnd() ** 3 * 1.5) * ratio,
       phase: rnd() * TAU,
-      pace: 0.5 + rnd() * 2
+      speed: 0.5 + rnd() * 2
     }));
   }
   paintSky() {
@@ -845,8 +841,8 @@ var Scene = class {
     }
     return canvas;
   }
-  // paintCity draws one row of houses, with some windows lit. It repeats at
-  // its edges, so that it can drift.
+  // paintCity draws one row of buildings, with some windows lit. The row tiles horizontally, so it can
+  // scroll.
   paintCity(seed, tallest, dark, light, lit) {
     const rnd = random(seed), width = Math.round(this.width * 1.25), height = Math.round(this.horizon * tallest * 2);
     const [canvas, c] = layer(width, height);
@@ -880,7 +876,7 @@ var Scene = class {
     }
     return canvas;
   }
-  /** Draws the picture as it is at now seconds. */
+  /** Draws the scene at time `now`, in seconds. */
   draw(now) {
     const { context: c, width, height, horizon } = this;
     const { night, haze: tone } = this.colours;
@@ -908,7 +904,7 @@ var Scene = class {
   drawStars(c, now) {
     c.fillStyle = "#fff";
     for (const s of this.stars) {
-      c.globalAlpha = 0.35 + 0.55 * (0.5 + 0.5 * Math.sin(now * s.pace + s.phase)) * (1 - s.y / this.horizon);
+      c.globalAlpha = 0.35 + 0.55 * (0.5 + 0.5 * Math.sin(now * s.speed + s.phase)) * (1 - s.y / this.horizon);
       c.fillRect(s.x, s.y, s.size, s.size);
     }
     const age = (now + 4) % 11;
@@ -928,8 +924,7 @@ var Scene = class {
     }
     c.globalAlpha = 1;
   }
-  // drawLights computes the northern lights with few pixels. Enlarging them
-  // makes them soft.
+  // drawLights renders the northern lights at low resolution. Scaling them up blurs them.
   drawLights(c, now) {
     const { lightsPixels: image } = this, { data, width: w, height: h } = image;
     for (let x = 0; x < w; x++) {
@@ -961,16 +956,16 @@ var Scene = class {
     c.globalAlpha = 1;
     c.globalCompositeOperation = "source-over";
   }
-  // drawBeams moves searchlights behind the houses over the sky.
+  // drawBeams sweeps searchlights across the sky from behind the buildings.
   drawBeams(c, now) {
     const y = this.horizon - 30 * this.unit, length = this.horizon * 0.85;
     c.globalCompositeOperation = "lighter";
-    for (const [at2, lean, pace, hue] of [
+    for (const [at2, lean, speed, hue] of [
       [0.66, -0.25, 0.31, 320],
       [0.69, 0.1, 0.23, 200],
       [0.72, 0.35, 0.27, 35]
     ]) {
-      const x = this.width * at2, angle = lean + Math.sin(now * pace + at2 * 40) * 0.42;
+      const x = this.width * at2, angle = lean + Math.sin(now * speed + at2 * 40) * 0.42;
       const beam = c.createRadialGradient(x, y, 0, x, y, length);
       beam.addColorStop(0, `hsl(${hue} 90% 75% / .3)`);
       beam.addColorStop(1, `hsl(${hue} 90% 75% / 0)`);
@@ -1009,7 +1004,7 @@ var Scene = class {
     c.fillStyle = ahead2;
     c.fillRect(head - 4 * u, y - 9 * u, 130 * u, 8 * u);
   }
-  // drawWater mirrors the picture above it, in strips that move with the waves.
+  // drawWater reflects the scene in strips that move with the waves.
   drawWater(c, now, depth) {
     const { width, horizon, unit: u, mirror } = this;
     this.mirrorContext.drawImage(this.canvas, 0, 0, width, horizon, 0, 0, mirror.width, mirror.height);
@@ -1077,7 +1072,7 @@ function stage() {
 // main.ts
 var FRESH = 12e3;
 var flying = stage();
-var client = createClient({ endpoints: "/", token, app: "barrage-trial/1" });
+var client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
 var desk = new Desk(client);
 var room;
 var lines = new Lines({
@@ -1095,7 +1090,7 @@ var measure = (began) => () => {
   at("latency").textContent = latency < 10 ? `${latency.toFixed(1)} ms` : `${Math.round(latency)} ms`;
 };
 var ownFlown = /* @__PURE__ */ new Set();
-function throwIn(message) {
+function launch(message) {
   if (!message.text || serverTime() - message.time > FRESH) return;
   if (message.sender === visitor.user) {
     if (ownFlown.has(message.seq)) return;
@@ -1130,7 +1125,7 @@ function enter(name) {
     "messages",
     mine((entries) => lines.show(entries))
   );
-  here.on("message", mine(throwIn));
+  here.on("message", mine(launch));
   here.on(
     "retract",
     mine((seq) => flying.drop(seq))
@@ -1143,7 +1138,11 @@ function enter(name) {
   here.on(
     "sanction",
     mine(({ action, reason }) => {
-      const what = { mute: "You are muted in this room", unmute: "You may write again", ban: "You are banned from this room" }[action];
+      const what = {
+        mute: "You are muted in this room",
+        unmute: "You are no longer muted",
+        ban: "You are banned from this room"
+      }[action];
       notice(`${what}${reason ? `: ${reason}` : "."}`);
     })
   );
@@ -1165,7 +1164,7 @@ function follow(state) {
       { label: "Choose another", run: () => at("room").click() },
       true
     );
-  at("pause").textContent = state.slowMode ? `One message in ${state.slowMode / 1e3} s` : "";
+  at("pause").textContent = state.slowMode ? `One message every ${state.slowMode / 1e3} s` : "";
   const may = state.phase === "joined" && (state.role === "moderator" || state.role === "owner");
   if (may !== moderates || may !== desk.open) {
     moderates = may;
@@ -1208,7 +1207,7 @@ function connection(state) {
   clock = setInterval(tell, 1e3);
   banner.replaceChildren(
     wait,
-    button("Now", () => client.wake())
+    button("Retry now", () => client.wake())
   );
 }
 function say(text) {
@@ -1217,9 +1216,9 @@ function say(text) {
 function sending(outcome) {
   const here = room;
   outcome.then(measure(performance.now()), ignore);
-  outcome.then((ack) => room === here && throwIn({ ...ack, sender: visitor.user, name: visitor.name }), ignore);
+  outcome.then((ack) => room === here && launch({ ...ack, sender: visitor.user, name: visitor.name }), ignore);
 }
-function you() {
+function showVisitor() {
   at("swatch").style.setProperty("--hue", String(hueOf(visitor.user)));
   at("name").value = visitor.name;
   at("moderate").setAttribute("aria-pressed", String(visitor.moderator));
@@ -1235,14 +1234,14 @@ at("quick").append(
   ...["hello!", "bravo!", "encore!", "+1", "did you see that?", "good night"].map((words) => button(words, () => say(words)))
 );
 at("name").addEventListener("change", () => {
-  visitor.name = at("name").value.trim() || inventName();
+  visitor.name = at("name").value.trim() || randomName();
   memory.set("name", visitor.name);
-  you();
+  showVisitor();
   client.reconnect();
 });
 at("moderate").addEventListener("click", () => {
   visitor.moderator = !visitor.moderator;
-  you();
+  showVisitor();
   client.reconnect();
 });
 at("enter-form").addEventListener("submit", () => {
@@ -1251,7 +1250,7 @@ at("enter-form").addEventListener("submit", () => {
   location.reload();
 });
 async function regions() {
-  const answer = await ask("/dev/info");
+  const answer = await request("/dev/info");
   const { region, regions: all } = await answer.json();
   if (all.length < 2) return;
   for (const { name, url } of all) {
@@ -1263,9 +1262,9 @@ async function regions() {
     at("regions").append(link);
   }
 }
-you();
+showVisitor();
 client.on("state", connection);
 connection(client.state);
 roomDialog(enter);
-enter(roomInAddress());
+enter(roomInUrl());
 regions().catch(ignore);

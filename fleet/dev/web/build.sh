@@ -1,7 +1,7 @@
 #!/bin/sh
-# Makes the scripts of the dev server's page and of the console, with what protocol/js has
-# installed. With --check it changes nothing, and fails where a script is not what the
-# sources give: it is committed, so that "go build" needs no Node.
+# Builds the scripts for the dev server's page and the console, using the tools installed in
+# protocol/js. The output is committed so that "go build" does not need Node. With --check, it
+# writes nothing and fails if a committed script is out of date.
 set -eu
 cd "$(dirname "$0")"
 tools=../../../protocol/js/node_modules/.bin

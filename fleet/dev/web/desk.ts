@@ -1,12 +1,11 @@
-// The moderator's desk: the actions on a message, its author and the room, and the
-// feed of messages that wait for a decision.
+// The moderator's panel: actions on messages, users and the room, and the queue of held messages.
 import type { BarrageError, Client, Entry, Moderation, Room } from "/sdk/barrage.js";
 import { at, button, make, memory, notice } from "./page.js";
-import { ask } from "./visitor.js";
+import { request } from "./visitor.js";
 
 const MINUTE = 60_000;
-const MAX_NAME = 128; // bytes of a room's name; the feed of a room with a longer name is named differently
-const SHOWN = 20; // largest number of held messages on the page
+const MAX_NAME = 128; // bytes in a room name; rooms with longer names have a differently named feed
+const SHOWN = 20; // maximum number of held messages on the page
 
 const placeOf = (entry: Entry) => `${entry.epoch}:${entry.seq}`;
 
@@ -17,7 +16,7 @@ export class Desk {
   private words = at<HTMLInputElement>("words");
   private room?: Room;
   private feed?: Room;
-  /** Places in the feed: it does not say itself what became of a message. */
+  /** Feed positions already handled. The feed itself does not record decisions. */
   private decided = new Set<string>();
 
   constructor(private client: Client) {
@@ -33,12 +32,12 @@ export class Desk {
     });
   }
 
-  /** Whether the user moderates this room now. */
+  /** Whether the user is currently moderating this room. */
   get open(): boolean {
     return this.feed !== undefined;
   }
 
-  /** Opens the desk of a room, or closes it. */
+  /** Opens the panel for a room, or closes it. */
   show(room: Room | undefined): void {
     this.feed?.leave();
     this.feed = undefined;
@@ -56,37 +55,33 @@ export class Desk {
     void this.readWords();
   }
 
-  /** The room's rules have changed. */
+  /** Shows the room's current settings. */
   rules(room: Room): void {
     const pause = String(room.state.slowMode);
     if (![...this.slow.options].some((o) => o.value === pause)) this.slow.add(new Option(`${Number(pause) / 1000} s`, pause));
     this.slow.value = pause;
   }
 
-  /** What may be done about a message. */
+  /** The moderation buttons for a message. */
   tools(entry: Entry): HTMLElement | undefined {
     if (!this.room) return undefined;
     const who = entry.name || entry.sender;
     const tools = make(
       "div",
       "tools",
-      button("Take back", () => this.act({ action: "retract", seq: entry.seq }, "The message was retracted.")),
+      button("Retract", () => this.act({ action: "retract", seq: entry.seq }, "The message was retracted.")),
     );
     if (entry.own) return tools;
     const lift = (action: "unmute" | "unban") => ({
       label: "Undo",
-      run: () => void this.act({ action, user: entry.sender }, `${who} is welcome again.`),
+      run: () => void this.act({ action, user: entry.sender }, `${who} was ${action === "unmute" ? "unmuted" : "unbanned"}.`),
     });
     tools.append(
       button("Mute for a minute", () =>
-        this.act({ action: "mute", user: entry.sender, for: MINUTE }, `${who} may not write for a minute.`, lift("unmute")),
+        this.act({ action: "mute", user: entry.sender, for: MINUTE }, `${who} is muted for a minute.`, lift("unmute")),
       ),
       button("Ban for 10 minutes", () =>
-        this.act(
-          { action: "ban", user: entry.sender, for: 10 * MINUTE },
-          `${who} may not come in for 10 minutes.`,
-          lift("unban"),
-        ),
+        this.act({ action: "ban", user: entry.sender, for: 10 * MINUTE }, `${who} is banned for 10 minutes.`, lift("unban")),
       ),
     );
     return tools;
@@ -117,7 +112,7 @@ export class Desk {
         text.dir = "auto";
         const approve = button("Approve", async () => {
           approve.disabled = true;
-          if (await this.act({ action: "approve", seq: entry.seq }, "The message is in the room.")) decide(entry);
+          if (await this.act({ action: "approve", seq: entry.seq }, "The message was approved.")) decide(entry);
           else approve.disabled = false;
         });
         return make(
@@ -130,7 +125,7 @@ export class Desk {
             "div",
             "tools",
             approve,
-            button("Leave out", () => decide(entry)),
+            button("Dismiss", () => decide(entry)),
           ),
         );
       }),
@@ -139,7 +134,7 @@ export class Desk {
 
   private async readWords(): Promise<void> {
     try {
-      const answer = await ask("/dev/words");
+      const answer = await request("/dev/words");
       if (answer.ok) this.words.value = ((await answer.json()) as string[]).join(", ");
     } catch {
       // The server cannot be reached; the page already shows that.
@@ -153,9 +148,9 @@ export class Desk {
       .filter(Boolean);
     const query = new URLSearchParams(words.map((w) => ["word", w]));
     try {
-      const answer = await ask(`/dev/words?${query}`, { method: "POST" });
+      const answer = await request(`/dev/words?${query}`, { method: "POST" });
       if (!answer.ok) throw new Error((await answer.text()).trim());
-      notice(words.length ? "Messages with these words now wait here for a decision." : "No message is held any more.");
+      notice(words.length ? "Messages with these words are now held for review." : "Messages are no longer held.");
     } catch (error) {
       notice(`That did not work: ${(error as Error).message}`);
     }

@@ -1,13 +1,13 @@
-// The flying messages. Each is drawn once, into its own picture, and then only moved.
+// The flying messages. Each is rendered once to its own canvas, and then only moved.
 import { Tracks } from "./tracks.js";
 import { shorten } from "./page.js";
 
-const MAX_QUEUED = 150; // with more, the oldest only appear in the list
-const MAX_LETTERS = 60; // a longer text is cut here and complete in the list
+const MAX_QUEUED = 150; // beyond this, the oldest appear only in the list
+const MAX_LETTERS = 60; // longer text is truncated here, but shown in full in the list
 const MAX_NAME = 18;
 const FONT = 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", "PingFang SC", "Microsoft YaHei", sans-serif';
 
-export interface Thrown {
+export interface FlyingMessage {
   seq: number;
   name: string;
   text: string;
@@ -17,18 +17,18 @@ export interface Thrown {
 
 interface Airborne {
   seq: number;
-  picture: HTMLCanvasElement;
+  sprite: HTMLCanvasElement;
   width: number;
   height: number;
   speed: number;
   track: number;
   y: number;
-  began: number;
+  startedAt: number;
 }
 
 export class Flying {
   private context: CanvasRenderingContext2D;
-  private queue: (Thrown & { picture?: HTMLCanvasElement })[] = [];
+  private queue: (FlyingMessage & { sprite?: HTMLCanvasElement })[] = [];
   private air: Airborne[] = [];
   private tracks = new Tracks();
   private width = 0;
@@ -37,7 +37,7 @@ export class Flying {
   private size = 27;
   private top = 0;
 
-  /** still: for those who want no motion, messages stand for a moment instead. */
+  /** `still`: for reduced motion, messages appear in place for a moment instead of flying. */
   constructor(
     private canvas: HTMLCanvasElement,
     private still: boolean,
@@ -45,7 +45,7 @@ export class Flying {
     this.context = canvas.getContext("2d") as CanvasRenderingContext2D;
   }
 
-  /** top is how much of the picture is covered from above. */
+  /** `top` is the height of the area covered by the top bar. */
   resize(width: number, height: number, top: number): void {
     this.ratio = Math.min(2, devicePixelRatio || 1);
     this.width = width;
@@ -62,12 +62,12 @@ export class Flying {
     return this.size * 1.75;
   }
 
-  add(message: Thrown): void {
+  add(message: FlyingMessage): void {
     this.queue.push(message);
     if (this.queue.length > MAX_QUEUED) this.queue.splice(0, this.queue.length - MAX_QUEUED);
   }
 
-  /** Ends a message that was taken back, wherever it is. */
+  /** Removes a retracted message, whether queued or flying. */
   drop(seq: number): void {
     this.queue = this.queue.filter((m) => m.seq !== seq);
     this.air = this.air.filter((m) => m.seq !== seq);
@@ -78,7 +78,7 @@ export class Flying {
     this.air = [];
   }
 
-  /** How many are in the air. */
+  /** The number of messages on screen. */
   get count(): number {
     return this.air.length;
   }
@@ -89,39 +89,39 @@ export class Flying {
     c.setTransform(ratio, 0, 0, ratio, 0, 0);
     c.clearRect(0, 0, this.width, this.height);
     this.air = this.air.filter((m) => {
-      const age = now - m.began;
+      const age = now - m.startedAt;
       if (this.still) {
         if (age > 6) return false;
         c.globalAlpha = Math.min(1, (6 - age) / 0.6);
-        c.drawImage(m.picture, Math.max(6, (this.width - m.width) / 2), m.y, m.width, m.height);
+        c.drawImage(m.sprite, Math.max(6, (this.width - m.width) / 2), m.y, m.width, m.height);
         c.globalAlpha = 1;
         return true;
       }
       const x = this.width - age * m.speed;
       if (x < -m.width) return false;
-      c.drawImage(m.picture, x, m.y, m.width, m.height);
+      c.drawImage(m.sprite, x, m.y, m.width, m.height);
       return true;
     });
   }
 
   private launch(now: number): void {
     for (let next = this.queue[0]; next; next = this.queue[0]) {
-      next.picture ??= paint(next, this.size, this.ratio);
-      const { picture } = next;
-      const width = picture.width / this.ratio;
+      next.sprite ??= paint(next, this.size, this.ratio);
+      const { sprite } = next;
+      const width = sprite.width / this.ratio;
       const speed = (this.width + width) / (this.width < 560 ? 6.5 : 10);
       // A message that does not move keeps its track for the time that a moving one would need.
       const track = this.still ? this.freeTrack() : this.tracks.place(width, speed, this.width, now);
       if (track < 0) return;
       this.air.push({
         seq: next.seq,
-        picture,
+        sprite,
         width,
         speed,
         track,
-        height: picture.height / this.ratio,
+        height: sprite.height / this.ratio,
         y: this.top + track * this.trackHeight,
-        began: now,
+        startedAt: now,
       });
       this.queue.shift();
     }
@@ -133,10 +133,10 @@ export class Flying {
   }
 }
 
-/** Draws a message: the name small, the text with a dark outline that keeps it readable over anything. */
-function paint({ name, text, colour, mine }: Thrown, size: number, ratio: number): HTMLCanvasElement {
-  const picture = document.createElement("canvas");
-  const c = picture.getContext("2d") as CanvasRenderingContext2D;
+/** Renders a message: a small name, then the text with a dark outline that is readable on any background. */
+function paint({ name, text, colour, mine }: FlyingMessage, size: number, ratio: number): HTMLCanvasElement {
+  const sprite = document.createElement("canvas");
+  const c = sprite.getContext("2d") as CanvasRenderingContext2D;
   const who = shorten(name, MAX_NAME);
   const words = shorten(text.replace(/\s+/g, " "), MAX_LETTERS);
   const nameFont = `600 ${Math.round(size * 0.55)}px ${FONT}`;
@@ -147,8 +147,8 @@ function paint({ name, text, colour, mine }: Thrown, size: number, ratio: number
   c.font = textFont;
   const width = nameWidth + c.measureText(words).width + 2 * pad;
   const height = size * 1.6;
-  picture.width = Math.ceil(width * ratio);
-  picture.height = Math.ceil(height * ratio);
+  sprite.width = Math.ceil(width * ratio);
+  sprite.height = Math.ceil(height * ratio);
   c.scale(ratio, ratio);
   c.textBaseline = "middle";
   c.lineJoin = "round";
@@ -171,5 +171,5 @@ function paint({ name, text, colour, mine }: Thrown, size: number, ratio: number
   };
   write(who, nameFont, pad, height / 2 + size * 0.12, "rgb(255 255 255 / .82)", 3);
   write(words, textFont, pad + nameWidth, height / 2 + 1, colour, size * 0.16);
-  return picture;
+  return sprite;
 }

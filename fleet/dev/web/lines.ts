@@ -1,15 +1,15 @@
-// The list of messages, for screen readers and for messages that have flown by. It
-// follows room.messages, whose entries stay the same objects until they change.
+// The message list, for screen readers and for messages that have flown past. It mirrors room.messages, whose
+// entries keep their identity until they change.
 import type { Entry, Gap } from "/sdk/barrage.js";
 import { at, button, hueOf, make } from "./page.js";
 
-const NEAR_END = 90; // px: closer than this to the newest message, the list follows it
-const BUSY = 8; // more new messages than this are not read aloud
+const NEAR_END = 90; // px; within this distance of the bottom, the list scrolls automatically
+const BUSY = 8; // larger bursts of new messages are not read aloud
 
 export interface LineActions {
   retry(entry: Entry): void;
   discard(entry: Entry): void;
-  /** What a moderator may do about this message; nothing for others. */
+  /** The moderation buttons for a message, or undefined if the user is not a moderator. */
   moderate(entry: Entry): HTMLElement | undefined;
   /** Shows older messages; resolves to whether there are more. */
   older(): Promise<boolean>;
@@ -31,7 +31,7 @@ export class Lines {
     });
   }
 
-  /** Begins anew, in another room. */
+  /** Resets the list for another room. */
   clear(): void {
     this.list.replaceChildren();
     this.shown.clear();
@@ -39,7 +39,7 @@ export class Lines {
     this.count(0);
   }
 
-  /** Draws every line again: what may be done about messages has changed. */
+  /** Redraws every line after the user's moderation rights have changed. */
   redraw(): void {
     const entries = [...this.shown.values()].map((s) => s.entry);
     this.shown.clear();
@@ -48,7 +48,7 @@ export class Lines {
   }
 
   show(all: readonly Entry[]): void {
-    const entries = all.filter((e) => !e.retracts && !(e.status === "gone" && e.gone === "withheld")); // they are not shown
+    const entries = all.filter((e) => !e.retracts && !(e.status === "gone" && e.gone === "withheld")); // never shown
     const following = this.atEnd();
     const anchor = following ? undefined : this.firstVisible();
     const before = anchor?.offsetTop ?? 0;
@@ -95,13 +95,13 @@ export class Lines {
     const text = make(
       "span",
       "text",
-      entry.status === "gone" ? "taken back" : entry.text || (entry.kind ? `(${entry.kind})` : ""),
+      entry.status === "gone" ? "retracted" : entry.text || (entry.kind ? `(${entry.kind})` : ""),
     );
     text.dir = "auto";
     line.append(author, " ", text);
     if (entry.seq) line.dataset.seq = String(entry.seq);
     if (entry.time) line.title = new Date(entry.time).toLocaleTimeString();
-    if (entry.shadow) line.append(make("small", "", "only its author and moderators see this"));
+    if (entry.shadow) line.append(make("small", "", "only its author and moderators can see this"));
     if (entry.status === "pending") line.append(make("small", "", "sending …"));
     if (entry.status === "failed") line.append(this.failure(entry));
     if (entry.status === "sent") {
@@ -113,7 +113,7 @@ export class Lines {
 
   private failure(entry: Entry): HTMLElement {
     const held = entry.error?.code === "held";
-    const why = held ? "A moderator checks it first." : `Not sent: ${entry.error?.message ?? "no answer"}`;
+    const why = held ? "Waiting for a moderator's approval." : `Not sent: ${entry.error?.message ?? "no answer"}`;
     const box = make("div", "failure", make("small", "", why));
     if (!held) box.append(button("Send again", () => this.actions.retry(entry)));
     box.append(button(held ? "Hide" : "Discard", () => this.actions.discard(entry)));
@@ -157,7 +157,7 @@ function gapText(gap: Gap): string {
   return count === 1 ? "One message is missing here." : `${count} messages are missing here.`;
 }
 
-/** A button that opens and closes what stands behind it. */
+/** Returns a button that toggles `tools`, followed by `tools`. */
 function openable(tools: HTMLElement, label: string): [HTMLButtonElement, HTMLElement] {
   tools.hidden = true;
   const more = button(

@@ -1,19 +1,19 @@
-// The trial page: a room's messages fly over a moving picture, and every visitor can
-// send one. It only uses the SDK, which any page can import.
+// The dev server's page: a room's messages fly over an animated scene, and any visitor can send one. It uses
+// only the public SDK.
 import { type Ack, type ConnectionState, createClient, type Message, type Room, type RoomState } from "/sdk/barrage.js";
 import { Desk } from "./desk.js";
 import { Lines } from "./lines.js";
 import { at, button, hueOf, make, memory, notice } from "./page.js";
 import { showReactions } from "./reactions.js";
-import { remember, roomDialog, roomInAddress } from "./rooms.js";
+import { remember, roomDialog, roomInUrl } from "./rooms.js";
 import { deliverRate, showSample } from "./sample.js";
 import { stage } from "./stage.js";
-import { ask, inventName, serverTime, token, visitor } from "./visitor.js";
+import { request, randomName, serverTime, token, visitor } from "./visitor.js";
 
 const FRESH = 12_000; // ms; older messages only appear in the list
 
 const flying = stage();
-const client = createClient({ endpoints: "/", token, app: "barrage-trial/1" });
+const client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
 const desk = new Desk(client);
 let room: Room;
 
@@ -24,10 +24,10 @@ const lines = new Lines({
   older: () => room.older(),
 });
 
-// The list shows what happens to a message.
+// Errors need no handling here: the list shows each message's status.
 const ignore = () => {};
 
-// Times vary, so the page shows a smoothed value.
+// Latency varies, so the page shows a moving average.
 let latency = 0;
 const measure = (began: number) => () => {
   const took = performance.now() - began;
@@ -35,10 +35,10 @@ const measure = (began: number) => () => {
   at("latency").textContent = latency < 10 ? `${latency.toFixed(1)} ms` : `${Math.round(latency)} ms`;
 };
 
-// A sample may leave out the visitor's own message, so it flies when it is accepted or arrives, whichever is first.
+// A sample may omit the visitor's own message, so launch it on its ack or its arrival, whichever comes first.
 const ownFlown = new Set<number>();
 
-function throwIn(message: Pick<Message, "seq" | "time" | "sender" | "name" | "text">): void {
+function launch(message: Pick<Message, "seq" | "time" | "sender" | "name" | "text">): void {
   if (!message.text || serverTime() - message.time > FRESH) return;
   if (message.sender === visitor.user) {
     if (ownFlown.has(message.seq)) return;
@@ -70,13 +70,13 @@ function enter(name: string): void {
   const mine =
     <T>(call: (value: T) => void) =>
     (value: T) => {
-      if (room === here) call(value); // the visitor may have chosen another room since
+      if (room === here) call(value); // the visitor may have switched rooms
     };
   here.on(
     "messages",
     mine((entries) => lines.show(entries)),
   );
-  here.on("message", mine(throwIn));
+  here.on("message", mine(launch));
   here.on(
     "retract",
     mine((seq) => flying.drop(seq)),
@@ -89,9 +89,11 @@ function enter(name: string): void {
   here.on(
     "sanction",
     mine(({ action, reason }) => {
-      const what = { mute: "You are muted in this room", unmute: "You may write again", ban: "You are banned from this room" }[
-        action
-      ];
+      const what = {
+        mute: "You are muted in this room",
+        unmute: "You are no longer muted",
+        ban: "You are banned from this room",
+      }[action];
       notice(`${what}${reason ? `: ${reason}` : "."}`);
     }),
   );
@@ -115,7 +117,7 @@ function follow(state: RoomState): void {
       { label: "Choose another", run: () => at("room").click() },
       true,
     );
-  at("pause").textContent = state.slowMode ? `One message in ${state.slowMode / 1000} s` : "";
+  at("pause").textContent = state.slowMode ? `One message every ${state.slowMode / 1000} s` : "";
   const may = state.phase === "joined" && (state.role === "moderator" || state.role === "owner");
   if (may !== moderates || may !== desk.open) {
     moderates = may;
@@ -159,7 +161,7 @@ function connection(state: ConnectionState): void {
   clock = setInterval(tell, 1000);
   banner.replaceChildren(
     wait,
-    button("Now", () => client.wake()),
+    button("Retry now", () => client.wake()),
   );
 }
 
@@ -170,10 +172,10 @@ function say(text: string): void {
 function sending(outcome: Promise<Ack>): void {
   const here = room;
   outcome.then(measure(performance.now()), ignore);
-  outcome.then((ack) => room === here && throwIn({ ...ack, sender: visitor.user, name: visitor.name }), ignore);
+  outcome.then((ack) => room === here && launch({ ...ack, sender: visitor.user, name: visitor.name }), ignore);
 }
 
-function you(): void {
+function showVisitor(): void {
   at("swatch").style.setProperty("--hue", String(hueOf(visitor.user)));
   at<HTMLInputElement>("name").value = visitor.name;
   at("moderate").setAttribute("aria-pressed", String(visitor.moderator));
@@ -192,15 +194,15 @@ at("quick").append(
 );
 
 at("name").addEventListener("change", () => {
-  visitor.name = at<HTMLInputElement>("name").value.trim() || inventName();
+  visitor.name = at<HTMLInputElement>("name").value.trim() || randomName();
   memory.set("name", visitor.name);
-  you();
+  showVisitor();
   client.reconnect();
 });
 
 at("moderate").addEventListener("click", () => {
   visitor.moderator = !visitor.moderator;
-  you();
+  showVisitor();
   client.reconnect();
 });
 
@@ -213,7 +215,7 @@ at<HTMLFormElement>("enter-form").addEventListener("submit", () => {
 
 // Links to the other simulated regions.
 async function regions(): Promise<void> {
-  const answer = await ask("/dev/info");
+  const answer = await request("/dev/info");
   const { region, regions: all } = (await answer.json()) as { region: string; regions: { name: string; url: string }[] };
   if (all.length < 2) return;
   for (const { name, url } of all) {
@@ -226,9 +228,9 @@ async function regions(): Promise<void> {
   }
 }
 
-you();
+showVisitor();
 client.on("state", connection);
 connection(client.state);
 roomDialog(enter);
-enter(roomInAddress());
+enter(roomInUrl());
 regions().catch(ignore); // the page works without them

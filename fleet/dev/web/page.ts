@@ -1,11 +1,11 @@
 // Small helpers for the page's elements.
 
-/** The element with this id; the page's HTML has all that are asked for. */
+/** Returns the element with this id, which must exist in the page. */
 export function at<T extends HTMLElement = HTMLElement>(id: string): T {
   return document.getElementById(id) as T;
 }
 
-/** Makes an element. Children are elements or plain text, never HTML. */
+/** Creates an element. Children are elements or plain text, never HTML. */
 export function make<K extends keyof HTMLElementTagNameMap>(
   tag: K,
   className = "",
@@ -24,7 +24,7 @@ export function button(text: string, click: () => void, className = ""): HTMLBut
   return element;
 }
 
-/** What this browser remembers. Storage may be off: then nothing is. */
+/** A wrapper for localStorage that does nothing if storage is disabled. */
 export const memory = {
   get(key: string): string {
     try {
@@ -42,14 +42,14 @@ export const memory = {
   },
 };
 
-/** The hue of a user: everybody has a colour of their own. */
+/** A stable hue for each user. */
 export function hueOf(user: string): number {
   let hash = 2166136261;
   for (const letter of user) hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 16777619);
   return (hash >>> 0) % 360;
 }
 
-/** At most so many characters as people see them, with an ellipsis where some are left out. */
+/** Truncates text to `most` graphemes, adding an ellipsis if it was cut. */
 export function shorten(text: string, most: number): string {
   if (text.length <= most) return text;
   const letters =
@@ -64,7 +64,7 @@ export function shorten(text: string, most: number): string {
 
 let hiding: number | undefined;
 
-/** Says something for a moment, and offers one thing to do about it. */
+/** Shows a notice with an optional action button. It hides after a few seconds unless `stay` is set. */
 export function notice(text: string, action?: { label: string; run: () => void }, stay = false): void {
   const box = at("notice");
   clearTimeout(hiding);

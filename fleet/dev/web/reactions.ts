@@ -1,4 +1,4 @@
-// Buttons with the totals of the room's reactions, and the symbols that rise from them.
+// Reaction buttons with their totals, and the symbols that float up from them.
 import { type BarrageError, type Room, react, watchReactions } from "/sdk/barrage.js";
 import { at, button, make, notice } from "./page.js";
 
@@ -8,11 +8,11 @@ const SYMBOLS = new Map([
   ["laugh", "😂"],
   ["wow", "😮"],
 ]);
-const PUSH = 500; // ms between two totals
-const MOST = 8; // symbols that rise for one kind and push
+const PUSH = 500; // ms between updates from the server
+const MAX_SYMBOLS = 8; // maximum symbols per kind and update
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
-const calm = matchMedia("(prefers-reduced-motion: reduce)");
+const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 
 /** Shows the reactions of a room until it is left. */
 export function showReactions(room: Room): void {
@@ -30,7 +30,7 @@ export function showReactions(room: Room): void {
 function control(room: Room, kind: string) {
   const symbol = SYMBOLS.get(kind) ?? kind;
   const count = make("b");
-  let own = 0; // these have risen already, and are not in the total yet
+  let own = 0; // the user's own reactions: already animated, but not yet in the total
   const tap = async () => {
     if (!(await react(room, kind))) return;
     own++;
@@ -41,14 +41,14 @@ function control(room: Room, kind: string) {
   const update = (total: number, added: number) => {
     count.textContent = total ? compact.format(total) : "";
     element.setAttribute("aria-label", `${kind}: ${total}`);
-    for (let i = Math.min(added - own, MOST); i > 0; i--) rise(element, symbol, Math.random() * PUSH);
+    for (let i = Math.min(added - own, MAX_SYMBOLS); i > 0; i--) rise(element, symbol, Math.random() * PUSH);
     own = Math.max(0, own - added);
   };
   return { kind, element, update };
 }
 
 function rise(from: HTMLElement, symbol: string, delay: number): void {
-  if (calm.matches || document.hidden) return;
+  if (reducedMotion.matches || document.hidden) return;
   const element = make("i", "", symbol);
   from.append(element);
   const height = at("stage").clientHeight * (0.3 + Math.random() * 0.25);

@@ -1,10 +1,10 @@
-// The choice of the room: from the address, from the list of visited rooms, or typed.
+// Room selection: from the URL, from the list of visited rooms, or typed in.
 import { at, button, make, memory } from "./page.js";
 
 const KEPT = 8; // number of visited rooms in the list
-const BEGIN = "lobby";
+const DEFAULT_ROOM = "lobby";
 
-export const roomInAddress = () => new URLSearchParams(location.search).get("room")?.normalize("NFC") || BEGIN;
+export const roomInUrl = () => new URLSearchParams(location.search).get("room")?.normalize("NFC") || DEFAULT_ROOM;
 
 const visited = (): string[] => {
   try {
@@ -15,18 +15,18 @@ const visited = (): string[] => {
   }
 };
 
-/** Remembers a room that could be entered. */
+/** Remembers a room that was joined successfully. */
 export function remember(room: string): void {
   memory.set("rooms", JSON.stringify([room, ...visited().filter((name) => name !== room)].slice(0, KEPT)));
 }
 
-/** Wires the dialog that chooses a room. */
+/** Sets up the room picker dialog. */
 export function roomDialog(enter: (room: string) => void): void {
   const dialog = at<HTMLDialogElement>("rooms");
   const name = at<HTMLInputElement>("room-name");
   const go = (room: string) => {
     dialog.close();
-    if (room === roomInAddress()) return;
+    if (room === roomInUrl()) return;
     const address = new URL(location.href);
     address.searchParams.set("room", room);
     history.pushState(null, "", address);
@@ -34,11 +34,11 @@ export function roomDialog(enter: (room: string) => void): void {
   };
   at("room").addEventListener("click", () => {
     name.value = "";
-    const rooms = [...new Set([...visited(), BEGIN])];
+    const rooms = [...new Set([...visited(), DEFAULT_ROOM])];
     at("visited").replaceChildren(
       ...rooms.map((room) => {
         const choice = button(`#${room}`, () => go(room));
-        if (room === roomInAddress()) choice.setAttribute("aria-current", "true");
+        if (room === roomInUrl()) choice.setAttribute("aria-current", "true");
         return make("li", "", choice);
       }),
     );
@@ -52,5 +52,5 @@ export function roomDialog(enter: (room: string) => void): void {
   dialog.addEventListener("click", (event) => {
     if (event.target === dialog) dialog.close(); // a click outside the dialog
   });
-  addEventListener("popstate", () => enter(roomInAddress()));
+  addEventListener("popstate", () => enter(roomInUrl()));
 }

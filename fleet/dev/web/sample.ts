@@ -1,11 +1,11 @@
-// In a room that is too fast to read, the page gets a sample and says how much it leaves out.
+// In a very busy room, the page receives a sample and shows how many messages were skipped.
 import type { Room } from "/sdk/barrage.js";
 import { at } from "./page.js";
 
-/** Messages a second that the page asks for. */
+/** The rate that the page requests, in messages per second. */
 export const deliverRate = 50;
 
-const LINGER = 5000; // ms; the note stays for so long after the last gap
+const LINGER = 5000; // ms that the note stays visible after the last gap
 
 let timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -20,7 +20,7 @@ export function showSample(room: Room): void {
   room.on("gap", ({ reason, first, last = first }) => {
     if (reason !== "merged") return;
     leftOut += last - first + 1;
-    note.textContent = `This room is too fast to read. You see ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
+    note.textContent = `This room is too fast to read. Showing ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
     note.hidden = false;
     clearTimeout(timer);
     timer = setTimeout(hide, LINGER);

@@ -1,7 +1,6 @@
-// The moving picture: a city by the water, and a train on the bridge. It is night
-// with northern lights, or morning if the visitor prefers light colours. Everything
-// is drawn here, without images. Parts that do not move are drawn once; each frame
-// only moves and mixes them.
+// The animated scene: a waterfront city with a train on a bridge. It shows night with northern lights, or
+// morning if the visitor prefers a light theme. Everything is drawn in code. Static parts are rendered once;
+// each frame only moves and blends them.
 
 const TAU = Math.PI * 2;
 
@@ -93,7 +92,7 @@ interface Star {
   y: number;
   size: number;
   phase: number;
-  pace: number;
+  speed: number;
 }
 
 export class Scene {
@@ -117,12 +116,12 @@ export class Scene {
     this.context = canvas.getContext("2d", { alpha: false }) as CanvasRenderingContext2D;
   }
 
-  /** light: in the morning instead of at night. */
-  resize(breadth: number, tall: number, light: boolean): void {
+  /** `light` selects morning instead of night. */
+  resize(cssWidth: number, cssHeight: number, light: boolean): void {
     const { canvas } = this;
-    const ratio = Math.min(1, devicePixelRatio || 1); // the picture is soft, so more pixels would only cost time
-    const width = Math.max(1, Math.round(breadth * ratio));
-    const height = Math.max(1, Math.round(tall * ratio));
+    const ratio = Math.min(1, devicePixelRatio || 1); // the scene is soft, so more pixels would only cost time
+    const width = Math.max(1, Math.round(cssWidth * ratio));
+    const height = Math.max(1, Math.round(cssHeight * ratio));
     canvas.width = width;
     canvas.height = height;
     this.colours = light ? MORNING : NIGHT;
@@ -142,7 +141,7 @@ export class Scene {
       y: rnd() ** 1.5 * this.horizon * 0.85,
       size: (0.5 + rnd() ** 3 * 1.5) * ratio,
       phase: rnd() * TAU,
-      pace: 0.5 + rnd() * 2,
+      speed: 0.5 + rnd() * 2,
     }));
   }
 
@@ -190,8 +189,8 @@ export class Scene {
     return canvas;
   }
 
-  // paintCity draws one row of houses, with some windows lit. It repeats at
-  // its edges, so that it can drift.
+  // paintCity draws one row of buildings, with some windows lit. The row tiles horizontally, so it can
+  // scroll.
   private paintCity(seed: number, tallest: number, dark: string, light: string, lit: number): HTMLCanvasElement {
     const rnd = random(seed),
       width = Math.round(this.width * 1.25),
@@ -229,7 +228,7 @@ export class Scene {
     return canvas;
   }
 
-  /** Draws the picture as it is at now seconds. */
+  /** Draws the scene at time `now`, in seconds. */
   draw(now: number): void {
     const { context: c, width, height, horizon } = this;
     const { night, haze: tone } = this.colours;
@@ -258,7 +257,7 @@ export class Scene {
   private drawStars(c: CanvasRenderingContext2D, now: number): void {
     c.fillStyle = "#fff";
     for (const s of this.stars) {
-      c.globalAlpha = 0.35 + 0.55 * (0.5 + 0.5 * Math.sin(now * s.pace + s.phase)) * (1 - s.y / this.horizon);
+      c.globalAlpha = 0.35 + 0.55 * (0.5 + 0.5 * Math.sin(now * s.speed + s.phase)) * (1 - s.y / this.horizon);
       c.fillRect(s.x, s.y, s.size, s.size);
     }
     const age = (now + 4) % 11; // a shooting star every 11 seconds
@@ -281,8 +280,7 @@ export class Scene {
     c.globalAlpha = 1;
   }
 
-  // drawLights computes the northern lights with few pixels. Enlarging them
-  // makes them soft.
+  // drawLights renders the northern lights at low resolution. Scaling them up blurs them.
   private drawLights(c: CanvasRenderingContext2D, now: number): void {
     const { lightsPixels: image } = this,
       { data, width: w, height: h } = image;
@@ -316,18 +314,18 @@ export class Scene {
     c.globalCompositeOperation = "source-over";
   }
 
-  // drawBeams moves searchlights behind the houses over the sky.
+  // drawBeams sweeps searchlights across the sky from behind the buildings.
   private drawBeams(c: CanvasRenderingContext2D, now: number): void {
     const y = this.horizon - 30 * this.unit,
       length = this.horizon * 0.85;
     c.globalCompositeOperation = "lighter";
-    for (const [at, lean, pace, hue] of [
+    for (const [at, lean, speed, hue] of [
       [0.66, -0.25, 0.31, 320],
       [0.69, 0.1, 0.23, 200],
       [0.72, 0.35, 0.27, 35],
     ] as [number, number, number, number][]) {
       const x = this.width * at,
-        angle = lean + Math.sin(now * pace + at * 40) * 0.42;
+        angle = lean + Math.sin(now * speed + at * 40) * 0.42;
       const beam = c.createRadialGradient(x, y, 0, x, y, length);
       beam.addColorStop(0, `hsl(${hue} 90% 75% / .3)`);
       beam.addColorStop(1, `hsl(${hue} 90% 75% / 0)`);
@@ -372,7 +370,7 @@ export class Scene {
     c.fillRect(head - 4 * u, y - 9 * u, 130 * u, 8 * u);
   }
 
-  // drawWater mirrors the picture above it, in strips that move with the waves.
+  // drawWater reflects the scene in strips that move with the waves.
   private drawWater(c: CanvasRenderingContext2D, now: number, depth: number): void {
     const { width, horizon, unit: u, mirror } = this;
     this.mirrorContext.drawImage(this.canvas, 0, 0, width, horizon, 0, 0, mirror.width, mirror.height);
@@ -396,7 +394,7 @@ export class Scene {
     c.globalCompositeOperation = "lighter";
     const x = width * 0.19;
     for (let i = 0; i < 26; i++) {
-      // the moon's way over the waves
+      // moonlight on the waves
       const y = horizon + ((i + 0.5) / 26) * depth,
         w = (26 + i * 5 + 16 * Math.sin(now * 1.9 + i * 1.7)) * u;
       c.fillStyle = `rgb(${this.colours.shine} / ${0.13 * (1 - i / 26)})`;

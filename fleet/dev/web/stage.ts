@@ -1,11 +1,11 @@
-// The stage: a moving picture, and the messages that fly over it.
-import { Flying, type Thrown } from "./flying.js";
+// The stage: the animated scene and the messages that fly over it.
+import { Flying, type FlyingMessage } from "./flying.js";
 import { at } from "./page.js";
 import { Scene } from "./scene.js";
 
-const STILL = 20; // seconds: the moment of the picture that is shown without motion
+const STILL = 20; // seconds; the frame that is shown with reduced motion
 
-/** Starts the picture; returns how messages get into it. */
+/** Starts the animation and returns the controls for flying messages. */
 export function stage(): Pick<Flying, "add" | "drop" | "clear"> {
   const box = at("stage");
   const still = matchMedia("(prefers-reduced-motion: reduce)").matches;
@@ -23,7 +23,7 @@ export function stage(): Pick<Flying, "add" | "drop" | "clear"> {
   light.addEventListener("change", resize);
   resize();
 
-  // The picture needs 30 frames a second; the messages use every frame.
+  // The scene needs only 30 frames a second; the messages move on every frame.
   let drawn = -1;
   let flown = 0;
   const frame = (time: number) => {
@@ -40,4 +40,4 @@ export function stage(): Pick<Flying, "add" | "drop" | "clear"> {
   return flying;
 }
 
-export type { Thrown };
+export type { FlyingMessage };

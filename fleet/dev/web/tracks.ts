@@ -1,13 +1,12 @@
-// Tracks keep flying messages from touching. Wide messages are a little faster. A
-// message may enter a track after the previous one has left the edge, if it cannot
-// catch up with it.
+// Tracks keep flying messages from overlapping. Wider messages fly slightly faster. A message may enter a
+// track once the previous one has cleared the edge, provided that it cannot catch up.
 
-const GAP = 28; // px between two messages of a track
+const GAP = 28; // px between messages on a track
 
 interface Flight {
   width: number;
   speed: number; // px/s
-  began: number; // seconds
+  startedAt: number; // seconds
 }
 
 export class Tracks {
@@ -18,19 +17,19 @@ export class Tracks {
   }
 
   /**
-   * Finds a track for something width wide at speed px/s, in a picture of the given breadth,
-   * at now seconds: its number, or -1 when all are taken.
+   * Finds a track for a message `width` px wide that flies at `speed` px/s across a stage `stageWidth` px
+   * wide, at time `now` in seconds. Returns its index, or -1 if all tracks are busy.
    */
-  place(width: number, speed: number, breadth: number, now: number): number {
+  place(width: number, speed: number, stageWidth: number, now: number): number {
     const free = (before?: Flight) => {
       if (!before) return true;
-      const tail = breadth - (now - before.began) * before.speed + before.width + GAP;
-      if (tail > breadth) return false;
-      const gone = tail / before.speed; // until the previous one has left
-      return breadth / speed >= gone || speed <= before.speed;
+      const tail = stageWidth - (now - before.startedAt) * before.speed + before.width + GAP;
+      if (tail > stageWidth) return false;
+      const gone = tail / before.speed; // seconds until the previous message has left
+      return stageWidth / speed >= gone || speed <= before.speed;
     };
     const track = this.last.findIndex(free);
-    if (track >= 0) this.last[track] = { width, speed, began: now };
+    if (track >= 0) this.last[track] = { width, speed, startedAt: now };
     return track;
   }
 }

@@ -98,10 +98,10 @@ try {
   await step("what a moderator takes back disappears, and does not come with a new page", async () => {
     await say(bob, "the train was cancelled");
     await becomeModerator(ada);
-    await tool(ada, "the train was cancelled", "Take back");
+    await tool(ada, "the train was cancelled", "Retract");
     const late = await open("Late");
     for (const page of [ada, bob, late]) {
-      await page.locator("#lines li.gone", { hasText: "taken back" }).waitFor();
+      await page.locator("#lines li.gone", { hasText: "retracted" }).waitFor();
       assert.ok(!(await page.locator("body").innerText()).includes("cancelled"));
     }
     assert.equal(await late.locator("#lines li.gone b").textContent(), "Bob");
@@ -112,7 +112,7 @@ try {
     await becomeModerator(alone);
     await say(alone, "wrong window");
     await flying(alone);
-    await tool(alone, "wrong window", "Take back");
+    await tool(alone, "wrong window", "Retract");
     await alone.locator("#lines li.gone").waitFor();
     // By itself it would be in the air for ten seconds.
     const inTheAir = await alone.evaluate(async () => {
@@ -129,7 +129,7 @@ try {
     await say(bob, "let me in");
     await line(bob, "let me in").locator(".failure", { hasText: "muted" }).waitFor();
     await ada.locator("#notice").getByRole("button", { name: "Undo" }).click();
-    await bob.locator("#notice", { hasText: "may write again" }).waitFor();
+    await bob.locator("#notice", { hasText: "no longer muted" }).waitFor();
     await line(bob, "let me in").getByRole("button", { name: "Send again" }).click();
     await line(ada, "let me in").waitFor();
     assert.equal(await line(bob, "let me in").count(), 1);
@@ -138,7 +138,7 @@ try {
     await ada.locator("#desk summary").click();
     await ada.locator("#words").fill("spoiler, the end");
     await ada.locator("#hold button").click();
-    await ada.locator("#notice", { hasText: "now wait here for a decision" }).waitFor();
+    await ada.locator("#notice", { hasText: "are now held for review" }).waitFor();
     await say(bob, "a spoiler: he wins");
     await line(bob, "he wins").locator(".failure", { hasText: "moderator" }).waitFor();
     assert.equal(await line(ada, "he wins").count(), 0);
@@ -147,7 +147,7 @@ try {
     await ada.locator("#held li").waitFor({ state: "detached" });
     await ada.locator("#words").fill("");
     await ada.locator("#hold button").click();
-    await ada.locator("#notice", { hasText: "No message is held" }).waitFor();
+    await ada.locator("#notice", { hasText: "no longer held" }).waitFor();
   });
   await step("a visitor goes to another room and comes back", async () => {
     const before = await bob.locator("#lines li").count();
