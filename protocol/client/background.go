@@ -6,16 +6,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// IdleLimits is what the server has learnt about a network: how long it keeps a
-// connection on which nothing is sent. 0 means unknown.
+// IdleLimits is what the server has learned about how long a network keeps an idle
+// connection open. 0 means unknown.
 type IdleLimits struct {
 	Proven time.Duration // the longest silence that a connection has survived
 	Dead   time.Duration // the shortest silence that ended a connection
-	State  uint32        // opaque state of the server, so that it can continue its measurement
+	State  uint32        // opaque; lets the server resume its measurement
 }
 
 // IdleLimits returns the limits of the current network. An application that can identify
-// its network should store them for it. When the device is in that network again, pass
+// networks should store the limits for each. When the device rejoins a network, pass
 // them in Config.IdleLimits or to ChangeNetwork.
 func (c *Client) IdleLimits() IdleLimits {
 	c.mu.Lock()
@@ -23,9 +23,9 @@ func (c *Client) IdleLimits() IdleLimits {
 	return c.known
 }
 
-// SetBackground tells the client whether the application is in the background, where
-// nobody uses it. The server then sends heartbeats as rarely as the network allows, which
-// saves battery; a broken connection may be noticed later.
+// SetBackground tells the client whether the application is in the background. While it
+// is, the server sends heartbeats as rarely as the network allows. That saves battery,
+// but a broken connection may be noticed later.
 func (c *Client) SetBackground(on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -34,7 +34,7 @@ func (c *Client) SetBackground(on bool) {
 	}
 	c.background = on
 	for _, l := range c.connectionsLocked() {
-		if l.pace.watchdog > 0 {
+		if l.heartbeat.watchdog > 0 {
 			c.sendModeLocked(l)
 		}
 	}
@@ -48,7 +48,7 @@ func (c *Client) sendModeLocked(l *connection) {
 
 // ChangeNetwork reports that the device has joined another network. known is what
 // IdleLimits returned there before, if anything. The client opens a new connection and
-// leaves the old one once the new one works. network is as in Config.Network.
+// closes the old one once the new one works. network is as in Config.Network.
 func (c *Client) ChangeNetwork(network string, known IdleLimits) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

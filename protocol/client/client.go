@@ -1,7 +1,7 @@
 // Package client is the Go SDK. It keeps one connection to an edge, and replaces it when
-// the connection breaks or the server asks for that. Two promises hold across
+// the connection breaks or the server asks it to. Two guarantees hold across
 // connections. An application receives every message of a joined room once and in order,
-// or is notified of the gap. And a publish is retried under its key, in order, until it
+// or is notified of the gap. A publish is retried with the same key, in order, until it
 // is acknowledged, refused permanently or timed out.
 package client
 
@@ -24,21 +24,21 @@ import (
 // Config configures a Client. Only Endpoints is required.
 type Config struct {
 	// Endpoints are URLs of edges: ws, wss, tcp, tcps, quic, or https for WebTransport.
-	// The client uses the first one that answers. It learns more endpoints from the
+	// The client uses the first one that responds. It learns more endpoints from the
 	// server, but uses UDP only if one of these does. A client that had to leave the
-	// region of the first endpoint returns to it automatically.
+	// region of the first endpoint returns there automatically.
 	Endpoints []string
 	// Token returns the token to connect with. It is called before every connection and
 	// every refresh, but never concurrently. nil means no token.
 	Token   func(context.Context) (string, error)
 	Client  string // software and version, such as "myapp/1.2"
 	Network string // hint: "wifi", "cellular", "ethernet"
-	// IdleLimits are what Client.IdleLimits returned in this network earlier.
+	// IdleLimits is an earlier result of Client.IdleLimits on this network.
 	IdleLimits IdleLimits
 	Background bool // see Client.SetBackground
 	// SingleConnection stops the client from opening a second connection to measure how
-	// long the network keeps a silent one. The server then measures on the only
-	// connection, which breaks now and then as a result.
+	// long the network keeps an idle one open. The server then probes on the only
+	// connection, which occasionally breaks as a result.
 	SingleConnection bool
 	JSON             bool // JSON instead of protobuf; WebSocket only
 	TLS              *tls.Config
@@ -46,9 +46,9 @@ type Config struct {
 	// PublishTimeout bounds a publish, including its retries. Default 30 s, at most
 	// protocol.MaxPublishTimeout.
 	PublishTimeout time.Duration
-	// MaxPending bounds the publishes that have no answer yet. Default 4096.
+	// MaxPending bounds the number of publishes awaiting a reply. Default 4096.
 	MaxPending int
-	// OnState is called for every change of the connection, on the goroutine of all
+	// OnState is called for every connection state change, on the goroutine that runs all
 	// callbacks (see Events).
 	OnState func(State)
 	// Rand returns a number in [0, 1) for jitter. nil means math/rand/v2.
@@ -64,8 +64,8 @@ const (
 	defaultClient         = "barrage-go/1.0"
 )
 
-// A Client is one session with the service, which may use several connections one after
-// the other. Its methods may be called by any goroutine.
+// A Client is one session with the service, which may use several connections in
+// succession. It is safe for concurrent use.
 type Client struct {
 	// Set by Dial, never changed.
 	cfg    Config
@@ -76,7 +76,7 @@ type Client struct {
 	kick   chan struct{} // wakes manage
 	closed chan struct{} // closed once err is set
 
-	asking sync.Mutex // held while Config.Token runs
+	tokenMu sync.Mutex // held while Config.Token runs
 
 	wg sync.WaitGroup // all goroutines: manage, callbacks, connections and dials
 
@@ -90,15 +90,15 @@ type Client struct {
 
 	routes     routes
 	retry      backoff
-	brief      int         // connections in a row that ended before they were stable
+	brief      int         // consecutive connections that ended before they were stable
 	resume     string      // resume token of the last connection
 	current    *connection // sends publishes and calls; nil while disconnected
 	next       *connection // being prepared to take over (make before break)
 	dialing    bool        // a dial is running; there is only one at a time
 	dialAt     time.Time   // when to dial next; zero: no need
 	hedging    bool        // the dial is a precaution, because the current connection may be broken
-	draining   bool        // next waits only for current's last answers
-	takeOverAt time.Time   // when next takes over even if current still owes answers
+	draining   bool        // next is waiting only for current's outstanding replies
+	takeOverAt time.Time   // when next takes over even if current has replies outstanding
 	renewAt    time.Time   // when to refresh current's token; zero: never
 	home       string      // region of the first endpoint; empty: not known yet
 	homeAt     time.Time   // when to try to return home; zero: already there, or disconnected
@@ -109,7 +109,7 @@ type Client struct {
 	known          IdleLimits // of the current network
 	networkChanged time.Time  // when the network changed last
 	lost           *loss      // how the last connection ended, for the server; nil: already reported, or of no interest
-	trying         bool       // a second connection is measuring a silence
+	probing        bool       // a probe connection is open
 	tryingSince    time.Time  // when the first attempt after the last connection began
 
 	rooms map[string]*Room
@@ -164,7 +164,7 @@ func (cfg *Config) complete() error {
 	}
 	cfg.PublishTimeout = cmp.Or(cfg.PublishTimeout, defaultPublishTimeout)
 	if cfg.PublishTimeout < 0 || cfg.PublishTimeout > protocol.MaxPublishTimeout {
-		return fmt.Errorf("client: Config.PublishTimeout is %v; it must be positive and at most %v, so that a retry is always recognised",
+		return fmt.Errorf("client: Config.PublishTimeout is %v; it must be positive and at most %v, so that a retry is always recognized as a duplicate",
 			cfg.PublishTimeout, protocol.MaxPublishTimeout)
 	}
 	if !utf8.ValidString(cfg.Client) || !utf8.ValidString(cfg.Network) {
@@ -225,7 +225,7 @@ func (c *Client) RateLimited() uint64 {
 	return c.limited
 }
 
-// Ping sends a request to the server and returns how long the answer took.
+// Ping sends a request to the server and returns the round-trip time.
 func (c *Client) Ping(ctx context.Context) (time.Duration, error) {
 	start := time.Now()
 	_, err := c.call(ctx, pingFrame())
@@ -282,7 +282,7 @@ func (c *Client) failLocked(err error) {
 	c.wake()
 }
 
-// connectionsLocked returns those of current and next that exist.
+// connectionsLocked returns current and next, omitting nil ones.
 func (c *Client) connectionsLocked() []*connection {
 	return slices.DeleteFunc([]*connection{c.current, c.next}, func(l *connection) bool { return l == nil })
 }

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// headStart is how long an attempt to connect runs alone before the next endpoint is tried
-	// too. Otherwise each endpoint of a frozen edge or a lost region would cost handshakeTimeout.
+	// headStart is how long a connection attempt runs before the next endpoint is tried in
+	// parallel. Otherwise each endpoint of a hung edge or a failed region would cost handshakeTimeout.
 	headStart = 1500 * time.Millisecond
-	// maxAttempts bounds the attempts at a time, so that clients do not multiply the load of slow edges.
+	// maxAttempts bounds concurrent attempts, so that clients do not multiply the load on slow edges.
 	maxAttempts = 3
 )
 
@@ -69,9 +69,9 @@ func (c *Client) connectAny(endpoint string, round bool, limit int, resume strin
 	}
 }
 
-// connect dials endpoint and sends the connect command. trial is the silence that the
-// connection is to test, 0 for an ordinary connection. dialling is called when there is a token.
-func (c *Client) connect(ctx context.Context, endpoint, resume string, trial time.Duration, dialling func()) (*connection, error) {
+// connect dials endpoint and sends the connect command. probe is the silence to test on a probe connection,
+// or 0 for an ordinary one. dialling is called once the token is available.
+func (c *Client) connect(ctx context.Context, endpoint, resume string, probe time.Duration, dialling func()) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	token, err := c.token(ctx)
@@ -88,7 +88,7 @@ func (c *Client) connect(ctx context.Context, endpoint, resume string, trial tim
 		wakeWrite: make(chan struct{}, 1), done: make(chan struct{}), answers: map[uint64]answer{}, lastID: 1,
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	err = c.introduce(l, token, resume, trial)
+	err = c.handshake(l, token, resume, probe)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -101,25 +101,25 @@ func (c *Client) connect(ctx context.Context, endpoint, resume string, trial tim
 
 // token gets a token from the application.
 func (c *Client) token(ctx context.Context) (string, error) {
-	c.asking.Lock()
-	defer c.asking.Unlock()
+	c.tokenMu.Lock()
+	defer c.tokenMu.Unlock()
 	token, err := c.cfg.Token(ctx)
 	if err != nil {
 		return "", fmt.Errorf("get a token: %w", err)
 	}
 	if len(token) > protocol.MaxToken || !utf8.ValidString(token) {
-		return "", &closedError{Err: protocol.Errorf(protocol.TokenInvalid, "a token is text of at most %d bytes; Config.Token returned %d bytes", protocol.MaxToken, len(token))}
+		return "", &closedError{Err: protocol.Errorf(protocol.TokenInvalid, "a token must be UTF-8 and at most %d bytes; Config.Token returned %d bytes", protocol.MaxToken, len(token))}
 	}
 	return token, nil
 }
 
-// introduce sends the connect command and reads frames until it is answered.
-func (c *Client) introduce(l *connection, token, resume string, trial time.Duration) error {
+// handshake sends the connect command and reads frames until it is answered.
+func (c *Client) handshake(l *connection, token, resume string, probe time.Duration) error {
 	c.mu.Lock()
 	network, idle := c.network, c.helloLocked(time.Now())
 	c.mu.Unlock()
-	if l.saidBackground = idle.GetBackground(); trial > 0 {
-		idle = &wire.HeartbeatHello{TrialMs: toMS(trial)}
+	if l.saidBackground = idle.GetBackground(); probe > 0 {
+		idle = &wire.HeartbeatHello{TrialMs: toMS(probe)}
 	}
 	hello := l.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
 		Token: token, Client: c.cfg.Client, Network: network, Resume: resume, Version: 1, Heartbeat: idle,
@@ -175,7 +175,7 @@ func (l *connection) accept(m *wire.Connected) {
 	if m.GetExpiresMs() != 0 {
 		l.info.Expires = time.UnixMilli(m.GetExpiresMs()).Add(l.skew)
 	}
-	l.beat, l.heard, l.since, l.policy = l.info.Heartbeat, now, now, hb
+	l.interval, l.lastReceived, l.since, l.policy = l.info.Heartbeat, now, now, hb
 	l.others = m.GetEndpoints()
 	l.info.resume = m.GetResume()
 }

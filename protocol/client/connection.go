@@ -15,15 +15,15 @@ const (
 	// outBytes is how much may wait to be written, in bytes. Above that, publishes wait
 	// in their room queues.
 	outBytes = 256 << 10
-	// pingAfter is how long a server that owes an answer may be silent before the client
-	// sends a ping. Acknowledgements normally take milliseconds.
+	// pingAfter is how long the server may be silent with replies outstanding before the client sends a ping.
+	// Acknowledgements normally take milliseconds.
 	pingAfter = 2 * time.Second
 	// hedgeAfter is how long the ping may remain unanswered before the client also tries
 	// another edge. It then uses the connection that works first.
 	hedgeAfter = time.Second
-	// answerWithin is how long the ping may remain unanswered before the connection is
-	// given up. A phone's radio may need seconds to wake up.
-	answerWithin = 4 * time.Second
+	// pingTimeout is how long the ping may remain unanswered before the connection is dropped. A phone's radio
+	// may need seconds to wake up.
+	pingTimeout = 4 * time.Second
 )
 
 // A connection is one connection that an edge has accepted. Its reader and writer
@@ -46,21 +46,21 @@ type connection struct {
 	policy         *wire.HeartbeatPolicy
 	saidBackground bool // the connect command said that the application is in the background
 
-	err      error    // why it ended; nil while it is open
-	others   []string // other endpoints from the server's answer
-	lastID   uint64
-	answers  map[uint64]answer
-	inFlight int    // how many of the awaited answers are for publishes
-	out      []byte // encoded frames to be written
-	heard    time.Time
-	owed     time.Time     // since when the client has been waiting for answers
-	checkAt  time.Time     // when to check for overdue answers; zero: none were expected at the last check
-	asked    time.Time     // when the last ping was sent
-	epoch    string        // of the last acknowledgement
-	survive  string        // likewise
-	beat     time.Duration // interval of the server's heartbeats
-	pace     pace
-	skew     time.Duration // our clock minus the server's
+	err          error    // why it ended; nil while it is open
+	others       []string // other endpoints from the server's answer
+	lastID       uint64
+	answers      map[uint64]answer
+	inFlight     int    // how many of the awaited answers are for publishes
+	out          []byte // encoded frames to be written
+	lastReceived time.Time
+	waitingSince time.Time     // since when replies have been outstanding
+	checkAt      time.Time     // when to check for overdue answers; zero: none were expected at the last check
+	pingedAt     time.Time     // when the last ping was sent
+	epoch        string        // of the last acknowledgement
+	survive      string        // likewise
+	interval     time.Duration // interval of the server's heartbeats
+	heartbeat    heartbeatState
+	skew         time.Duration // our clock minus the server's
 }
 
 // answer says what to do with the reply to a command. One of publish, call and room is
@@ -94,7 +94,7 @@ func (c *Client) read(l *connection) {
 		if c.queue.full() {
 			c.queue.waitForSpace()
 			c.mu.Lock()
-			l.heard = time.Now() // the client was not reading, so the server does not count as silent
+			l.lastReceived = time.Now() // the client was not reading, so the server does not count as silent
 			c.mu.Unlock()
 		}
 	}
@@ -123,23 +123,23 @@ func (c *Client) write(l *connection) {
 		}
 		for {
 			c.mu.Lock()
-			image := l.out
+			frames := l.out
 			l.out = spare[:0]
 			c.mu.Unlock()
-			if len(image) == 0 {
-				spare = image
+			if len(frames) == 0 {
+				spare = frames
 				break
 			}
-			if err := l.conn.WriteFrames(image); err != nil {
+			if err := l.conn.WriteFrames(frames); err != nil {
 				c.drop(l, fmt.Errorf("write: %w", err))
 				return
 			}
-			if spare = image; cap(spare) > 2*outBytes {
+			if spare = frames; cap(spare) > 2*outBytes {
 				spare = nil
 			}
 			c.mu.Lock()
-			l.pace.spoke = time.Now()
-			c.pumpLocked()
+			l.heartbeat.lastSent = time.Now()
+			c.sendPublishesLocked()
 			c.mu.Unlock()
 		}
 	}
@@ -161,7 +161,7 @@ func (c *Client) sendLocked(l *connection, f *wire.ClientFrame, a answer) {
 // expectLocked records who waits for the reply to a command that is being sent.
 func (c *Client) expectLocked(l *connection, id uint64, a answer, now time.Time) {
 	if len(l.answers) == 0 {
-		l.owed = now
+		l.waitingSince = now
 		if l.checkAt.IsZero() {
 			l.checkAt = now.Add(pingAfter)
 			c.wake()
@@ -170,17 +170,16 @@ func (c *Client) expectLocked(l *connection, id uint64, a answer, now time.Time)
 	l.answers[id] = a
 }
 
-// checkAnswersLocked sends a ping if the server owes an answer and has been silent for a while.
-// Without it a dead server would be noticed only when its heartbeat is overdue, after
-// most of a minute.
+// checkAnswersLocked sends a ping if the server has been silent for a while with replies outstanding.
+// Otherwise a dead server would be noticed only when its heartbeat is overdue, which takes most of a minute.
 func (c *Client) checkAnswersLocked(l *connection, now time.Time) {
 	l.checkAt = time.Time{}
 	if len(l.answers) == 0 {
 		return
 	}
-	quiet := l.heard
-	if l.owed.After(quiet) {
-		quiet = l.owed
+	quiet := l.lastReceived
+	if l.waitingSince.After(quiet) {
+		quiet = l.waitingSince
 	}
 	l.checkAt = quiet.Add(pingAfter)
 	if l.checkAt.After(now) {
@@ -191,12 +190,12 @@ func (c *Client) checkAnswersLocked(l *connection, now time.Time) {
 		c.hedgeLocked(l, now)
 		return
 	}
-	l.asked, l.checkAt = now, now.Add(hedgeAfter)
+	l.pingedAt, l.checkAt = now, now.Add(hedgeAfter)
 	c.sendLocked(l, pingFrame(), answer{})
 }
 
 // unresponsive reports whether a ping has not been answered yet.
-func (l *connection) unresponsive() bool { return l.asked.After(l.heard) }
+func (l *connection) unresponsive() bool { return l.pingedAt.After(l.lastReceived) }
 
 // frameBytes is the largest frame that may be sent.
 func (l *connection) frameBytes() int {
@@ -240,15 +239,15 @@ var errSilent = errors.New("the server was silent for longer than its heartbeat 
 // returns zero if no ping was sent and the server announced no heartbeat.
 func (l *connection) silentAt() time.Time {
 	if l.pingedAfterMiss() {
-		return l.asked.Add(l.info.HeartbeatTimeout)
+		return l.pingedAt.Add(l.info.HeartbeatTimeout)
 	}
 	if l.unresponsive() {
-		return l.asked.Add(answerWithin)
+		return l.pingedAt.Add(pingTimeout)
 	}
-	if l.beat <= 0 || l.pace.watchdog > 0 {
+	if l.interval <= 0 || l.heartbeat.watchdog > 0 {
 		return time.Time{}
 	}
-	return l.heard.Add(l.beat + 2*l.info.HeartbeatTimeout)
+	return l.lastReceived.Add(l.interval + 2*l.info.HeartbeatTimeout)
 }
 
 // handle processes one decoded frame from the server.
@@ -260,7 +259,7 @@ func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
 	}
 	now := time.Now()
 	quiet := now.Sub(l.quietSince())
-	l.heard = now
+	l.lastReceived = now
 	if p := f.GetHeartbeatPolicy(); p != nil {
 		c.applyPolicyLocked(l, p)
 	}
@@ -288,7 +287,7 @@ func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
 	case *wire.ServerFrame_Close:
 		return closedBy(body.Close)
 	}
-	return nil // a push of a later version
+	return nil // a push added in a later protocol version
 }
 
 // accepted processes the acknowledgement of one attempt.
@@ -298,7 +297,7 @@ func (c *Client) accepted(l *connection, m *protocol.Published) error {
 	if l.err != nil {
 		return l.err
 	}
-	l.heard = time.Now()
+	l.lastReceived = time.Now()
 	a, ok := l.answers[m.ID]
 	if !ok || a.publish == nil {
 		return nil // nobody waits for this reply any more
@@ -315,7 +314,7 @@ func (c *Client) accepted(l *connection, m *protocol.Published) error {
 		Seq: m.Seq, Epoch: l.epoch, Time: time.UnixMilli(m.TimeMS), Survive: l.survive, Duplicate: m.Duplicate, Key: a.publish.msg.Key,
 		Verdict: string(m.Verdict), Text: string(m.Text),
 	})
-	c.pumpLocked()
+	c.sendPublishesLocked()
 	return nil
 }
 
@@ -329,7 +328,7 @@ func (c *Client) replyLocked(l *connection, f *wire.ServerFrame, size int) error
 	case a.publish != nil:
 		l.inFlight--
 		c.publishedLocked(f, a)
-		c.pumpLocked()
+		c.sendPublishesLocked()
 	case a.call != nil:
 		if e := f.GetError(); e != nil {
 			a.call.finish(nil, protocol.FromWire(e))

@@ -14,7 +14,7 @@ type Conn interface {
 	// the next call.
 	ReadFrame() ([]byte, error)
 	// WriteFrames writes one or more frames in the format of protocol.AppendClient.
-	WriteFrames(image []byte) error
+	WriteFrames(frames []byte) error
 	Close() error
 }
 

@@ -10,14 +10,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A pace is the state of a connection's adaptive heartbeat (docs/reference/protocol.md, section 8).
-// The server sends a heartbeat before a silence gets too long for the network. If it does
-// not arrive, the client sends a ping.
-type pace struct {
+// heartbeatState is the state of a connection's adaptive heartbeat (docs/reference/protocol.md, section 8).
+// The server sends a heartbeat before the network would drop the idle connection. If the heartbeat does not
+// arrive, the client sends a ping.
+type heartbeatState struct {
 	watchdog time.Duration // silence after which the client sends a ping; 0: fixed heartbeat interval
-	server   string        // opaque id of the server, for the report of a loss
+	server   string        // opaque server id, included when a loss is reported
 	missed   time.Time     // when the client last sent a ping because of a missed heartbeat
-	spoke    time.Time     // when the client last sent something
+	lastSent time.Time     // when the client last sent something
 }
 
 // How a silent connection ended: HeartbeatLoss.how.
@@ -30,10 +30,10 @@ const (
 // A loss describes how the previous connection ended. The client reports it, so that the
 // server learns how long the network keeps silent connections.
 type loss struct {
-	how      string
-	interval time.Duration
-	server   string
-	heard    time.Time // when the server was last heard
+	how          string
+	interval     time.Duration
+	server       string
+	lastReceived time.Time // when the server was last heard
 }
 
 // applyPolicyLocked applies the server's heartbeat policy.
@@ -42,7 +42,7 @@ func (c *Client) applyPolicyLocked(l *connection, p *wire.HeartbeatPolicy) {
 	if p.GetWatchdogMs() == 0 {
 		return
 	}
-	l.pace.server, l.info.HeartbeatTimeout = p.GetServer(), answerWithin
+	l.heartbeat.server, l.info.HeartbeatTimeout = p.GetServer(), pingTimeout
 	if p.GetTimeoutMs() > 0 {
 		l.info.HeartbeatTimeout = milliseconds(p.GetTimeoutMs())
 	}
@@ -56,18 +56,18 @@ type terms interface {
 	GetTrialMs() uint32
 }
 
-// applyTermsLocked takes over the interval, watchdog and idle limits that the server sent,
-// and starts a trial if it asks for one.
+// applyTermsLocked applies the interval, watchdog and idle limits that the server sent,
+// and starts a probe if it asks for one.
 func (c *Client) applyTermsLocked(l *connection, t terms) {
 	if t.GetIntervalMs() > 0 {
-		l.beat = milliseconds(t.GetIntervalMs())
+		l.interval = milliseconds(t.GetIntervalMs())
 	}
 	if t.GetWatchdogMs() > 0 {
-		l.pace.watchdog = milliseconds(t.GetWatchdogMs())
+		l.heartbeat.watchdog = milliseconds(t.GetWatchdogMs())
 		m := t.GetMemory()
 		c.known = IdleLimits{Proven: milliseconds(m.GetProvenMs()), Dead: milliseconds(m.GetDeadMs()), State: m.GetState()}
 	}
-	c.startTrialLocked(l, milliseconds(t.GetTrialMs()))
+	c.startProbeLocked(l, milliseconds(t.GetTrialMs()))
 	c.wake() // manage's timer may have to fire earlier now
 }
 
@@ -79,34 +79,34 @@ func toMS(d time.Duration) uint32 {
 
 // quietSince returns when something was last sent or received.
 func (l *connection) quietSince() time.Time {
-	if l.pace.spoke.After(l.heard) {
-		return l.pace.spoke
+	if l.heartbeat.lastSent.After(l.lastReceived) {
+		return l.heartbeat.lastSent
 	}
-	return l.heard
+	return l.lastReceived
 }
 
 // missedAt returns when to send a ping because a heartbeat is missing, or zero if no ping
 // is due or one was sent already.
 func (l *connection) missedAt() time.Time {
-	if l.pace.watchdog <= 0 || l.unresponsive() {
+	if l.heartbeat.watchdog <= 0 || l.unresponsive() {
 		return time.Time{}
 	}
-	return l.quietSince().Add(l.pace.watchdog)
+	return l.quietSince().Add(l.heartbeat.watchdog)
 }
 
 // pingedAfterMiss reports whether the ping after a missed heartbeat has not been answered yet.
 func (l *connection) pingedAfterMiss() bool {
-	return l.unresponsive() && l.pace.missed.Equal(l.asked)
+	return l.unresponsive() && l.heartbeat.missed.Equal(l.pingedAt)
 }
 
 // missedBeatLocked sends a ping because a heartbeat is missing.
 func (c *Client) missedBeatLocked(l *connection, now time.Time) {
 	if c.queue.full() {
-		l.heard = now // the client itself is not reading
+		l.lastReceived = now // the client itself is not reading
 		return
 	}
 	c.log.Debug("no heartbeat; sending a ping", "endpoint", l.endpoint, "after", now.Sub(l.quietSince()))
-	l.asked, l.pace.missed = now, now
+	l.pingedAt, l.heartbeat.missed = now, now
 	c.sendLocked(l, pingFrame(), answer{})
 }
 
@@ -114,7 +114,7 @@ func (c *Client) missedBeatLocked(l *connection, now time.Time) {
 func (c *Client) beatLocked(l *connection, b *wire.Heartbeat, quiet time.Duration) {
 	ack := &wire.HeartbeatAck{Seq: b.GetSeq()}
 	if ack.Seq != 0 {
-		ack.LateMs = toMS(quiet - l.beat)
+		ack.LateMs = toMS(quiet - l.interval)
 	}
 	c.applyTermsLocked(l, b)
 	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: ack}}, answer{})
@@ -123,18 +123,18 @@ func (c *Client) beatLocked(l *connection, b *wire.Heartbeat, quiet time.Duratio
 // recordLossLocked records how l ended, if that says something about the network.
 func (c *Client) recordLossLocked(l *connection, err error) {
 	var closed *closedError
-	if l.pace.watchdog <= 0 || errors.As(err, &closed) || errors.Is(err, errOurs) || errors.Is(err, ErrClosed) {
+	if l.heartbeat.watchdog <= 0 || errors.As(err, &closed) || errors.Is(err, errOurs) || errors.Is(err, ErrClosed) {
 		return
 	}
 	quiet := time.Since(l.quietSince())
-	end := &loss{server: l.pace.server, interval: l.beat, heard: l.heard}
+	end := &loss{server: l.heartbeat.server, interval: l.interval, lastReceived: l.lastReceived}
 	switch {
 	case l.pingedAfterMiss() && errors.Is(err, errSilent):
 		end.how = lossSilent
 	case l.pingedAfterMiss():
 		end.how = lossReset
-	case quiet >= l.beat/2: // shorter silences are known to work: the server at most doubles the interval
-		end.how, end.interval = lossClosed, min(quiet, l.beat)
+	case quiet >= l.interval/2: // shorter silences are known to work: the server at most doubles the interval
+		end.how, end.interval = lossClosed, min(quiet, l.interval)
 	default:
 		return
 	}
@@ -157,18 +157,18 @@ func (c *Client) helloLocked(now time.Time) *wire.HeartbeatHello {
 	}
 	lost := c.lost
 	if l := c.current; lost == nil && l != nil && l.pingedAfterMiss() {
-		lost = &loss{how: lossSilent, interval: l.beat, server: l.pace.server, heard: l.heard}
+		lost = &loss{how: lossSilent, interval: l.interval, server: l.heartbeat.server, lastReceived: l.lastReceived}
 	}
 	if lost != nil {
 		hello.Lost = &wire.HeartbeatLoss{
-			How: lost.how, IntervalMs: toMS(lost.interval), AwayMs: toMS(now.Sub(c.tryingSince)), Moved: c.networkChanged.After(lost.heard), Server: lost.server,
+			How: lost.how, IntervalMs: toMS(lost.interval), AwayMs: toMS(now.Sub(c.tryingSince)), Moved: c.networkChanged.After(lost.lastReceived), Server: lost.server,
 		}
 	}
 	return hello
 }
 
-// beginPaceLocked starts the adaptive heartbeat of an accepted connection.
-func (c *Client) beginPaceLocked(l *connection) {
+// startHeartbeatLocked starts the adaptive heartbeat of an accepted connection.
+func (c *Client) startHeartbeatLocked(l *connection) {
 	c.lost, c.tryingSince = nil, time.Time{} // the connect command has reported it
 	if l.policy.GetWatchdogMs() == 0 {
 		return

@@ -26,7 +26,7 @@ type said struct {
 	acks   []*wire.HeartbeatAck
 	pings  []time.Time
 	modes  []bool // background
-	trials []*wire.HeartbeatTrial
+	probes []*wire.HeartbeatTrial
 }
 
 func newAdaptive() *adaptive {
@@ -49,7 +49,7 @@ func newAdaptive() *adaptive {
 		case *wire.ClientFrame_Ping:
 			a.said.pings = append(a.said.pings, time.Now())
 		case *wire.ClientFrame_HeartbeatTrial:
-			a.said.trials = append(a.said.trials, c.HeartbeatTrial)
+			a.said.probes = append(a.said.probes, c.HeartbeatTrial)
 		case *wire.ClientFrame_HeartbeatMode:
 			a.said.modes = append(a.said.modes, c.HeartbeatMode.GetBackground())
 			return &wire.ServerFrame{Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: &wire.HeartbeatPolicy{IntervalMs: 50_000, TimeoutMs: 10_000, WatchdogMs: 55_000}}}
@@ -69,7 +69,7 @@ func (a *adaptive) beat(b *wire.Heartbeat) {
 	a.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: b}})
 }
 
-func TestAClientAsksOnlyWhenAHeartbeatDoesNotCome(t *testing.T) {
+func TestAClientPingsOnlyAfterAMissedHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		began := time.Now()
@@ -148,7 +148,7 @@ func TestALossIsReportedOnce(t *testing.T) {
 	}
 }
 
-func TestTheServerHearsWhetherSomebodyLooks(t *testing.T) {
+func TestBackgroundModeIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		c := dial(t, s.Server, func(cfg *client.Config) { cfg.Background = true })
@@ -204,7 +204,7 @@ func TestAnotherNetworkBeginsAnew(t *testing.T) {
 	})
 }
 
-func TestALongerSilenceIsTriedOutBeside(t *testing.T) {
+func TestALongerSilenceIsProbedOnASecondConnection(t *testing.T) {
 	for name, outlived := range map[string]bool{"the network keeps it": true, "the network forgets it": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -220,8 +220,8 @@ func TestALongerSilenceIsTriedOutBeside(t *testing.T) {
 				}
 				settle(11 * time.Second)
 				want := &wire.HeartbeatTrial{SilenceMs: 200_000, Outlived: outlived}
-				if len(s.heard().trials) != 1 || !proto.Equal(s.heard().trials[0], want) {
-					t.Errorf("the client reports the trials %v, want %v", s.heard().trials, want)
+				if len(s.heard().probes) != 1 || !proto.Equal(s.heard().probes[0], want) {
+					t.Errorf("the client reports the probes %v, want %v", s.heard().probes, want)
 				}
 				if n := len(s.Connections()); n != 1 {
 					t.Errorf("%d connections are left", n)
@@ -231,7 +231,7 @@ func TestALongerSilenceIsTriedOutBeside(t *testing.T) {
 	}
 }
 
-func TestAHeartbeatOfTheFixedRuleEndsATrial(t *testing.T) {
+func TestAHeartbeatOfTheFixedRuleEndsAProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		dial(t, s.Server)
@@ -239,8 +239,8 @@ func TestAHeartbeatOfTheFixedRuleEndsATrial(t *testing.T) {
 		settle(25 * time.Second)
 		s.beat(&wire.Heartbeat{IntervalMs: 25_000})
 		settle(5 * time.Minute)
-		if len(s.heard().hellos) != 2 || len(s.heard().trials) != 0 {
-			t.Errorf("the client connected %d times and reports the trials %v", len(s.heard().hellos), s.heard().trials)
+		if len(s.heard().hellos) != 2 || len(s.heard().probes) != 0 {
+			t.Errorf("the client connected %d times and reports the probes %v", len(s.heard().hellos), s.heard().probes)
 		}
 	})
 }

@@ -14,10 +14,10 @@ func (r *Room) enterLocked() {
 	if l == nil {
 		l = r.c.current
 	}
-	if l == nil || r.owner == l || r.asked == l {
+	if l == nil || r.owner == l || r.joining == l {
 		return
 	}
-	r.asked, r.retryAt = l, time.Time{}
+	r.joining, r.retryAt = l, time.Time{}
 	join := &wire.Join{Room: r.name, Recent: uint32(r.recent), Samples: r.samples, DeliverRate: r.rate}
 	if r.known && !r.restart {
 		since := r.pos.Seq
@@ -28,8 +28,8 @@ func (r *Room) enterLocked() {
 
 // forgetLocked updates the room after l has ended.
 func (r *Room) forgetLocked(l *connection) {
-	if r.asked == l {
-		r.asked = nil
+	if r.joining == l {
+		r.joining = nil
 	}
 	if r.owner == l {
 		r.owner = nil
@@ -56,8 +56,8 @@ func (r *Room) loseLocked(err error) {
 // joinedLocked processes the reply to a join or leave.
 func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size int) error {
 	r := a.room
-	if r.asked == l && !a.leaving {
-		r.asked = nil
+	if r.joining == l && !a.leaving {
+		r.joining = nil
 	}
 	if a.leaving {
 		r.leaveRefused = f.GetError() != nil
@@ -142,8 +142,8 @@ func (r *Room) beginLocked(m *wire.Joined, since bool) (gap Gap, lost bool) {
 	return Gap{}, false
 }
 
-// refusedLocked handles a refused join: it retries, begins at the head, or gives the room
-// up.
+// refusedLocked handles a refused join: it retries, restarts at the head, or gives up on
+// the room.
 func (r *Room) refusedLocked(e *protocol.Error, since bool) {
 	switch {
 	case e.Code == protocol.Future && r.tries < futureTries, e.Code.Temporary(),

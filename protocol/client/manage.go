@@ -11,9 +11,9 @@ import (
 const (
 	// moveTimeout is how long a move to another connection waits for the joins on the new one.
 	moveTimeout = 5 * time.Second
-	// lastAnswers is how long it then waits for the old connection's answers. They normally take
-	// milliseconds, but an edge that has lost core sends none, and meanwhile nothing is published.
-	lastAnswers = time.Second
+	// handoverTimeout is how long it then waits for the old connection's replies. They normally take
+	// milliseconds, but an edge that has lost core sends none, and nothing is published in the meantime.
+	handoverTimeout = time.Second
 	// renewRetry is the pause before a failed token refresh is retried.
 	renewRetry = 5 * time.Second
 	// awayMin and awayMax bound the time that a client spends in another region before it
@@ -57,7 +57,7 @@ func (c *Client) tickLocked(now time.Time) {
 			continue
 		}
 		if c.queue.full() {
-			l.heard = now // the client itself is not reading
+			l.lastReceived = now // the client itself is not reading
 		} else {
 			c.dropLocked(l, errSilent)
 		}
@@ -85,7 +85,7 @@ func (c *Client) tickLocked(now time.Time) {
 		c.wg.Go(func() { c.renew(l) })
 	}
 	if c.hedging && !c.dialAt.IsZero() && c.current != nil && !c.current.unresponsive() {
-		c.hedging, c.dialAt = false, time.Time{} // current answers again, so no other edge is needed
+		c.hedging, c.dialAt = false, time.Time{} // current is responding again, so no other edge is needed
 	}
 	if due(c.homeAt, now) {
 		c.homeAt = c.returnTimeLocked(now)
@@ -123,7 +123,7 @@ func (c *Client) alarmLocked() time.Time {
 	consider(c.homeAt)
 	consider(c.deadlines.first())
 	for _, rq := range c.paused {
-		consider(rq.hold)
+		consider(rq.pausedUntil)
 	}
 	for _, r := range c.rooms {
 		consider(r.retryAt)
@@ -164,7 +164,7 @@ func (c *Client) dialLocked(endpoint string, round bool, limit int) {
 // when all rooms have been joined on it.
 func (c *Client) adoptLocked(l *connection) {
 	c.startLocked(l)
-	c.beginPaceLocked(l)
+	c.startHeartbeatLocked(l)
 	c.resume = l.info.resume
 	c.routes.prefer(append([]string{l.endpoint}, l.others...)...)
 	if c.current == nil {
@@ -199,8 +199,8 @@ func (c *Client) takeOverLocked(l *connection, moved bool) {
 		c.sendLocked(l, cl.frame, answer{call: cl})
 	}
 	c.restartQueuesLocked()
-	c.pumpLocked()
-	c.startTrialLocked(l, milliseconds(l.policy.GetTrialMs()))
+	c.sendPublishesLocked()
+	c.startProbeLocked(l, milliseconds(l.policy.GetTrialMs()))
 }
 
 // returnTimeLocked returns when a client in another region tries to return home. The time is
@@ -246,7 +246,7 @@ func (c *Client) hinted(hint *wire.Reconnect) time.Duration {
 }
 
 // promoteLocked lets next take over when nothing is lost by it: every room has been
-// joined on next, and the old connection owes no answer to a publish, or does not
+// joined on next, and the old connection has no publishes in flight, or does not
 // respond. A move that takes too long is completed anyway. That is safe but slower,
 // because publishes are sent again under their keys and rooms resume by seq.
 func (c *Client) promoteLocked(now time.Time) {
@@ -261,7 +261,7 @@ func (c *Client) promoteLocked(now time.Time) {
 			}
 		}
 		if old.inFlight > 0 && !old.unresponsive() {
-			if soon := now.Add(lastAnswers); soon.Before(c.takeOverAt) {
+			if soon := now.Add(handoverTimeout); soon.Before(c.takeOverAt) {
 				c.takeOverAt = soon
 				c.wake()
 			}
@@ -284,11 +284,11 @@ func (c *Client) promoteLocked(now time.Time) {
 // wasStableLocked reports whether l, which has ended, was stable. If so, it resets the
 // counts of earlier failures.
 func (c *Client) wasStableLocked(l *connection) bool {
-	held := time.Since(l.since) >= stableAfter
-	if held {
+	stable := time.Since(l.since) >= stableAfter
+	if stable {
 		c.retry.rounds, c.brief, c.routes.unstable = 0, 0, nil
 	}
-	return held
+	return stable
 }
 
 // lostLocked updates the client after l has ended.
@@ -307,7 +307,7 @@ func (c *Client) lostLocked(l *connection) {
 		}
 		c.redialLocked(l.endpoint, l.err, false)
 		if c.err == nil {
-			c.pumpLocked()
+			c.sendPublishesLocked()
 		}
 	case c.current:
 		c.current = nil
@@ -371,12 +371,12 @@ func (c *Client) redialLocked(endpoint string, err error, atOnce bool) {
 	}
 }
 
-// retryWait returns the wait after a temporary refusal: the one that the refusal names, or
+// retryWait returns the wait after a temporary refusal: the one that the server specified, or
 // else one that doubles with each try.
 func (c *Client) retryWait(e *protocol.Error, tries int) time.Duration {
 	wait := time.Duration(e.RetryAfter) * time.Millisecond
 	if wait <= 0 {
-		wait = min(minRetryAfter<<min(tries, 8), maxHold)
+		wait = min(minRetryAfter<<min(tries, 8), maxRetryWait)
 	}
 	return c.jittered(wait)
 }

@@ -37,7 +37,7 @@ type Sanction struct {
 	Reason string
 }
 
-// Moderate carries out a moderator's action in a room, joined or not. If the connection
+// Moderate performs a moderation action in a room, joined or not. If the connection
 // breaks, it is repeated on the next one, which is harmless.
 func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moderated, error) {
 	fail := func(err error) (Moderated, error) {
@@ -108,7 +108,7 @@ func (r *Room) Purge(ctx context.Context, user, reason string) (uint64, error) {
 	return done.Seq, err
 }
 
-// Slow sets the minimum pause between two messages of one user; 0 restores the value of
+// Slow sets the minimum time between a user's messages; 0 restores the value of
 // the room's policy.
 func (r *Room) Slow(ctx context.Context, pause time.Duration) error {
 	_, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Slow, Duration: pause})
@@ -139,7 +139,7 @@ func (c *Client) sanctionLocked(l *connection, m *wire.Sanction) {
 		return
 	}
 	if code := protocol.Code(m.GetCode()); code != protocol.OK {
-		r.loseLocked(protocol.Errorf(code, "you may not be in this room%s", because(m)))
+		r.loseLocked(protocol.Errorf(code, "you no longer have access to this room%s", because(m)))
 		return
 	}
 	r.loseLocked(protocol.Errorf(protocol.Banned, "you are banned from this room%s", because(m)))

@@ -66,10 +66,10 @@ func (c *Client) Publish(ctx context.Context, room string, m Message) (Ack, erro
 	return p.ack, nil
 }
 
-// PublishAsync is Publish without waiting. callback receives the result, on the goroutine
-// of all callbacks (see Events). PublishAsync returns an error at once, and does not call
+// PublishAsync is Publish without waiting. callback receives the result, on the goroutine that
+// runs all callbacks (see Events). PublishAsync returns an error at once, and does not call
 // callback, if Config.MaxPending publishes are waiting (ErrFull), if the client is closed
-// (ErrClosed), or if the message is invalid. Publishes of one client to one room keep the
+// (ErrClosed), or if the message is invalid. A client's publishes to one room keep the
 // order of the calls.
 func (c *Client) PublishAsync(room string, m Message, callback func(Ack, error)) error {
 	if callback == nil {
@@ -132,7 +132,7 @@ func (c *Client) enqueue(room string, m Message, callback func(Ack, error)) (*pu
 		c.wake()
 	}
 	c.listLocked(rq)
-	c.pumpLocked()
+	c.sendPublishesLocked()
 	return p, nil, nil
 }
 
@@ -162,7 +162,7 @@ func (c *Client) publishedLocked(f *wire.ServerFrame, a answer) {
 		})
 	case *wire.ServerFrame_Error:
 		c.publishErrorLocked(f.GetId(), a, protocol.FromWire(body.Error))
-	default: // an answer of a later version: the publish stays pending until it expires
+	default: // a reply added in a later version: the publish stays pending until it expires
 		a.closeLocked()
 		c.settleLocked(a.publish.queue)
 	}

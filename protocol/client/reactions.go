@@ -12,7 +12,7 @@ import (
 // A Reaction is a kind of reaction that a room allows, with its count.
 type Reaction struct {
 	Kind  string
-	Total uint64 // of all users, since the room was created
+	Total uint64 // across all users, since the room was created
 	Added uint64 // since the last OnReactions; 0 in the first one
 }
 

@@ -71,7 +71,7 @@ func valid(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
 
 func checkRoom(room string) error {
 	if room == "" || len(room) > protocol.MaxRoomName || !utf8.ValidString(room) {
-		return protocol.Errorf(protocol.BadRoom, "a room name has 1 to %d bytes of UTF-8", protocol.MaxRoomName)
+		return protocol.Errorf(protocol.BadRoom, "a room name must be 1 to %d bytes of UTF-8", protocol.MaxRoomName)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ type Room struct {
 	startUnknown bool        // the first message may have a seq below pos
 	restart      bool        // the server cannot continue from pos: begin at the head and report the gap
 	owner        *connection // the connection that the room's messages come from: the latest on which it was joined
-	asked        *connection // a join was sent there and not answered yet
+	joining      *connection // a join was sent there and not answered yet
 	retryAt      time.Time
 	tries        int
 	members      uint64
@@ -51,7 +51,7 @@ type Room struct {
 	delivered Position   // passed to the application
 }
 
-// Join enters a room and returns when the server has accepted that. It retries after lost
+// Join joins a room and returns once the server has confirmed it. It retries after lost
 // connections and temporary refusals until ctx ends. A client can join each room only
 // once.
 func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Events) (*Room, error) {

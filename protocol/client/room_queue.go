@@ -9,35 +9,35 @@ import (
 // queueTurn is how many publishes one room queue sends before the next one's turn.
 const queueTurn = 32
 
-// maxHold bounds the growing wait after temporary refusals that name no wait.
-const maxHold = 2 * time.Second
+// maxRetryWait bounds the backoff after temporary refusals that specify no delay.
+const maxRetryWait = 2 * time.Second
 
 // A roomQueue holds the publishes to one room. queue[head:sent] was sent on the current
 // connection, in ascending order; the rest waits.
 type roomQueue struct {
-	room       string
-	queue      []*publish
-	head, sent int
-	order      uint64    // order of the last publish on the current connection
-	hold       time.Time // nothing is sent before this time
-	refusals   int       // temporary refusals in a row
-	open       int       // attempts on the current connection without an answer
-	window     int       // limit for the field open; 0: the server's limit
-	threshold  int       // window grows fast below this value and slowly above it
-	grown      int       // acknowledgements since window last grew
-	listed     bool      // in Client.sendable
+	room        string
+	queue       []*publish
+	head, sent  int
+	order       uint64    // order of the last publish on the current connection
+	pausedUntil time.Time // nothing is sent before this time
+	refusals    int       // temporary refusals in a row
+	open        int       // attempts on the current connection without an answer
+	window      int       // limit for the field open; 0: the server's limit
+	threshold   int       // window grows fast below this value and slowly above it
+	grown       int       // acknowledgements since window last grew
+	listed      bool      // in Client.sendable
 }
 
 func (c *Client) listLocked(rq *roomQueue) {
-	if !rq.listed && rq.sent < len(rq.queue) && rq.hold.IsZero() && !rq.full() {
+	if !rq.listed && rq.sent < len(rq.queue) && rq.pausedUntil.IsZero() && !rq.full() {
 		rq.listed = true
 		c.sendable = append(c.sendable, rq)
 	}
 }
 
-// pumpLocked encodes the publishes that may be sent now. At the end of a move it sends
+// sendPublishesLocked encodes the publishes that may be sent now. At the end of a move it sends
 // nothing, because publishes of one room must never be on two connections at once.
-func (c *Client) pumpLocked() {
+func (c *Client) sendPublishesLocked() {
 	l := c.current
 	if l == nil || c.draining || len(c.sendable) == 0 {
 		return
@@ -47,7 +47,7 @@ func (c *Client) pumpLocked() {
 		rq := c.sendable[0]
 		c.sendable = c.sendable[1:]
 		rq.listed = false
-		if !rq.hold.IsZero() {
+		if !rq.pausedUntil.IsZero() {
 			continue
 		}
 		for range queueTurn {
@@ -74,7 +74,7 @@ func (c *Client) sendPublishLocked(l *connection, p *publish, now time.Time) {
 	if size := len(out) - len(l.out); size > l.frameBytes() {
 		// JSON may encode one byte as six. A server would close the connection for a
 		// frame above its limit.
-		c.finishLocked(p, Ack{}, p.verdict(protocol.Errorf(protocol.TooLarge, "encoded, the message takes %d bytes; the limit is %d", size, l.frameBytes())))
+		c.finishLocked(p, Ack{}, p.verdict(protocol.Errorf(protocol.TooLarge, "the encoded message is %d bytes; the limit is %d", size, l.frameBytes())))
 		return
 	}
 	l.out = out
@@ -98,10 +98,10 @@ func (c *Client) refusedLocked(rq *roomQueue, order uint64, e *protocol.Error) {
 	rq.sent, rq.order = first, order-1
 	rq.narrow()
 
-	if rq.hold.IsZero() {
+	if rq.pausedUntil.IsZero() {
 		c.paused = append(c.paused, rq)
 	}
-	rq.hold = time.Now().Add(c.retryWait(e, rq.refusals))
+	rq.pausedUntil = time.Now().Add(c.retryWait(e, rq.refusals))
 	rq.refusals++
 	c.wake()
 }
@@ -109,16 +109,16 @@ func (c *Client) refusedLocked(rq *roomQueue, order uint64, e *protocol.Error) {
 func (c *Client) resumeLocked(now time.Time) {
 	kept := c.paused[:0]
 	for _, rq := range c.paused {
-		if rq.hold.After(now) {
+		if rq.pausedUntil.After(now) {
 			kept = append(kept, rq)
 			continue
 		}
-		rq.hold = time.Time{}
+		rq.pausedUntil = time.Time{}
 		c.listLocked(rq)
 	}
 	clear(c.paused[len(kept):])
 	c.paused = kept
-	c.pumpLocked()
+	c.sendPublishesLocked()
 }
 
 // unsendLocked marks the publishes on l as unsent after l has ended, because their
@@ -136,7 +136,7 @@ func (c *Client) unsendLocked(l *connection) {
 		}
 		rq.sent, rq.order, rq.open = rq.head, 0, 0
 		rq.trim()
-		if len(rq.queue) == 0 && rq.hold.IsZero() {
+		if len(rq.queue) == 0 && rq.pausedUntil.IsZero() {
 			delete(c.roomQueues, name)
 		}
 	}

@@ -13,9 +13,9 @@ var (
 	// wraps.
 	ErrClosed = errors.New("client: closed")
 	// ErrOutcomeUnknown: the publish was sent but not answered in time. It may have been
-	// accepted. It is safe to send it again under the same Message.Key within
-	// protocol.KeyWindow; set a key yourself for that.
-	ErrOutcomeUnknown = errors.New("client: outcome unknown: it was sent, and may have been accepted")
+	// accepted. It is safe to send it again with the same Message.Key within
+	// protocol.KeyWindow; to do so, set the key yourself.
+	ErrOutcomeUnknown = errors.New("client: outcome unknown: the message was sent and may have been accepted")
 	// ErrNotSent: the publish was never sent, or every attempt was refused temporarily.
 	// It was not accepted.
 	ErrNotSent = errors.New("client: not sent")
@@ -23,7 +23,7 @@ var (
 	// ErrOutcomeUnknown or ErrNotSent.
 	ErrTimeout = errors.New("client: publish timed out")
 	// ErrFull: Config.MaxPending publishes are waiting for an answer.
-	ErrFull = errors.New("client: too many publishes pending; wait for answers")
+	ErrFull = errors.New("client: too many publishes pending; wait for some to complete")
 )
 
 // Message is one message of a room, received or to be published. Only Key, Kind, Text,
@@ -67,8 +67,8 @@ type Ack struct {
 	Seq       uint64
 	Epoch     string
 	Time      time.Time
-	Survive   string // the largest loss that the message survives: "region" or "zone"
-	Duplicate bool   // an earlier attempt under this key was accepted already
+	Survive   string // the largest failure that the message survives: "region" or "zone"
+	Duplicate bool   // an earlier attempt with this key was already accepted
 	Key       string // the key of the publish
 	// Verdict is protocol.VerdictMask if the room's filter replaced words; Text is then
 	// the text that was published.
@@ -121,8 +121,8 @@ type RoomState struct {
 	Missed    uint64 // messages lost between the last one delivered and this join; OnGap reports them
 	Members   uint64
 	Survive   string
-	SlowMode  time.Duration // pause between two messages of one user
-	MaxBytes  uint32        // of one message
+	SlowMode  time.Duration // minimum time between a user's messages
+	MaxBytes  uint32        // maximum message size
 	Role      string        // the user's role in the room: see protocol.Roles
 	Err       error         // why the room was lost permanently
 }
@@ -169,7 +169,7 @@ type Info struct {
 	Region   string
 	Edge     string
 	Endpoint string
-	Expires  time.Time // of the token; zero means never
+	Expires  time.Time // when the token expires; zero means never
 	Limits   Limits
 	// Heartbeat is how long the connection may be silent before the server sends a
 	// heartbeat. HeartbeatTimeout is how long an answer may take.
@@ -184,8 +184,8 @@ type Limits struct {
 	FrameBytes   int // largest client frame
 	MessageBytes int // largest Text + Data
 	Rooms        int
-	Outstanding  int // publishes not answered yet
-	History      int // messages of one page
+	Outstanding  int // publishes in flight
+	History      int // messages per page
 	KeyWindow    time.Duration
 }
 
@@ -203,7 +203,7 @@ type JoinOptions struct {
 }
 
 // Events are a room's callbacks; nil ones are skipped. All callbacks of a client run one
-// after the other on one goroutine. While one runs, about 4 MiB are buffered at most.
+// at a time on one goroutine. While one runs, up to about 4 MiB of events are buffered.
 // Then the client stops reading, and after a while the server closes the connection
 // because the client is too slow. PublishAsync may be called in a callback. Call Publish,
 // History and other blocking methods from another goroutine. Close must not be called in

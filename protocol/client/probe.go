@@ -8,28 +8,28 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// How long to wait for the heartbeat of a trial after the silence that is tested: a
-// quarter of the silence, within these bounds.
+// How long a probe waits for its heartbeat after the silence being tested: a quarter of the silence, within
+// these bounds.
 const (
-	minTrialSlack = time.Second
-	maxTrialSlack = 10 * time.Second
-	// trialLeast is the percentage of the silence that must have passed. It is below 100
+	minProbeSlack = time.Second
+	maxProbeSlack = 10 * time.Second
+	// minProbePercent is the percentage of the silence that must have passed. It is below 100
 	// because the edge starts to count a moment before the client.
-	trialLeast = 95
+	minProbePercent = 95
 )
 
-// startTrialLocked tests whether connections survive a silence in this network. It uses a
+// startProbeLocked tests whether connections survive a silence on this network. It uses a
 // separate connection, so that the one that carries messages is not at risk.
-func (c *Client) startTrialLocked(l *connection, silence time.Duration) {
-	if silence <= 0 || c.trying || l != c.current || c.cfg.SingleConnection {
+func (c *Client) startProbeLocked(l *connection, silence time.Duration) {
+	if silence <= 0 || c.probing || l != c.current || c.cfg.SingleConnection {
 		return
 	}
-	c.trying = true
+	c.probing = true
 	c.wg.Go(func() {
-		outlived, known := c.testSilence(l.endpoint, silence)
+		outlived, known := c.probe(l.endpoint, silence)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.trying = false
+		c.probing = false
 		if known && c.current == l && c.err == nil { // otherwise the server will ask again
 			c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatTrial{HeartbeatTrial: &wire.HeartbeatTrial{
 				SilenceMs: toMS(silence), Outlived: outlived,
@@ -38,12 +38,12 @@ func (c *Client) startTrialLocked(l *connection, silence time.Duration) {
 	})
 }
 
-// testSilence connects, sends nothing, and waits for the heartbeat at the end of the
+// probe connects, sends nothing, and waits for the heartbeat at the end of the
 // silence. known is false if the test could not be completed.
-func (c *Client) testSilence(endpoint string, silence time.Duration) (outlived, known bool) {
+func (c *Client) probe(endpoint string, silence time.Duration) (outlived, known bool) {
 	l, err := c.connect(c.ctx, endpoint, "", silence, func() {})
 	if err != nil {
-		c.log.Debug("could not test a silence", "endpoint", endpoint, "error", err)
+		c.log.Debug("heartbeat probe failed", "endpoint", endpoint, "error", err)
 		return false, false
 	}
 	defer l.conn.Close()
@@ -51,7 +51,7 @@ func (c *Client) testSilence(endpoint string, silence time.Duration) (outlived, 
 		p.LetIdle()
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(c.ctx, silence+min(max(silence/4, minTrialSlack), maxTrialSlack))
+	ctx, cancel := context.WithTimeout(c.ctx, silence+min(max(silence/4, minProbeSlack), maxProbeSlack))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { l.conn.Close() })()
 	for {
@@ -64,9 +64,9 @@ func (c *Client) testSilence(endpoint string, silence time.Duration) (outlived, 
 		case err != nil, f.GetClose() != nil, f.GetReconnect() != nil:
 			return false, false
 		case f.GetHeartbeat() != nil:
-			// An edge that does not support trials sends heartbeats at its fixed
+			// An edge that does not support probes sends heartbeats at its fixed
 			// interval, which proves nothing.
-			whole := time.Since(began) >= silence*trialLeast/100
+			whole := time.Since(began) >= silence*minProbePercent/100
 			return whole, whole
 		}
 	}
