@@ -52,6 +52,7 @@ func tree() *cli.Command {
 			{Name: "cook", Args: "DISH [SIDE]", Summary: "Cook a meal", Examples: "barrage kitchen cook soup", Action: cook},
 			{Name: "slice", Args: "DISH", Summary: "Slice it", Action: cook, Without: []string{"for"}},
 			{Name: "wash", Args: "[cups|pots] [MORE...]", Summary: "Wash up", Action: fail(nil)},
+			{Name: "wipe", Summary: "Wipe the table", Action: fail(nil), Refused: []string{"for"}},
 			{Name: "burn", Summary: "Burn it", Action: fail(errors.New("smoke\nfire"))},
 		}},
 		cli.Contexts(), cli.Completion(),
@@ -118,7 +119,7 @@ func TestMistakesHaveOneForm(t *testing.T) {
 	isolate(t)
 	expect(t,
 		"kitchen cock", "2||barrage kitchen: unknown command \"cock\"; did you mean cook?\nRun \"barrage kitchen --help\" for usage.\n",
-		"kitchen dance", "use cook, slice, wash or burn",
+		"kitchen dance", "use cook, slice, wash, wipe or burn",
 		"cook", `did you mean "barrage kitchen cook"?`,
 		"oven brake", "2||barrage oven: unknown command \"brake\"",
 		"oven --heat 1 brake", "2||barrage oven: unknown command \"brake\"",
@@ -147,6 +148,7 @@ func TestFlagsAndFormats(t *testing.T) {
 		"kitchen slice a --for 1m", "|barrage kitchen slice: warning: --for has no effect on this command\n",
 		"__complete kitchen slice --f", "0||",
 		"kitchen wash --for 1m -n 3", "0||barrage kitchen wash: warning: --for has no effect on this command\nbarrage kitchen wash: warning: -n has no effect",
+		"kitchen wipe --for 1m", "2||barrage kitchen wipe: --for cannot be used with this command", "kitchen wipe --for 0s", "0||barrage kitchen wipe: warning:",
 		"oven", "0|200 BARRAGE_HEAT text\n", "oven --heat 9 -o json", "0|9 --heat json\n")
 }
 

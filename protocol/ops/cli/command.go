@@ -42,6 +42,9 @@ type Command struct {
 	// "for VALUE", "n VALUE" or "purge". A command that does not have one of them still accepts it,
 	// and warns that it has no effect.
 	Former []string
+	// Refused names the Former flags that a release refused for this command. They remain errors,
+	// unless their value is empty or zero.
+	Refused []string
 	// Without names flags of the action that do not apply to this command, if several commands share
 	// one struct. They are treated like Former.
 	Without []string

@@ -207,6 +207,9 @@ func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
 	}
 	for _, f := range p.former() {
 		if dashes := "--"[:min(2, len(f.Name))]; given[f.Name] != nil && !has(own, f.Name) {
+			if slices.Contains(p.Command().Refused, f.Name) && !slices.Contains([]string{"", "0", "0s", "false"}, given[f.Name][0]) {
+				return nil, syntaxError{fmt.Errorf("%s%s cannot be used with this command", dashes, f.Name)}
+			}
 			call.Warnf("%s%s has no effect on this command", dashes, f.Name)
 		}
 	}

@@ -77,7 +77,7 @@ func structFields(v reflect.Value) (fields []structField) {
 		t := v.Type().Field(i)
 		name, options, _ := strings.Cut(t.Tag.Get("yaml"), ",")
 		switch {
-		case !t.IsExported() || name == "-":
+		case !t.IsExported() && !t.Anonymous || name == "-":
 		case options == "inline":
 			fields = append(fields, structFields(v.Field(i))...)
 		case name != "":
