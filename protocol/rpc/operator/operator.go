@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -23,7 +24,7 @@ import (
 type Options struct {
 	Server  string        `yaml:"server" value:"HOST:PORT" env:"BARRAGE_CORE_SERVER" context:"server" help:"address of a core node"`
 	TLS     string        `yaml:"tls" value:"DIR" env:"BARRAGE_OPERATOR_TLS" context:"tls" help:"directory with the operator's ca.crt, tls.crt and tls.key"`
-	Timeout time.Duration `yaml:"timeout" help:"timeout for each request"`
+	Timeout time.Duration `yaml:"timeout" help:"how long to wait for the result"`
 }
 
 // Defaults returns the options that apply without flags, variables or a saved context: a core
@@ -39,6 +40,30 @@ func (o Options) Validate() error {
 	}
 	return nil
 }
+
+// A Call is one run of a command that is connected to a core node.
+type Call struct {
+	*cli.Call
+	Core rpc.OperatorClient
+}
+
+func (o Options) options() Options { return o }
+
+// Do is cli.Do for a command whose flags O are Options, or inline them. It connects to the
+// core node, and applies the timeout to the whole of run.
+func Do[O interface{ options() Options }](defaults O, run func(context.Context, Call, *O) error) cli.Action {
+	return cli.Do(func() O { return defaults }, func(ctx context.Context, c *cli.Call, flags *O) error {
+		o := (*flags).options()
+		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+		defer cancel()
+		return o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error { return run(ctx, Call{c, core}, flags) })
+	})
+}
+
+// About tells the readers of a command's help how it finds the cluster.
+const About = `
+These commands call the core node at --server, with the operator's certificate in --tls.
+"barrage cert issue --role operator" creates one, and "barrage context set" saves both flags.`
 
 // Call connects to the core node, calls f, and explains errors of gRPC to the user. It
 // writes warnings to log. The caller applies the timeout, because some commands send

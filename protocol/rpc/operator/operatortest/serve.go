@@ -2,7 +2,9 @@
 package operatortest
 
 import (
+	"crypto/rand"
 	"net"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -13,6 +15,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
+
+// WithoutContexts hides the developer's saved contexts from this process. Call it in TestMain.
+func WithoutContexts() {
+	// Neither call can fail with these names.
+	_ = os.Setenv("BARRAGE_CONTEXTS_FILE", filepath.Join(os.TempDir(), rand.Text(), "contexts.json"))
+	_ = os.Unsetenv("BARRAGE_CONTEXT")
+}
 
 // Serve serves o on loopback with mutual TLS until the test ends. It returns the flags that
 // connect to it: --server ADDRESS --tls DIRECTORY.
