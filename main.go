@@ -18,7 +18,6 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench"
 	"github.com/barrage-im/barrage/fleet/bench/drill"
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat"
-	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
 	"github.com/barrage-im/barrage/fleet/dev"
 	"github.com/barrage-im/barrage/protocol/client/cmd/chat"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -49,35 +48,33 @@ barrage chat lobby`,
 	}
 	group("Get started",
 		dev.Command(),
-		cli.Raw("chat", "See its help", func(ctx context.Context, args []string, stdout, _ io.Writer) error {
-			return chat.Run(ctx, args, os.Stdin, stdout)
-		}),
+		chat.Command(),
 	)
 	group("Servers",
-		cli.Raw("core", "See its help", corecmd.Run),
-		cli.Raw("edge-node", "See its help", edgenode.Command),
-		cli.Raw("federation", "See its help", federation.Command),
+		corecmd.Command(),
+		edgenode.Command(),
+		federation.Command(),
 		predictorCommand(),
 	)
 	group("Rooms and moderation",
-		cli.Raw("room", "See its help", room.Run),
+		room.Command(),
 		filtercmd.Command(),
-		cli.Raw("webhook", "See its help", webhook.Run),
+		webhook.Command(),
 	)
 	group("Clusters",
-		cli.Raw("region", "See its help", region.Run),
+		region.Command(),
 		fleetCommand(),
 	)
 	group("Credentials and settings",
-		cli.Raw("token", "See its help", token.Run),
-		cli.Raw("cert", "See its help", cert.Run),
+		token.Command(),
+		cert.Command(),
 		cli.Contexts(),
 		config.Command(root),
 	)
 	group("Tests and measurements",
 		bench.Command(),
-		cli.Raw("drill", "See its help", drill.Run),
-		cli.Raw("heartbeat", "See its help", heartbeat.Command(simulate.Command(simulate.Plotter{}))),
+		drill.Command(),
+		heartbeat.Command(),
 	)
 	group("Other commands",
 		cli.Completion(),

@@ -215,7 +215,7 @@ func (c *cluster) command(n *node, args ...string) string {
 	}
 	var out bytes.Buffer
 	args = append(args, "--server", n.cfg.Advertise, "--tls", dir)
-	if err := cmd.Run(c.t.Context(), args, &out, &out); err != nil {
+	if err := cmd.Command().Run(c.t.Context(), args, &out, &out); err != nil {
 		c.t.Fatalf("%v: %v", args, err)
 	}
 	return out.String()

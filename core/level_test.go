@@ -96,7 +96,7 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 	c.restart(first)
 	c.upgrade(first)
 	eventually(t, "the node learns the decision again", knows(first))
-	if out := c.command(third, "level"); !strings.HasPrefix(out, "level 1, held by spiffe://") || !strings.HasSuffix(out, "/operator/ann: a trial\n") {
+	if out := c.command(third, "level"); !strings.HasPrefix(out, "level 1, pinned by spiffe://") || !strings.HasSuffix(out, "/operator/ann: a trial\n") {
 		t.Errorf("core level printed %q", out)
 	}
 	c.command(third, "level", "release")
@@ -171,7 +171,7 @@ func TestARolloutHoldsTheLevel(t *testing.T) {
 	if res, err := op.DecideLevel(t.Context(), &rpc.LevelDecision{}); err != nil || res.GetCode() != 0 {
 		t.Fatalf("release: %v, %v", res, err)
 	}
-	want := fmt.Sprintf("level 1; level %d is held by n1: the rollout of 1.5.0 is under way\n", rpc.Level)
+	want := fmt.Sprintf("level 1; level %d is pinned by n1: the rollout of 1.5.0 is under way\n", rpc.Level)
 	if out := c.command(n, "level"); out != want {
 		t.Errorf("core level printed %q, want %q", out, want)
 	}

@@ -33,7 +33,7 @@ func TestOneNodesDataBecomeANewLife(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	run := func(args ...string) (string, error) {
 		var out bytes.Buffer
-		err := cmd.Run(t.Context(), append([]string{"renew"}, args...), &out, &out)
+		err := cmd.Command().Run(t.Context(), append([]string{"renew"}, args...), &out, &out)
 		return out.String(), err
 	}
 	old := c.nodes[0].cfg.Data
@@ -42,8 +42,8 @@ func TestOneNodesDataBecomeANewLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	old = dir + ".new"
-	out, err := run("--data", old, "--to", dir)
-	if err != nil || !strings.Contains(out, "node n1") {
+	out, err := run("--data", old, "--to", dir, "-o", "json")
+	if err != nil || !strings.Contains(out, `"node": "n1"`) {
 		t.Fatalf("%s, %v", out, err)
 	}
 	if left, err := os.ReadDir(filepath.Dir(dir)); err != nil || len(left) != 2 {
@@ -52,7 +52,7 @@ func TestOneNodesDataBecomeANewLife(t *testing.T) {
 	for why, args := range map[string][]string{
 		"already exists": {"--data", old, "--to", dir},
 		"no such file":   {"--data", t.TempDir(), "--to", dir + "2"},
-		"set both":       {"--data", old},
+		"required":       {"--data", old},
 	} {
 		if _, err := run(args...); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("renew %v: %v; want %q", args, err, why)

@@ -43,7 +43,7 @@ func (c *cluster) compare() (string, error) {
 		c.t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err = cmd.Run(c.t.Context(), []string{"compare", "--server", c.nodes[0].cfg.Advertise, "--tls", dir}, &out, &out)
+	err = cmd.Command().Run(c.t.Context(), []string{"compare", "--server", c.nodes[0].cfg.Advertise, "--tls", dir}, &out, &out)
 	return out.String(), err
 }
 
@@ -148,7 +148,7 @@ func TestALoneSurvivorShowsItsLogsEnd(t *testing.T) {
 	survivor := c.nodes[0]
 	c.start(survivor)
 	out := strings.Join(strings.Fields(c.command(survivor, "status")), " ")
-	if st := survivor.Shard(1).Status(); !strings.Contains(out, fmt.Sprintf("%d %d unknown", st.GetLastIndex(), st.GetAppliedIndex())) {
+	if st := survivor.Shard(1).Status(); !strings.Contains(out, fmt.Sprintf(" %d unknown unknown", st.GetLastIndex())) {
 		t.Errorf("the status is %s", out)
 	}
 }
@@ -185,12 +185,12 @@ func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
 			}
 		}
 	}
-	if err := cmd.Run(t.Context(), []string{"renew", "--data", n.cfg.Data, "--to", filepath.Join(n.cfg.Data, "new")}, io.Discard, io.Discard); err == nil {
+	if err := cmd.Command().Run(t.Context(), []string{"renew", "--data", n.cfg.Data, "--to", filepath.Join(n.cfg.Data, "new")}, io.Discard, io.Discard); err == nil {
 		t.Error("the new directory was created within the source")
 	}
 	before, to := filesOf(t, n.cfg.Data), filepath.Join(t.TempDir(), "new")
 	var out bytes.Buffer
-	if err := cmd.Run(t.Context(), []string{"renew", "--data", n.cfg.Data, "--to", to}, &out, &out); err != nil {
+	if err := cmd.Command().Run(t.Context(), []string{"renew", "--data", n.cfg.Data, "--to", to}, &out, &out); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(out.String(), "the end of the log is left out") {

@@ -28,6 +28,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
@@ -77,17 +78,19 @@ type Edge struct {
 // readyEvery is the interval between two readiness checks.
 const readyEvery = 200 * time.Millisecond
 
-// Command is "barrage edge-node".
-func Command(ctx context.Context, args []string, stdout, _ io.Writer) error {
-	cfg := Default()
-	_, rest, err := ops.Load("edge-node", &cfg, args, os.Environ())
-	if err != nil {
-		return err
+// Command returns the command "barrage edge-node".
+func Command() *cli.Command {
+	return &cli.Command{
+		Name: "edge-node", Summary: "Run an edge, which serves client connections",
+		About: `
+An edge authenticates clients, forwards their messages to core, and delivers the messages of
+their rooms. It stores nothing. SIGTERM drains it, a second signal stops it at once, and
+SIGHUP reloads its certificates and keys.`,
+		Examples: `
+barrage edge-node --name e1 --core 10.0.0.1:7000 --tls pki/e1 --auth-keys EdDSA:key.pub.pem
+barrage edge-node --config edge.yaml`,
+		Action: cli.Serve(Default, func(ctx context.Context, c *cli.Call, cfg *Config) error { return Run(ctx, *cfg, c.Out) }),
 	}
-	if len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q; try: barrage edge-node --help", rest[0])
-	}
-	return Run(ctx, cfg, stdout)
 }
 
 // Run runs an edge until ctx ends, then drains it. A second signal (ops.Hurry) stops it

@@ -13,7 +13,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 	"time"
 
@@ -26,6 +25,7 @@ import (
 	"github.com/barrage-im/barrage/federation/console"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -41,17 +41,16 @@ const (
 	closeTimeout  = 5 * time.Second // requests in flight may finish
 )
 
-// Command runs the command "barrage federation".
-func Command(ctx context.Context, args []string, stdout, _ io.Writer) error {
-	cfg := Default()
-	_, rest, err := ops.Load("federation", &cfg, args, os.Environ())
-	if err != nil {
-		return err
+// Command returns the command "barrage federation".
+func Command() *cli.Command {
+	return &cli.Command{
+		Name: "federation", Summary: "Run the admin API, the console and webhook delivery",
+		About: `
+A federation process keeps its state in core, so you can run several. Clients can chat
+without it.`,
+		Examples: "barrage federation --config federation.yaml",
+		Action:   cli.Serve(Default, func(ctx context.Context, c *cli.Call, cfg *Config) error { return Run(ctx, *cfg, c.Out) }),
 	}
-	if len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q; try: barrage federation --help", rest[0])
-	}
-	return Run(ctx, cfg, stdout)
 }
 
 // Run runs a federation process until ctx ends.

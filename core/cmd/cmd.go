@@ -6,126 +6,86 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core"
-	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-const usage = `Usage: barrage core [flags]           run a core node; see barrage core --help
-       barrage core status [flags]    nodes and shards of the cluster
-       barrage core compare [flags]   check that all replicas have the same data
-       barrage core join-info         how to add another node
-       barrage core remove NODE       remove a node from the cluster
-       barrage core transfer SHARD [NODE]  transfer the leadership of a shard
-       barrage core renew --data DIR --to DIR  create a new cluster from a stopped node's data
-       barrage core level [hold|release] [REASON]  show the level of data formats that the cluster uses; hold keeps it, so that you can go back to the previous version
-`
-
-// maxWords bounds the arguments of a command that takes a reason.
-const maxWords = 64
-
-// client is one call of a subcommand that sends a request to a running node.
-type client struct {
-	Server  string        `yaml:"server" help:"host:port of a core node; also BARRAGE_CORE_SERVER"`
-	TLS     string        `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key of role operator; also BARRAGE_OPERATOR_TLS"`
-	Output  string        `yaml:"output" short:"o" help:"table or json"`
-	Timeout time.Duration `yaml:"timeout" help:"how long to wait for an answer"`
-
-	rpc    rpc.OperatorClient
-	stdout io.Writer
-}
-
-// Validate refuses unknown output formats.
-func (c *client) Validate() error {
-	if c.Output != "table" && c.Output != "json" {
-		return fmt.Errorf("output %q: use table or json", c.Output)
-	}
-	return nil
-}
-
-// request is a subcommand that sends a request to a running node.
-type request struct {
-	usage    string
-	min, max int // arguments
-	run      func(*client, context.Context, []string) error
-}
-
-var requests = ops.Commands[request]{Of: "core", Unknown: unknown, List: []ops.Command[request]{
-	{Name: "status", Run: request{"core status [flags]", 0, 0, (*client).status}},
-	{Name: "compare", Run: request{"core compare [flags]", 0, 0, (*client).compare}},
-	{Name: "join-info", Run: request{"core join-info [flags]", 0, 0, (*client).joinInfo}},
-	{Name: "remove", Run: request{"core remove [flags] NODE", 1, 1, (*client).remove}},
-	{Name: "transfer", Run: request{"core transfer [flags] SHARD [NODE]", 1, 2, (*client).transfer}},
-	{Name: "level", Run: request{"core level [flags] [hold|release] [REASON]", 0, maxWords, (*client).decideLevel}},
-}}
-
-func unknown(word, _ string, _ []string) error {
-	return ops.Usagef("core %s: unknown command\n%s", word, strings.TrimSpace(usage))
-}
-
-// Run runs a node, or the subcommand in args[0].
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-		return command(ctx, args, stdout)
-	}
-	if args[0] == "renew" { // works without a running node
-		return renew(args[1:], stdout, stderr)
-	}
-	verb, args, err := requests.Find(args)
-	if err != nil {
-		return err
-	}
+// Command returns the command "barrage core".
+func Command() *cli.Command {
 	defaults := operator.Defaults()
-	c := &client{Server: defaults.Server, TLS: defaults.TLS, Output: "table", Timeout: defaults.Timeout, stdout: stdout}
-	rest, err := ops.Arguments(verb.usage, c, args, verb.min, verb.max)
-	if err != nil {
-		return err
+	return &cli.Command{
+		Name: "core", Summary: "Run a core node, or manage a cluster of them",
+		About: `
+Core nodes order, store and replicate the messages of all rooms. Without a command, this runs
+a node. The commands call a running node, except for renew.`,
+		Examples: `
+# Start the first node of a new cluster, and add a second one:
+barrage core --node c1 --data data/c1 --tls pki/c1 --listen 10.0.0.1:7000 --bootstrap
+barrage core --node c2 --data data/c2 --tls pki/c2 --listen 10.0.0.2:7000 --join 10.0.0.1:7000`,
+		Action: cli.Serve(core.Default, func(ctx context.Context, c *cli.Call, cfg *core.Config) error { return core.Run(ctx, *cfg, c.Out) }),
+		Commands: []*cli.Command{
+			{
+				Name: "status", Summary: "Show the nodes, shards and replicas of a cluster",
+				About: `
+BEHIND is the number of entries that the leader has applied and the replica has not. LAG is
+how long the replica has known that it is behind. If a replica has no leader, the column
+LOG END appears: among replicas with the highest TERM, the highest LOG END has the most data.
+The JSON output has all Raft indexes.`,
+				Examples: "barrage core status --server 10.0.0.1:7000 --tls operator\nbarrage core status -o json",
+				Action:   operator.Do(defaults, showStatus),
+			},
+			{
+				Name: "compare", Summary: "Check that all replicas have the same data",
+				About:    "Every replica computes a checksum at the same log position. The exit code is 1 if the\nchecksums differ, or if one is missing.",
+				Examples: "barrage core compare --timeout 5m",
+				Action:   operator.Do(defaults, compare),
+			},
+			{Name: "join-info", Summary: "Show how to add a node", Examples: "barrage core join-info", Action: operator.Do(defaults, joinInfo)},
+			{
+				Name: "remove", Args: "NODE", Summary: "Remove a node from the cluster",
+				Examples: "barrage core remove c3",
+				Action:   operator.Do(defaults, remove),
+			},
+			{
+				Name: "transfer", Args: "SHARD [NODE]", Summary: "Transfer the leadership of a shard",
+				About:    "Shard 0 is the control shard. Without NODE, the current leader chooses its successor.",
+				Examples: "barrage core transfer 1 c2",
+				Action:   operator.Do(defaults, transfer),
+			},
+			{
+				Name: "level", Args: "[hold|release] [REASON...]", Summary: "Show, pin or release the level of the data formats",
+				About: `
+The level rises some time after all core nodes and edges have been upgraded. After that, you
+cannot roll back to the previous version. "hold" pins the level, which keeps a rollback
+possible. "release" lets it rise at once.`,
+				Examples: "barrage core level\nbarrage core level hold evaluating 1.5\nbarrage core level release",
+				Action:   operator.Do(defaults, decideLevel),
+			},
+			{
+				Name: "renew", Summary: "Create a new cluster from the data of a stopped node",
+				About:    "Use this when a majority of the nodes is lost permanently. Follow the runbook lost-majority.",
+				Examples: "barrage core renew --data data/c1 --to data/c1-new",
+				Action:   cli.Do(nil, renew),
+			},
+		},
 	}
-	creds, err := pki.Load(c.TLS, slog.New(slog.NewTextHandler(stderr, nil)))
-	if err != nil {
-		return fmt.Errorf("%w; set the operator's directory with --tls, or create one with barrage cert", err)
-	}
-	conn, err := api.Dial(c.Server, creds, nil)
-	if err != nil {
-		return fmt.Errorf("core node %s: %w", c.Server, err)
-	}
-	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	c.rpc = rpc.NewOperatorClient(conn)
-	return rpc.Explain(verb.run(c, ctx, rest), c.Server)
 }
 
-func command(ctx context.Context, args []string, stdout io.Writer) error {
-	cfg := core.Default()
-	_, rest, err := ops.Load("core", &cfg, args, os.Environ())
-	if err != nil {
-		return err
-	}
-	if len(rest) > 0 {
-		return ops.Usagef("core %s: unexpected argument\n%s", rest[0], strings.TrimSpace(usage))
-	}
-	return core.Run(ctx, cfg, stdout)
-}
-
-func (c *client) joinInfo(ctx context.Context, _ []string) error {
-	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+func joinInfo(ctx context.Context, c operator.Call, o *operator.Options) error {
+	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
 	if st.GetState().GetCluster() == "" {
-		return fmt.Errorf("core node %s is not a member of a cluster yet; choose another node with --server", c.Server)
+		return fmt.Errorf("core node %s is not a member of a cluster yet; choose another node with --server", o.Server)
 	}
 	var join []string
 	for _, n := range st.GetState().GetNodes() {
@@ -137,10 +97,10 @@ func (c *client) joinInfo(ctx context.Context, _ []string) error {
 	for _, p := range st.GetState().GetPlacements() {
 		shards += len(p.GetShards())
 	}
-	if c.Output == "json" {
-		return json.NewEncoder(c.stdout).Encode(map[string]any{"cluster": st.GetState().GetCluster(), "join": join, "shards": shards})
+	if c.JSON {
+		return json.NewEncoder(c.Out).Encode(map[string]any{"cluster": st.GetState().GetCluster(), "join": join, "shards": shards})
 	}
-	_, err = fmt.Fprintf(c.stdout, `cluster %s, %d shards
+	_, err = fmt.Fprintf(c.Out, `cluster %s, %d shards
 1. on a machine that has the cluster's ca.key:
    barrage cert issue --role core --name NAME
 2. on the new node, with that directory:
@@ -149,29 +109,24 @@ func (c *client) joinInfo(ctx context.Context, _ []string) error {
 	return err
 }
 
-func (c *client) remove(ctx context.Context, args []string) error {
-	res, err := c.rpc.DropNode(ctx, &rpc.RemoveNode{Id: args[0]})
+func remove(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	res, err := c.Core.DropNode(ctx, &rpc.RemoveNode{Id: c.Args[0]})
 	if err := refused(res, err); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.stdout, "removed %s from the cluster; stop the node and remove its data directory\n", args[0])
-	return err
+	return c.Printf(map[string]any{"node": c.Args[0], "removed": true}, "removed %s from the cluster; stop the node and remove its data directory", c.Args[0])
 }
 
-func (c *client) transfer(ctx context.Context, args []string) error {
-	req := &rpc.TransferLeaderRequest{}
-	if _, err := fmt.Sscan(args[0], &req.Shard); err != nil {
-		return ops.Usagef("shard %q: use a number, 0 for control", args[0])
+func transfer(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	req := &rpc.TransferLeaderRequest{Node: c.Arg(1)}
+	if _, err := fmt.Sscan(c.Args[0], &req.Shard); err != nil {
+		return ops.Usagef("shard %q: use a number, or 0 for the control shard", c.Args[0])
 	}
-	if len(args) == 2 {
-		req.Node = args[1]
-	}
-	res, err := c.rpc.TransferLeader(ctx, req)
+	res, err := c.Core.TransferLeader(ctx, req)
 	if err := refused(res, err); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.stdout, "transferred the leadership of shard %d\n", req.GetShard())
-	return err
+	return c.Printf(map[string]any{"shard": req.GetShard(), "transferred": true}, "transferred the leadership of shard %d", req.GetShard())
 }
 
 func refused(res *rpc.ControlResult, err error) error {
@@ -181,11 +136,11 @@ func refused(res *rpc.ControlResult, err error) error {
 	return res.Err()
 }
 
-func (c *client) json(m proto.Message) error {
+func writeJSON(w io.Writer, m proto.Message) error {
 	b, err := protojson.MarshalOptions{UseProtoNames: true, Multiline: true, EmitUnpopulated: true}.Marshal(m)
 	if err != nil {
 		return err
 	}
-	_, err = c.stdout.Write(append(b, '\n'))
+	_, err = w.Write(append(b, '\n'))
 	return err
 }

@@ -10,7 +10,9 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // comparePause is the wait between two requests for the checksums.
@@ -27,14 +29,14 @@ type checksum struct {
 
 // compare has all replicas calculate the checksum of their state, and prints them. It fails unless they are all there
 // and equal.
-func (c *client) compare(ctx context.Context, _ []string) error {
-	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+func compare(ctx context.Context, c operator.Call, o *operator.Options) error {
+	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
 	var sums []checksum
 	for _, shard := range rpc.NewestShards(st.GetNodes()) {
-		res, err := c.rpc.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})
+		res, err := c.Core.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})
 		if err := refused(&rpc.ControlResult{Code: res.GetCode(), Message: res.GetMessage()}, err); err != nil {
 			return err
 		}
@@ -45,18 +47,20 @@ func (c *client) compare(ctx context.Context, _ []string) error {
 		}
 	}
 	if len(sums) == 0 {
-		return fmt.Errorf("core node %s is not a member of a cluster yet; choose another node with --server", c.Server)
+		return fmt.Errorf("core node %s is not a member of a cluster yet; choose another node with --server", o.Server)
 	}
 	for waiting := true; waiting && ctx.Err() == nil; {
+		done := slices.DeleteFunc(slices.Clone(sums), func(s checksum) bool { return s.Checksum == "" })
+		c.Progressf("%d of %d replicas have reported a checksum", len(done), len(sums))
 		select {
 		case <-ctx.Done():
 		case <-time.After(comparePause):
 		}
-		if st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{}); err == nil { // what is still missing is reported below
+		if st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{}); err == nil { // what is still missing is reported below
 			waiting = collect(sums, st)
 		}
 	}
-	return errors.Join(c.printChecksums(sums), outcome(sums))
+	return errors.Join(printChecksums(c.Call, sums), outcome(sums))
 }
 
 // collect fills in checksums. It returns whether one is missing from a node that answers.
@@ -73,14 +77,15 @@ func collect(sums []checksum, st *rpc.ClusterStatusResponse) (waiting bool) {
 	return waiting
 }
 
-func (c *client) printChecksums(sums []checksum) error {
-	if c.Output == "json" {
-		return json.NewEncoder(c.stdout).Encode(sums)
+func printChecksums(c *cli.Call, sums []checksum) error {
+	c.Progressf("")
+	if c.JSON {
+		return json.NewEncoder(c.Out).Encode(sums)
 	}
-	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "SHARD\tINDEX\tNODE\tVERSION\tCHECKSUM")
+	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "SHARD\tNODE\tVERSION\tCHECKSUM")
 	for _, s := range sums {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%.16s\n", shardName(s.Shard), s.Index, s.Node, s.Version, orNone(s.Checksum))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.16s\n", shardName(s.Shard), s.Node, s.Version, orNone(s.Checksum))
 	}
 	return w.Flush()
 }
@@ -99,7 +104,7 @@ func outcome(sums []checksum) error {
 		return fmt.Errorf("the replicas of shard %s differ: keep all data directories, and follow the runbook replica-differs", strings.Join(differing, " and "))
 	}
 	if i := slices.IndexFunc(sums, func(s checksum) bool { return s.Checksum == "" }); i >= 0 {
-		return fmt.Errorf("node %s was not compared: it does not answer, is behind, or needs a longer --timeout for its data", sums[i].Node)
+		return fmt.Errorf("node %s was not compared: it does not respond, is behind, or has so much data that it needs a longer --timeout", sums[i].Node)
 	}
 	return nil
 }

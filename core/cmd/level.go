@@ -15,33 +15,33 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// decideLevel is "barrage core level": it shows the level, holds it, or releases it.
-func (c *client) decideLevel(ctx context.Context, args []string) error {
-	if len(args) > 0 {
-		hold := args[0] == "hold"
-		if !hold && args[0] != "release" {
-			return ops.Usagef("level %s: use hold or release", args[0])
+// decideLevel is "barrage core level": it shows the level, pins it, or releases it.
+func decideLevel(ctx context.Context, c operator.Call, o *operator.Options) error {
+	if len(c.Args) > 0 {
+		hold := c.Args[0] == "hold"
+		if !hold && c.Args[0] != "release" {
+			return ops.Usagef("unknown action %.80q; use hold or release", c.Args[0])
 		}
-		reason := strings.Join(args[1:], " ")
-		res, err := c.rpc.DecideLevel(ctx, &rpc.LevelDecision{Hold: hold, Reason: reason})
+		reason := strings.Join(c.Args[1:], " ")
+		res, err := c.Core.DecideLevel(ctx, &rpc.LevelDecision{Hold: hold, Reason: reason})
 		if status.Code(err) == codes.Unimplemented {
 			return protocol.Errorf(protocol.Unavailable,
-				"core node %s runs a version without levels, so the level cannot rise; choose a node with the newer version with --server", c.Server)
+				"core node %s runs a version without levels, so the level cannot rise; use --server to choose an upgraded node", o.Server)
 		}
 		if err := refused(res, err); err != nil {
 			return err
 		}
 	}
-	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	if c.Output == "json" {
-		return c.json(&rpc.ClusterStatusResponse{State: &rpc.ControlState{
+	if c.JSON {
+		return writeJSON(c.Out, &rpc.ClusterStatusResponse{State: &rpc.ControlState{
 			Cluster: st.GetState().GetCluster(), Version: st.GetState().GetVersion(), Level: rpc.AsLevel(st.GetState().GetLevel()), Nodes: st.GetState().GetNodes(),
 		}})
 	}
-	_, err = fmt.Fprintln(c.stdout, "level "+describeLevel(st))
+	_, err = fmt.Fprintln(c.Out, "level "+describeLevel(st))
 	return err
 }
 
@@ -74,7 +74,7 @@ func describeLevel(st *rpc.ClusterStatusResponse) string {
 	d := rpc.NewestDecision(state.GetNodes())
 	switch {
 	case d.GetHold():
-		text += ", held by " + operator.Printable(d.GetActor())
+		text += ", pinned by " + operator.Printable(d.GetActor())
 		if d.GetReason() != "" {
 			text += ": " + operator.Printable(d.GetReason())
 		}
@@ -85,7 +85,7 @@ func describeLevel(st *rpc.ClusterStatusResponse) string {
 		text += fmt.Sprintf("; level %d needs a newer version on the edges %s", lowest, someOf(oldEdges))
 	case held >= 0:
 		n := st.GetNodes()[held]
-		text += fmt.Sprintf("; level %d is held by %s: %s", lowest, n.GetNode().GetId(), operator.Printable(n.GetHoldsLevel()))
+		text += fmt.Sprintf("; level %d is pinned by %s: %s", lowest, n.GetNode().GetId(), operator.Printable(n.GetHoldsLevel()))
 	case lowest <= d.GetLevel():
 		text += fmt.Sprintf("; level %d follows as soon as every core node responds", lowest)
 	default:

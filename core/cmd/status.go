@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // maxClockOff is how far a node's clock may differ from the others' before barrage core status reports it. Time
@@ -22,18 +24,18 @@ const maxClockOff = time.Second
 // after three such writes.
 const slowWrite = 400 * time.Millisecond
 
-func (c *client) status(ctx context.Context, _ []string) error {
-	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error {
+	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	if c.Output == "json" {
-		return c.json(st)
+	if c.JSON {
+		return writeJSON(c.Out, st)
 	}
 	if st.GetState().GetCluster() == "" {
-		return fmt.Errorf("core node %s is not a member of a cluster yet; its log has the reason", c.Server)
+		return fmt.Errorf("core node %s is not a member of a cluster yet; its log has the reason", o.Server)
 	}
-	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "cluster\t%s\n", st.GetState().GetCluster())
 	fmt.Fprintf(w, "edges\t%d\n", len(st.GetState().GetEdges()))
 	fmt.Fprintf(w, "level\t%s\n", describeLevel(st))
@@ -45,19 +47,28 @@ func (c *client) status(ctx context.Context, _ []string) error {
 		row := nodeRow(n, find(st.GetNodes(), n.GetId()), rpc.NewestShards(st.GetNodes()))
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
-	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tCOMMITTED\tVOTERS\tLEARNERS\tROOMS")
+	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS")
 	for _, s := range rpc.NewestShards(st.GetNodes()) {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\t%d\n", shardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(), s.GetCommitIndex(),
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\n", shardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
 			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms())
 	}
 	printReplicas(w, st.GetNodes())
 	return w.Flush()
 }
 
-// printReplicas lists how far each replica is. Without a leader, that shows which data directory has most.
-// A node's row has only the first problem of its replicas, so each replica shows its own.
+// printReplicas lists how far each replica is. Without a leader, the end of each log shows which data directory has
+// the most data. A node's row has only the first problem of its replicas, so each replica shows its own.
 func printReplicas(w io.Writer, nodes []*rpc.NodeStatus) {
-	fmt.Fprintln(w, "\nREPLICA\tSTATE\tTERM\tLOG END\tAPPLIED\tLAG\tPROBLEM")
+	leaderless := slices.ContainsFunc(nodes, func(n *rpc.NodeStatus) bool {
+		return slices.ContainsFunc(n.GetShards(), func(s *rpc.ShardStatus) bool { return s.GetLeader() == "" })
+	})
+	row := func(replica, state, term, end, behind, lag, problem string) {
+		if leaderless {
+			term += "\t" + end
+		}
+		fmt.Fprintln(w, strings.Join([]string{replica, state, term, behind, lag, problem}, "\t"))
+	}
+	row("\nREPLICA", "STATE", "TERM", "LOG END", "BEHIND", "LAG", "PROBLEM")
 	for _, newest := range rpc.NewestShards(nodes) {
 		for _, n := range nodes {
 			for _, s := range n.GetShards() {
@@ -66,13 +77,26 @@ func printReplicas(w io.Writer, nodes []*rpc.NodeStatus) {
 				}
 				lag := "unknown"
 				if s.GetLeader() != "" {
-					lag = (time.Duration(s.GetLagMs()) * time.Millisecond).Round(time.Second / 10).String()
+					lag = human.Duration((time.Duration(s.GetLagMs()) * time.Millisecond).Round(time.Second / 10))
 				}
-				fmt.Fprintf(w, "%s/%s\t%s\t%d\t%d\t%d\t%s\t%s\n", shardName(s.GetShard()), n.GetNode().GetId(), s.GetState(), s.GetTerm(),
-					s.GetLastIndex(), s.GetAppliedIndex(), lag, orNone(s.GetProblem()))
+				row(shardName(s.GetShard())+"/"+n.GetNode().GetId(), s.GetState(), fmt.Sprint(s.GetTerm()), fmt.Sprint(s.GetLastIndex()),
+					entriesBehind(s, newest), lag, orNone(s.GetProblem()))
 			}
 		}
 	}
+}
+
+// entriesBehind says how many entries a replica lacks. Nodes answer at different moments, so it may seem to be ahead.
+func entriesBehind(s, newest *rpc.ShardStatus) string {
+	switch {
+	case newest.GetState() != "leader":
+		return "unknown"
+	case s.GetAppliedIndex() >= newest.GetAppliedIndex():
+		return "0"
+	case s.GetAppliedIndex() == 0: // a log does not begin at index 1
+		return "all"
+	}
+	return fmt.Sprint(newest.GetAppliedIndex() - s.GetAppliedIndex())
 }
 
 func shardName(shard uint32) string {
@@ -113,7 +137,7 @@ func problemOf(st *rpc.NodeStatus) string {
 		all = append(all, p)
 	}
 	if took := time.Duration(st.GetWriteMs()) * time.Millisecond; took >= slowWrite {
-		all = append(all, fmt.Sprintf("its latest write to the log took %v", took))
+		all = append(all, fmt.Sprintf("its latest write to the log took %s", human.Duration(took)))
 	}
 	all = append(all, st.GetWarnings()...)
 	if off := time.Duration(st.GetClockAheadMs()) * time.Millisecond; off.Abs() > maxClockOff {
@@ -121,7 +145,7 @@ func problemOf(st *rpc.NodeStatus) string {
 		if off < 0 {
 			word = "behind"
 		}
-		all = append(all, fmt.Sprintf("its clock is %v %s", off.Abs().Round(time.Second/10), word))
+		all = append(all, fmt.Sprintf("its clock is %s %s", human.Duration(off.Abs().Round(time.Second/10)), word))
 	}
 	return strings.Join(all, "; ")
 }

@@ -11,14 +11,33 @@ func TestEachReplicaShowsItsProblem(t *testing.T) {
 	var out strings.Builder
 	printReplicas(&out, []*rpc.NodeStatus{{Node: &rpc.Node{Id: "c1"}, Problem: "shard 1: no leader", Shards: []*rpc.ShardStatus{
 		{Shard: 0, State: "leader", Leader: "c1"},
-		{Shard: 1, State: "candidate", Problem: "no leader"},
+		{Shard: 1, State: "candidate", LastIndex: 2111328878280827, Problem: "no leader"},
 		{Shard: 2, State: "follower", Leader: "c2", LagMs: 4000, Problem: "behind"},
 	}}})
 	want := `
-REPLICA|STATE|TERM|LOG END|APPLIED|LAG|PROBLEM
+REPLICA|STATE|TERM|LOG END|BEHIND|LAG|PROBLEM
 control/c1|leader|0|0|0|0s|-
-1/c1|candidate|0|0|0|unknown|no leader
-2/c1|follower|0|0|0|4s|behind
+1/c1|candidate|0|2111328878280827|unknown|unknown|no leader
+2/c1|follower|0|0|unknown|4s|behind
+`
+	if got := strings.ReplaceAll(out.String(), "\t", "|"); got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+}
+
+func TestReplicasWithALeaderShowHowFarBehindTheyAre(t *testing.T) {
+	const first = 2111328878280827
+	node := func(id, state string, applied uint64) *rpc.NodeStatus {
+		return &rpc.NodeStatus{Node: &rpc.Node{Id: id}, Shards: []*rpc.ShardStatus{{Shard: 1, State: state, Leader: "c1", AppliedIndex: applied}}}
+	}
+	var out strings.Builder
+	printReplicas(&out, []*rpc.NodeStatus{node("c1", "leader", first+7), node("c2", "follower", first), node("c3", "follower", first+8), node("c4", "learner", 0)})
+	want := `
+REPLICA|STATE|TERM|BEHIND|LAG|PROBLEM
+1/c1|leader|0|0|0s|-
+1/c2|follower|0|7|0s|-
+1/c3|follower|0|0|0s|-
+1/c4|learner|0|all|0s|-
 `
 	if got := strings.ReplaceAll(out.String(), "\t", "|"); got != want {
 		t.Errorf("got %s\nwant %s", got, want)

@@ -20,13 +20,13 @@ func TestADrillTakesARegionAway(t *testing.T) {
 	operator := dev.shell(t)
 	run := func(args ...string) (string, error) {
 		var out bytes.Buffer
-		err := drill.Run(t.Context(), append(args, operator.flags...), &out, io.Discard)
+		err := drill.Command().Run(t.Context(), append(args, operator.flags...), &out, io.Discard)
 		return out.String(), err
 	}
-	if _, err := run("region", "mars"); err == nil || !strings.Contains(err.Error(), "there are: ap, eu, us") {
+	if _, err := run("region", "mars"); err == nil || !strings.Contains(err.Error(), "use one of: ap, eu, us") {
 		t.Errorf("a region that is not there: %v", err)
 	}
-	if _, err := run("region", "eu", "--for", "1h"); err == nil || !strings.Contains(err.Error(), "use 1s to 2m0s") {
+	if _, err := run("region", "eu", "--for", "1h"); err == nil || !strings.Contains(err.Error(), "use 1s to 2m") {
 		t.Errorf("for an hour: %v", err)
 	}
 	await.True(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
@@ -84,7 +84,7 @@ func TestDrillsDisturbTheLinkBetweenTwoRegions(t *testing.T) {
 	} {
 		await.True(t, "the leaders are at home", func() bool { return operator.leadsRooms("eu") })
 		var out bytes.Buffer
-		err := drill.Run(t.Context(), slices.Concat(k.args, operator.flags, []string{"--recovery", "1m", "--json"}), &out, io.Discard)
+		err := drill.Command().Run(t.Context(), slices.Concat(k.args, operator.flags, []string{"--recovery", "1m", "--json"}), &out, io.Discard)
 		var r struct {
 			Recovery float64 `json:"recovery_ms"`
 		}

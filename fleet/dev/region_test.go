@@ -109,7 +109,7 @@ func (r *running) shell(t *testing.T) operatorShell {
 func (o operatorShell) run(args ...string) string {
 	o.t.Helper()
 	var out, diagnostics bytes.Buffer
-	if err := region.Run(o.t.Context(), append(args, o.flags...), &out, &diagnostics); err != nil {
+	if err := region.Command().Run(o.t.Context(), append(args, o.flags...), &out, &diagnostics); err != nil {
 		o.t.Fatalf("barrage region %s: %v\n%s%s", strings.Join(args, " "), err, out.String(), diagnostics.String())
 	}
 	return out.String()

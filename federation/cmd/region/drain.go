@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -21,54 +22,61 @@ import (
 // one has left.
 const lookEvery = 500 * time.Millisecond
 
+type drainOptions struct {
+	reasonOptions `yaml:",inline"`
+
+	NoWait bool `yaml:"no_wait" help:"start the drain, and do not wait until the region is empty"`
+}
+
 // drain moves clients and leaders out of a region, and waits until none are left.
-func (c *client) drain(ctx context.Context, args []string) error {
-	v, err := c.find(ctx, args[0])
+func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
+	v, err := find(ctx, c, c.Args[0])
 	if err != nil {
 		return err
 	}
 	name, began := v.Region, time.Now()
 	if v.State == rpc.RegionDrained {
-		return c.say(ctx, name, "%s is already drained", name)
+		c.Ignoref([]string{"reason"}, "on a region that is already drained")
+		return say(ctx, c, "%s is already drained", name)
 	}
 	if !c.JSON {
-		for _, o := range v.Obstacles {
-			if _, err := fmt.Fprintf(c.stdout, "note: %s\n", operator.Printable(o.Message)); err != nil {
+		for _, obstacle := range v.Obstacles {
+			if _, err := fmt.Fprintf(c.Out, "note: %s\n", operator.Printable(obstacle.Message)); err != nil {
 				return err
 			}
 		}
 	}
-	if v.State != rpc.RegionDraining || c.Reason != "" { // otherwise another user has started the drain, and we only wait for its end
-		if err := c.put(ctx, v, rpc.RegionDraining, c.Reason, v.Endpoints); err != nil {
+	if v.State != rpc.RegionDraining || o.Reason != "" { // otherwise another user has started the drain, and we only wait for its end
+		if err := put(ctx, c, v, rpc.RegionDraining, o.Reason, v.Endpoints); err != nil {
 			return err
 		}
 	}
-	if c.NoWait {
-		return c.say(ctx, name, "%s is being drained; barrage region show %s shows the progress, barrage region drain %s waits for the end", name, name, name)
+	if o.NoWait {
+		return say(ctx, c, "%s is being drained; barrage region show %s shows the progress, and barrage region drain %s waits until it is empty", name, name, name)
 	}
-	if v, err = c.waitEmpty(ctx, v, began); err != nil {
+	if v, err = waitEmpty(ctx, c, o, v, began); err != nil {
 		return err
 	}
 	if v.State == rpc.RegionDraining {
-		err = c.put(ctx, v, rpc.RegionDrained, v.Reason, v.Endpoints)
+		err = put(ctx, c, v, rpc.RegionDrained, v.Reason, v.Endpoints)
 		if errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) { // the next check shows who has changed it
-			_, err = c.waitEmpty(ctx, v, began)
+			_, err = waitEmpty(ctx, c, o, v, began)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return c.say(ctx, name, "%s is drained, after %v; barrage region return %s returns it to service", name, time.Since(began).Round(100*time.Millisecond), name)
+	return say(ctx, c, "%s is drained, after %v; barrage region return %s returns it to service", name, human.Duration(time.Since(began).Round(100*time.Millisecond)), name)
 }
 
 // waitEmpty reports the progress of a drain until the region is empty. If a node does
 // not answer for a while, it retries.
-func (c *client) waitEmpty(ctx context.Context, v regionView, began time.Time) (regionView, error) {
+func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, v regionView, began time.Time) (regionView, error) {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	shown := ""
 	for {
-		now, err := c.find(ctx, v.Region)
+		now, err := find(ctx, c, v.Region)
 		if err == nil {
 			v = now
 			left := "this core node has not received the change yet"
@@ -84,23 +92,25 @@ func (c *client) waitEmpty(ctx context.Context, v regionView, began time.Time) (
 				return v, nil
 			}
 			if left != shown && !c.JSON {
-				if _, err := fmt.Fprintf(c.stdout, "%6s  %s\n", time.Since(began).Round(time.Second), left); err != nil {
+				c.Progressf("")
+				if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), left); err != nil {
 					return v, err
 				}
 				shown = left
 			}
 		}
+		c.Progressf("draining %s for %s: %d sessions and %d shard leaders are left", v.Region, human.Duration(time.Since(began).Round(time.Second)), v.Sessions, len(v.Leads))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.Canceled) {
-				return v, fmt.Errorf("interrupted; %s is still being drained: barrage region return %s ends that", v.Region, v.Region)
+				return v, fmt.Errorf("interrupted; %s is still being drained; to cancel the drain, run barrage region return %s", v.Region, v.Region)
 			}
 			if err != nil && status.Code(err) != codes.DeadlineExceeded {
 				return v, err
 			}
-			return v, fmt.Errorf("not empty after %v: %s. It is still being drained; continue to wait with barrage region drain %s, or end it with barrage region return %s",
-				c.Timeout, remains(v), v.Region, v.Region)
+			return v, fmt.Errorf("not empty after %v: %s. It is still being drained; keep waiting with barrage region drain %s, or cancel the drain with barrage region return %s",
+				human.Duration(o.Timeout), remains(v), v.Region, v.Region)
 		}
 	}
 }
@@ -129,7 +139,7 @@ func remains(v regionView) string {
 		left = append(left, fmt.Sprintf("%d of which cannot move, because no other active region has a voter", n))
 	}
 	if v.leaderless > 0 {
-		left = append(left, fmt.Sprintf("%d shards without a known leader, who may be there", v.leaderless))
+		left = append(left, fmt.Sprintf("%d shards have no known leader, which may still be in this region", v.leaderless))
 	}
 	return cmp.Or(strings.Join(left, ", "), "no core node has reported its shards yet")
 }

@@ -5,98 +5,84 @@ package region
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// request is a subcommand. It sends a request to a core node.
-type request struct {
-	usage    string
-	min, max int // arguments
-	run      func(*client, context.Context, []string) error
+// Command returns the command "barrage region".
+func Command() *cli.Command {
+	plain, patient := operator.Defaults(), operator.Defaults()
+	patient.Timeout = drainTimeout
+	refused := []string{"no-wait", "reason"}
+	return &cli.Command{
+		Name: "region", Summary: "Drain regions, and return them to service",
+		About:  operator.About + "\nUse a node outside the region that you change.",
+		Former: []string{"no-wait", "reason VALUE"},
+		Commands: []*cli.Command{
+			{
+				Name: "list", Summary: "List the regions with their state and load",
+				Examples: "barrage region list", Action: operator.Do(plain, list), Refused: refused,
+			},
+			{
+				Name: "show", Args: "REGION", Summary: "Show a region's nodes and edges, and any reasons not to drain it",
+				Examples: "barrage region show eu", Action: operator.Do(plain, show), Refused: refused,
+			},
+			{
+				Name: "drain", Args: "REGION", Summary: "Move clients and shard leaders out of a region",
+				About:    "The command waits until the region is empty. The drain continues if you interrupt the\ncommand; run it again to resume waiting.",
+				Examples: "barrage region drain eu --reason 'network maintenance'",
+				Action:   operator.Do(drainOptions{reasonOptions: reasonOptions{Options: patient}}, drain),
+			},
+			{
+				Name: "return", Args: "REGION", Summary: "Return a drained or lost region to service",
+				Examples: "barrage region return eu", Action: operator.Do(plain, returnToService), Refused: refused,
+			},
+			{
+				Name: "lose", Args: "REGION", Summary: "Mark an unreachable region as lost",
+				About:    "No clients or shard leaders are moved to a lost region. Its core nodes still count toward\nevery majority until you remove them.",
+				Examples: "barrage region lose eu --reason 'power outage'",
+				Action:   operator.Do(reasonOptions{Options: plain}, lose), Refused: refused,
+			},
+			{
+				Name: "endpoints", Args: "REGION [URL...]", Summary: "Set the URLs through which clients reach a region",
+				About:    "Use this for a load balancer in front of the edges. Without URLs, the command removes the\nendpoints, and clients connect directly to the edges.",
+				Examples: "barrage region endpoints eu wss://eu.example.com/v1/ws",
+				Action:   operator.Do(plain, endpoints), Refused: refused,
+			},
+		},
+	}
 }
-
-var requests = ops.Commands[request]{Of: "region", List: []ops.Command[request]{
-	{Name: "list", Help: "regions with state and load:\tbarrage region list", Run: request{"region list [flags]", 0, 0, (*client).list}},
-	{Name: "show", Help: "one region, nodes and edges:\tbarrage region show REGION", Run: request{"region show [flags] REGION", 1, 1, (*client).show}},
-	{Name: "drain", Help: "move clients and leaders out:\tbarrage region drain REGION [--reason WHY] [--no-wait]", Run: request{"region drain [flags] REGION", 1, 1, (*client).drain}},
-	{Name: "return", Help: "return it to service:\tbarrage region return REGION", Run: request{"region return [flags] REGION", 1, 1, (*client).returnToService}},
-	{Name: "lose", Help: "mark it as lost (unreachable):\tbarrage region lose REGION [--reason WHY]", Run: request{"region lose [flags] REGION", 1, 1, (*client).lose}},
-	{Name: "endpoints", Help: "URLs where its clients connect:\tbarrage region endpoints REGION [URL...]", Run: request{"region endpoints [flags] REGION [URL...]", 1, 17, (*client).endpoints}},
-}, Tail: `
-The commands ask the core node at --server (or BARRAGE_CORE_SERVER) with the
-credentials in --tls (or BARRAGE_OPERATOR_TLS); "barrage cert issue --role operator"
-creates them. Use a node outside of the region.
-`}
 
 // drainTimeout is the default time that drain waits for a region to become empty. It
 // covers an edge's drain (20 s by default), its margin and the checks.
 const drainTimeout = 10 * time.Minute
 
-type options struct {
+type reasonOptions struct {
 	operator.Options `yaml:",inline"`
 
-	JSON   bool   `yaml:"json" help:"for scripts"`
-	Reason string `yaml:"reason" help:"with drain and lose: the reason, for other operators"`
-	NoWait bool   `yaml:"no_wait" help:"with drain: do not wait until the region is empty"`
+	Reason string `yaml:"reason" help:"reason, which other operators can see"`
 }
 
-// client is one invocation.
-type client struct {
-	options
-	rpc    rpc.OperatorClient
-	stdout io.Writer
-}
-
-// Run runs one of the subcommands.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	verb, rest, err := requests.Find(args)
-	if err != nil {
-		return err
-	}
-	o := options{Options: operator.Defaults()}
-	if args[0] == "drain" {
-		o.Timeout = drainTimeout
-	}
-	if rest, err = ops.Arguments(verb.usage, &o, rest, verb.min, verb.max); err != nil {
-		return err
-	}
-	switch {
-	case o.Reason != "" && args[0] != "drain" && args[0] != "lose":
-		return ops.Usagef("--reason can only be used with drain and lose")
-	case o.NoWait && args[0] != "drain":
-		return ops.Usagef("--no-wait can only be used with drain")
-	}
-	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	return o.Call(ctx, stderr, func(ctx context.Context, core rpc.OperatorClient) error {
-		return verb.run(&client{options: o, rpc: core, stdout: stdout}, ctx, rest)
-	})
-}
-
-func (c *client) list(ctx context.Context, _ []string) error {
-	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+func list(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
 	views := viewRegions(st)
-	if c.JSON {
-		return ops.WriteJSON(c.stdout, views)
-	}
-	return writeRegions(c.stdout, views)
+	return c.Print(views, func(w io.Writer) error { return writeRegions(w, views) })
 }
 
 // find returns the current state of a region.
-func (c *client) find(ctx context.Context, name string) (regionView, error) {
-	st, err := c.rpc.ClusterStatus(ctx, &rpc.StatusRequest{})
+func find(ctx context.Context, c operator.Call, name string) (regionView, error) {
+	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return regionView{}, err
 	}
@@ -111,20 +97,17 @@ func (c *client) find(ctx context.Context, name string) (regionView, error) {
 	return regionView{}, protocol.Errorf(protocol.NotFound, "unknown region %q; known regions: %s", name, strings.Join(names, " "))
 }
 
-func (c *client) show(ctx context.Context, args []string) error {
-	v, err := c.find(ctx, args[0])
+func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	v, err := find(ctx, c, c.Args[0])
 	if err != nil {
 		return err
 	}
-	if c.JSON {
-		return ops.WriteJSON(c.stdout, v)
-	}
-	return writeRegion(c.stdout, v)
+	return c.Print(v, func(w io.Writer) error { return writeRegion(w, v) })
 }
 
 // put changes a region, unless another user has changed it in the meantime.
-func (c *client) put(ctx context.Context, was regionView, state, reason string, endpoints []string) error {
-	res, err := c.rpc.SetRegion(ctx, &rpc.PutRegion{
+func put(ctx context.Context, c operator.Call, was regionView, state, reason string, endpoints []string) error {
+	res, err := c.Core.SetRegion(ctx, &rpc.PutRegion{
 		Region: &rpc.Region{Name: was.Region, State: state, Reason: reason, Endpoints: endpoints}, Expect: was.State,
 	})
 	if err != nil {
@@ -134,56 +117,55 @@ func (c *client) put(ctx context.Context, was regionView, state, reason string, 
 }
 
 // say prints the result of a change: the region's new state as JSON, or a sentence.
-func (c *client) say(ctx context.Context, name, format string, args ...any) error {
+func say(ctx context.Context, c operator.Call, format string, args ...any) error {
 	if c.JSON {
-		return c.show(ctx, []string{name})
+		return show(ctx, c, nil)
 	}
-	_, err := fmt.Fprintf(c.stdout, format+"\n", args...)
-	return err
+	return c.Printf(nil, format, args...)
 }
 
-func (c *client) returnToService(ctx context.Context, args []string) error {
-	v, err := c.find(ctx, args[0])
+func returnToService(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	v, err := find(ctx, c, c.Args[0])
 	if err != nil {
 		return err
 	}
-	if err := c.put(ctx, v, rpc.RegionActive, "", v.Endpoints); err != nil {
+	if err := put(ctx, c, v, rpc.RegionActive, "", v.Endpoints); err != nil {
 		return err
 	}
-	return c.say(ctx, v.Region, "%s is active and accepts clients; those that have moved to other regions return within ten minutes", v.Region)
+	return say(ctx, c, "%s is active and accepts clients; those that have moved to other regions return within ten minutes", v.Region)
 }
 
-func (c *client) lose(ctx context.Context, args []string) error {
-	v, err := c.find(ctx, args[0])
+func lose(ctx context.Context, c operator.Call, o *reasonOptions) error {
+	v, err := find(ctx, c, c.Args[0])
 	if err != nil {
 		return err
 	}
-	if err := c.put(ctx, v, rpc.RegionLost, c.Reason, v.Endpoints); err != nil {
+	if err := put(ctx, c, v, rpc.RegionLost, o.Reason, v.Endpoints); err != nil {
 		return err
 	}
 	said := "%s is marked as lost: no clients and no leaders are moved there"
 	if len(v.Nodes) > 0 {
-		said += ". Its core nodes still count in every majority; if they are lost permanently, run: barrage core remove " + v.Nodes[0].Node
+		said += ". Its core nodes still count toward every majority; if they are lost permanently, run: barrage core remove " + v.Nodes[0].Node
 	}
-	return c.say(ctx, v.Region, said, v.Region)
+	return say(ctx, c, said, v.Region)
 }
 
-func (c *client) endpoints(ctx context.Context, args []string) error {
-	urls := args[1:]
+func endpoints(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	urls := c.Args[1:]
 	for _, raw := range urls {
 		if err := transport.CheckURL(raw); err != nil {
 			return ops.Usagef("endpoint %w", err)
 		}
 	}
-	v, err := c.find(ctx, args[0])
+	v, err := find(ctx, c, c.Args[0])
 	if err != nil {
 		return err
 	}
-	if err := c.put(ctx, v, v.State, v.Reason, urls); err != nil {
+	if err := put(ctx, c, v, v.State, v.Reason, urls); err != nil {
 		return err
 	}
 	if len(urls) == 0 {
-		return c.say(ctx, v.Region, "clients of %s connect directly to its edges", v.Region)
+		return say(ctx, c, "clients of %s connect directly to its edges", v.Region)
 	}
-	return c.say(ctx, v.Region, "clients of %s connect through %d endpoints", v.Region, len(urls))
+	return say(ctx, c, "clients of %s connect through %d endpoints", v.Region, len(urls))
 }

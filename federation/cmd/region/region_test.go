@@ -93,10 +93,15 @@ func (f *fleet) SetRegion(_ context.Context, r *rpc.PutRegion) (*rpc.ControlResu
 	return &rpc.ControlResult{}, nil
 }
 
+func TestMain(m *testing.M) {
+	operatortest.WithoutContexts()
+	m.Run()
+}
+
 func run(t *testing.T, flags []string, args ...string) (string, error) {
 	t.Helper()
 	var out, diagnostics bytes.Buffer
-	err := region.Run(t.Context(), append(args, flags...), &out, &diagnostics)
+	err := region.Command().Run(t.Context(), append(args, flags...), &out, &diagnostics)
 	return out.String(), err
 }
 
@@ -122,7 +127,7 @@ func TestRegionsAreShown(t *testing.T) {
 	}
 	out, err = run(t, flags, "show", "eu")
 	want = []string{
-		"region eu", "state active", "since -", "reason -", "endpoints those of its edges", "node c-eu, votes, leads 2 shards",
+		"region eu", "state active", "since -", "reason -", "endpoints those of its edges", "node c-eu, voter, leads 2 shards",
 		"edge e-eu-1, 4 sessions, accepts clients", "edge e-eu-2, 0 sessions, accepts clients",
 		"obstacle control and shard 1 would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running",
 	}
@@ -229,6 +234,16 @@ func TestARegionReturnsAndIsGivenUp(t *testing.T) {
 		out, err := run(t, flags, c.args...)
 		if err != nil || !strings.Contains(out, c.says) || !proto.Equal(f.put[len(f.put)-1], c.want) {
 			t.Errorf("%q: %v, %q; core was told %v", c.args, err, out, f.put[len(f.put)-1])
+		}
+	}
+}
+
+func TestEveryCommandPrintsJSON(t *testing.T) {
+	t.Parallel() // it mostly waits for the drain
+	flags := operatortest.Serve(t, newFleet())
+	for _, line := range []string{"list", "show eu", "drain eu", "drain eu", "return eu", "lose eu", "endpoints eu"} {
+		if out, err := run(t, flags, strings.Fields(line+" -o json")...); err != nil || !json.Valid([]byte(out)) {
+			t.Errorf("%s: %v\n%s", line, err, out)
 		}
 	}
 }

@@ -119,9 +119,9 @@ func writeRegion(w io.Writer, v regionView) error {
 	row("reason", "%s", cmp.Or(operator.Printable(v.Reason), "-"))
 	row("endpoints", "%s", cmp.Or(operator.Printable(strings.Join(v.Endpoints, " ")), "those of its edges"))
 	for _, n := range v.Nodes {
-		votes := "votes"
+		votes := "voter"
 		if !n.Votes {
-			votes = "learns"
+			votes = "learner"
 		}
 		row("node", "%s, %s, leads %d shards", operator.Printable(n.Node), votes, len(n.Leads))
 	}

@@ -13,22 +13,28 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
+type auditOptions struct {
+	limitOptions `yaml:",inline"`
+
+	Room string `yaml:"room" value:"ROOM" help:"show only the records about this room"`
+}
+
 // audit merges the audit logs of control and of the shards, by time. With --room it
 // only asks the shard of that room.
-func (c *client) audit(ctx context.Context, _ []string) error {
-	if c.Room != "" {
-		if _, err := protocol.CanonicalRoom(c.Room); err != nil {
+func audit(ctx context.Context, c operator.Call, o *auditOptions) error {
+	if o.Room != "" {
+		if _, err := protocol.CanonicalRoom(o.Room); err != nil {
 			return &ops.UsageError{Err: err}
 		}
 	}
-	records, more, err := view.ReadAudit(ctx, c.rpc, c.Room, int(c.Limit))
+	records, more, err := view.ReadAudit(ctx, c.Core, o.Room, int(o.Limit))
 	if err != nil {
 		return err
 	}
-	if c.Output == "json" {
-		return ops.WriteJSON(c.stdout, records)
+	if c.JSON {
+		return ops.WriteJSON(c.Out, records)
 	}
-	return writeAudit(c.stdout, records, more)
+	return writeAudit(c.Out, records, more)
 }
 
 func writeAudit(w io.Writer, views []view.Audit, more bool) error {

@@ -17,89 +17,132 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// sanction returns the subcommands mute, unmute, ban and unban.
-func sanction(action string) func(*client, context.Context, []string) error {
-	return func(c *client, ctx context.Context, args []string) error {
-		m := &rpc.Moderate{Room: args[0], Action: action, User: args[1], Reason: c.Reason, DurationMs: uint64(c.For.Milliseconds()), Purge: c.Purge}
-		if c.For > 0 && m.DurationMs == 0 {
-			m.DurationMs = 1 // 0 would mean no end
-		}
-		if (action == protocol.Unmute || action == protocol.Unban) && (c.For > 0 || c.Reason != "") {
-			return ops.Usagef("--for and --reason can only be used with mute and ban")
-		}
-		res, err := c.moderate(ctx, m)
-		if err != nil {
-			return err
-		}
-		said := map[string]string{
-			protocol.Mute: "can no longer publish", protocol.Unmute: "may publish", protocol.Ban: "is banned", protocol.Unban: "may come back",
-		}[action]
-		end := ""
-		if m.DurationMs > 0 {
-			end = " until " + human.Time(time.UnixMilli(res.GetTimeMs()+int64(m.DurationMs)))
-		}
-		if _, err = fmt.Fprintf(c.stdout, "%s %s in %s%s\n", operator.Printable(m.User), said, operator.Printable(m.Room), end); err != nil || !m.Purge {
-			return err
-		}
-		return c.purged(m, res)
+type reasonOptions struct {
+	operator.Options `yaml:",inline"`
+
+	Reason string `yaml:"reason" help:"reason, which users can see"`
+}
+
+type muteOptions struct {
+	reasonOptions `yaml:",inline"`
+
+	For time.Duration `yaml:"for" help:"how long the sanction lasts (default: until it is lifted)"`
+}
+
+type banOptions struct {
+	muteOptions `yaml:",inline"`
+
+	Purge bool `yaml:"purge" help:"also remove all of the user's messages from the room; not with a pattern"`
+}
+
+// An outcome is the JSON that a moderation command prints.
+type outcome struct {
+	Room       string    `json:"room"`
+	Action     string    `json:"action"`
+	User       string    `json:"user,omitempty"`
+	Until      time.Time `json:"until,omitzero"`
+	SlowModeMS uint64    `json:"slow_mode_ms,omitempty"`
+	Retracts   uint64    `json:"retracts,omitempty"`
+	Seq        uint64    `json:"seq,omitempty"` // of the message that retracts others
+}
+
+func mute(ctx context.Context, c operator.Call, o *muteOptions) error {
+	return sanction(ctx, c, protocol.Mute, "can no longer publish", banOptions{muteOptions: *o})
+}
+
+func ban(ctx context.Context, c operator.Call, o *banOptions) error {
+	return sanction(ctx, c, protocol.Ban, "is banned", *o)
+}
+
+// lift returns unmute or unban.
+func lift(action, effect string) func(context.Context, operator.Call, *operator.Options) error {
+	return func(ctx context.Context, c operator.Call, _ *operator.Options) error {
+		return sanction(ctx, c, action, effect, banOptions{})
 	}
 }
 
-func (c *client) purge(ctx context.Context, args []string) error {
-	m := &rpc.Moderate{Room: args[0], Action: protocol.Purge, User: args[1], Reason: c.Reason}
-	res, err := c.moderate(ctx, m)
+// sanction imposes or lifts a sanction. effect completes a sentence about the user.
+func sanction(ctx context.Context, c operator.Call, action, effect string, o banOptions) error {
+	m := &rpc.Moderate{Room: c.Args[0], Action: action, User: c.Args[1], Reason: o.Reason, DurationMs: uint64(o.For.Milliseconds()), Purge: o.Purge}
+	if o.For > 0 && m.DurationMs == 0 {
+		m.DurationMs = 1 // 0 would mean no end
+	}
+	res, err := moderate(ctx, c, m)
 	if err != nil {
 		return err
 	}
-	return c.purged(m, res)
-}
-
-// purged prints the result of a purge. A user can be banned in a room that does not exist;
-// then nothing is purged, and the seq is 0.
-func (c *client) purged(m *rpc.Moderate, res *rpc.Result) error {
-	if res.GetSeq() == 0 {
-		_, err := fmt.Fprintf(c.stdout, "%s does not exist at the moment, so it has no messages\n", operator.Printable(m.Room))
-		return err
-	}
-	_, err := fmt.Fprintf(c.stdout, "everything that %s wrote in %s was retracted by message %d\n", operator.Printable(m.User), operator.Printable(m.Room), res.GetSeq())
-	return err
-}
-
-func (c *client) retract(ctx context.Context, args []string) error {
-	seq, err := strconv.ParseUint(args[1], 10, 64)
-	if err != nil {
-		return ops.Usagef("seq %q: give the number of the message, as history shows it", args[1])
-	}
-	res, err := c.moderate(ctx, &rpc.Moderate{Room: args[0], Action: protocol.Retract, Seq: seq, Reason: c.Reason})
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(c.stdout, "message %d of %s was retracted by message %d\n", seq, operator.Printable(args[0]), res.GetSeq())
-	return err
-}
-
-func (c *client) slow(ctx context.Context, args []string) error {
-	m := &rpc.Moderate{Room: args[0], Action: protocol.Slow}
-	if args[1] != "off" {
-		pause, err := time.ParseDuration(args[1])
-		if err != nil || pause < time.Millisecond {
-			return ops.Usagef("pause %q: use a duration such as 5s, or off for the value of the room's policy", args[1])
-		}
-		m.DurationMs = uint64(pause.Milliseconds())
-	}
-	if _, err := c.moderate(ctx, m); err != nil {
-		return err
-	}
-	said := "the slow mode of its policy"
+	done := outcome{Room: m.Room, Action: action, User: m.User}
+	text := fmt.Sprintf("%s %s in %s", operator.Printable(m.User), effect, operator.Printable(m.Room))
 	if m.DurationMs > 0 {
-		said = fmt.Sprintf("a slow mode of %s", milliseconds(m.DurationMs))
+		done.Until = time.UnixMilli(res.GetTimeMs() + int64(m.DurationMs)).UTC()
+		text += " until " + human.Time(done.Until)
 	}
-	_, err := fmt.Fprintf(c.stdout, "%s now has %s\n", operator.Printable(m.Room), said)
-	return err
+	if m.Purge {
+		done.Seq = res.GetSeq()
+		text += "\n" + purged(done)
+	}
+	return c.Printf(done, "%s", text)
+}
+
+func purge(ctx context.Context, c operator.Call, o *reasonOptions) error {
+	m := &rpc.Moderate{Room: c.Args[0], Action: protocol.Purge, User: c.Args[1], Reason: o.Reason}
+	res, err := moderate(ctx, c, m)
+	if err != nil {
+		return err
+	}
+	done := outcome{Room: m.Room, Action: m.Action, User: m.User, Seq: res.GetSeq()}
+	return c.Printf(done, "%s", purged(done))
+}
+
+// purged describes the result of a purge. A user can be banned in a room that does not exist;
+// then nothing is purged, and the seq is 0.
+func purged(done outcome) string {
+	if done.Seq == 0 {
+		return operator.Printable(done.Room) + " does not exist at the moment, so it has no messages"
+	}
+	return fmt.Sprintf("everything that %s wrote in %s was retracted by message %d", operator.Printable(done.User), operator.Printable(done.Room), done.Seq)
+}
+
+func retract(ctx context.Context, c operator.Call, o *reasonOptions) error {
+	seq, err := parseSeq(c.Args[1])
+	if err != nil {
+		return err
+	}
+	m := &rpc.Moderate{Room: c.Args[0], Action: protocol.Retract, Seq: seq, Reason: o.Reason}
+	res, err := moderate(ctx, c, m)
+	if err != nil {
+		return err
+	}
+	return c.Printf(outcome{Room: m.Room, Action: m.Action, Retracts: seq, Seq: res.GetSeq()},
+		"message %d of %s was retracted by message %d", seq, operator.Printable(m.Room), res.GetSeq())
+}
+
+func parseSeq(text string) (uint64, error) {
+	seq, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || seq == 0 {
+		return 0, ops.Usagef("SEQ %q: give the number of a message, as barrage room history shows it", text)
+	}
+	return seq, nil
+}
+
+func slow(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	m, mode := &rpc.Moderate{Room: c.Args[0], Action: protocol.Slow}, "the slow mode of its policy"
+	if c.Args[1] != "off" {
+		interval, err := time.ParseDuration(c.Args[1])
+		if err != nil || interval < time.Millisecond {
+			return ops.Usagef("INTERVAL %q: use a duration such as 5s, or off to return to the room's policy", c.Args[1])
+		}
+		m.DurationMs = uint64(interval.Milliseconds())
+		mode = "a slow mode of " + milliseconds(m.DurationMs)
+	}
+	if _, err := moderate(ctx, c, m); err != nil {
+		return err
+	}
+	return c.Printf(outcome{Room: m.Room, Action: m.Action, SlowModeMS: m.DurationMs}, "%s now has %s", operator.Printable(m.Room), mode)
 }
 
 // moderate sends one action, with the rank of an operator.
-func (c *client) moderate(ctx context.Context, m *rpc.Moderate) (*rpc.Result, error) {
+func moderate(ctx context.Context, c operator.Call, m *rpc.Moderate) (*rpc.Result, error) {
 	if rpc.IsPattern(m.GetRoom()) {
 		if err := rpc.CheckModerate(m); err != nil {
 			return nil, &ops.UsageError{Err: err}
@@ -110,30 +153,30 @@ func (c *client) moderate(ctx context.Context, m *rpc.Moderate) (*rpc.Result, er
 	if err := protocol.CheckModeration(m.GetAction(), m.GetUser(), m.GetPurge(), m.GetSeq(), m.GetDurationMs(), m.GetReason()); err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
-	res, err := c.rpc.ModerateRoom(ctx, m)
+	res, err := c.Core.ModerateRoom(ctx, m)
 	if err != nil {
 		return nil, err
 	}
 	if code := protocol.Code(res.GetResult().GetCode()); code != protocol.OK {
-		return nil, &protocol.Error{Code: code, Message: cmp.Or(res.GetMessage(), "core refused this")}
+		return nil, &protocol.Error{Code: code, Message: cmp.Or(res.GetMessage(), "core refused the request")}
 	}
 	return res.GetResult(), nil
 }
 
-func (c *client) sanctions(ctx context.Context, args []string) error {
-	room := args[0]
+func sanctions(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	room := c.Args[0]
 	if _, err := protocol.CanonicalRoom(room); err != nil && !rpc.IsPattern(room) {
 		return &ops.UsageError{Err: err}
 	}
-	m, err := c.rpc.RoomModeration(ctx, &rpc.HeadRequest{Room: room})
+	m, err := c.Core.RoomModeration(ctx, &rpc.HeadRequest{Room: room})
 	if err != nil {
 		return err
 	}
 	shown := view.OfModeration(room, m)
-	if c.Output == "json" {
-		return ops.WriteJSON(c.stdout, shown)
+	if c.JSON {
+		return ops.WriteJSON(c.Out, shown)
 	}
-	return writeSanctions(c.stdout, shown)
+	return writeSanctions(c.Out, shown)
 }
 
 func writeSanctions(w io.Writer, m view.Moderation) error {
@@ -151,7 +194,7 @@ func writeSanctions(w io.Writer, m view.Moderation) error {
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s (%s)\t%s\n", operator.Printable(s.User), action, until, operator.Printable(s.By), s.Rank, operator.Printable(s.Reason))
 	}
 	if m.SlowModeMS > 0 {
-		_, _ = fmt.Fprintf(t, "slow mode: each user may send one message in %s\n", milliseconds(uint64(m.SlowModeMS)))
+		_, _ = fmt.Fprintf(t, "slow mode: each user may send one message every %s\n", milliseconds(uint64(m.SlowModeMS)))
 	}
 	return t.Flush()
 }

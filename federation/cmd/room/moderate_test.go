@@ -94,6 +94,22 @@ func TestModeratingAsOperator(t *testing.T) {
 		if out != c.says || len(w.asked) != 1 || !proto.Equal(w.asked[0], c.want) {
 			t.Errorf("%q says %q and asks for %v", c.args, out, w.asked)
 		}
+		out, err = run(t, operatortest.Serve(t, w), append(c.args, "-o", "json")...)
+		var done struct{ Room, Action, User string }
+		if err != nil || json.Unmarshal([]byte(out), &done) != nil || done.Room != "lobby" || done.Action != c.want.GetAction() || done.User != c.want.GetUser() {
+			t.Errorf("%q as JSON: %v: %s", c.args, err, out)
+		}
+	}
+}
+
+func TestReleasedFlagsThatDoNotApplyWarn(t *testing.T) {
+	flags := operatortest.Serve(t, &warden{})
+	for _, args := range [][]string{{"slow", "lobby", "5s", "--for", "10m"}, {"unban", "lobby", "eve", "--reason", ""}, {"mute", "lobby", "ann", "-n", "3"}} {
+		var out, diagnostics bytes.Buffer
+		err := room.Command().Run(t.Context(), append(args, flags...), &out, &diagnostics)
+		if err != nil || !strings.Contains(diagnostics.String(), args[3]+" has no effect") {
+			t.Errorf("%q: %v: %s", args, err, &diagnostics)
+		}
 	}
 }
 
@@ -101,7 +117,7 @@ func TestAUserWhoseIDLooksLikeAFlag(t *testing.T) {
 	w := &warden{}
 	flags := operatortest.Serve(t, w)
 	var out, diagnostics bytes.Buffer
-	if err := room.Run(t.Context(), slices.Concat([]string{"ban"}, flags, []string{"lobby", "--", "-x9"}), &out, &diagnostics); err != nil || out.String() != "-x9 is banned in lobby\n" {
+	if err := room.Command().Run(t.Context(), slices.Concat([]string{"ban"}, flags, []string{"lobby", "--", "-x9"}), &out, &diagnostics); err != nil || out.String() != "-x9 is banned in lobby\n" {
 		t.Errorf("%v: %s", err, out.String())
 	}
 	if _, err := run(t, flags, "ban", "lobby", "-x9"); err == nil || !strings.Contains(err.Error(), "write -- before it") {
@@ -196,7 +212,7 @@ func TestSanctionsAreListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"ann", human.Time(noon), "mia (moderator)", "(operator)", "no end", "in 5s"} {
+	for _, want := range []string{"ann", human.Time(noon), "mia (moderator)", "(operator)", "no end", "every 5s"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing:\n%s", want, out)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // policyFile is the file that "room policy set" reads and "room policy show" prints.
@@ -26,36 +27,25 @@ type policyFile struct {
 // that has never had policies.
 const noVersion = math.MaxUint64
 
-// policy is "barrage room policy show" and "barrage room policy set FILE".
-func (c *client) policy(ctx context.Context, args []string) error {
-	switch {
-	case args[0] == "show" && len(args) == 1:
-		return c.showPolicies(ctx)
-	case args[0] == "set" && len(args) == 2:
-		return c.setPolicies(ctx, args[1])
-	}
-	return ops.Usagef("usage: barrage room policy show, or barrage room policy set FILE")
-}
-
-func (c *client) showPolicies(ctx context.Context) error {
-	table, err := c.rpc.GetPolicies(ctx, &rpc.StatusRequest{})
+func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	table, err := c.Core.GetPolicies(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	if c.Output == "json" {
+	if c.JSON {
 		views := []*view.Policy{}
 		for _, p := range table.GetPolicies() {
 			views = append(views, view.OfPolicy(p))
 		}
-		return ops.WriteJSON(c.stdout, map[string]any{"version": table.GetVersion(), "policies": views})
+		return ops.WriteJSON(c.Out, map[string]any{"version": table.GetVersion(), "policies": views})
 	}
-	return writePolicies(c.stdout, table)
+	return writePolicies(c.Out, table)
 }
 
 // setPolicies replaces the whole table. If the file has a version, it does so only if
 // the table has not been changed since that version.
-func (c *client) setPolicies(ctx context.Context, path string) error {
-	file := policyFile{Version: noVersion}
+func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	path, file := c.Args[0], policyFile{Version: noVersion}
 	if err := config.ReadYAML(path, &file); err != nil {
 		return &ops.UsageError{Err: err}
 	}
@@ -67,13 +57,13 @@ func (c *client) setPolicies(ctx context.Context, path string) error {
 		put.Policies = append(put.Policies, file.Policies[i].Wire())
 	}
 	if file.Version == noVersion {
-		now, err := c.rpc.GetPolicies(ctx, &rpc.StatusRequest{})
+		now, err := c.Core.GetPolicies(ctx, &rpc.StatusRequest{})
 		if err != nil {
 			return err
 		}
 		put.Expect = now.GetVersion()
 	}
-	res, err := c.rpc.SetPolicies(ctx, put)
+	res, err := c.Core.SetPolicies(ctx, put)
 	if err != nil {
 		return err
 	}
@@ -86,8 +76,8 @@ func (c *client) setPolicies(ctx context.Context, path string) error {
 	default:
 		return res.Err()
 	}
-	_, err = fmt.Fprintf(c.stdout, "%d policies are in force, version %d\n", len(put.GetPolicies()), res.GetVersion())
-	return err
+	return c.Printf(map[string]any{"version": res.GetVersion(), "count": len(put.GetPolicies())},
+		"%d policies are in force, version %d", len(put.GetPolicies()), res.GetVersion())
 }
 
 // writePolicies prints a file that "set" accepts. It has only the values that were

@@ -99,6 +99,13 @@ policies:
 	}
 }
 
+func TestSettingPoliciesPrintsJSON(t *testing.T) {
+	out, err := run(t, operatortest.Serve(t, &keeper{}), "policy", "set", file(t, "policies: []\n"), "-o", "json")
+	if err != nil || strings.Join(strings.Fields(out), "") != `{"count":0,"version":1}` {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
 func TestPoliciesThatSomebodyElseChanged(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 4}}
 	_, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "version: 3\npolicies: []\n"))
@@ -148,7 +155,7 @@ func TestBadPolicyFiles(t *testing.T) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
-	for _, args := range [][]string{{"policy", "set"}, {"policy", "drop"}, {"policy", "show", "x"}, {"policy"}} {
+	for _, args := range [][]string{{"policy", "set"}, {"policy", "drop"}, {"policy", "show", "x"}} {
 		_, err := run(t, flags, args...)
 		if _, ok := errors.AsType[*ops.UsageError](err); !ok {
 			t.Errorf("%q: got %v, want a usage error", args, err)

@@ -5,116 +5,150 @@ package room
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"time"
+	"errors"
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// request is a subcommand. It sends requests to a core node.
-type request struct {
-	usage    string
-	min, max int // arguments
-	run      func(*client, context.Context, []string) error
-	many     bool // sends many requests: the timeout is for each of them, not for all together
+const patternNote = `
+ROOM may be a pattern such as 'live:*', which covers all rooms that match it now or later.
+If a user id begins with -, write -- before it and put both after all flags.`
+
+// Command returns the command "barrage room".
+func Command() *cli.Command {
+	plain := operator.Defaults()
+	limited, reasoned := limitOptions{plain, 100}, reasonOptions{Options: plain}
+	timed := muteOptions{reasonOptions: reasoned}
+	return &cli.Command{
+		Name: "room", Summary: "Inspect and moderate rooms, and set their policies", About: operator.About,
+		Former: []string{"for VALUE", "from VALUE", "limit VALUE", "n VALUE", "purge", "reason VALUE", "room VALUE"},
+		Commands: []*cli.Command{
+			{
+				Name: "list", Args: "[PATTERN]", Summary: "List rooms by name",
+				Examples: "barrage room list\nbarrage room list 'live:*' --limit 1000",
+				Action:   operator.Do(limited, list),
+			},
+			{Name: "show", Args: "ROOM", Summary: "Show a room and its effective policy", Examples: "barrage room show lobby", Action: operator.Do(plain, show)},
+			{
+				Name: "history", Args: "ROOM", Summary: "Print the messages of a room",
+				Examples: "barrage room history lobby\nbarrage room history lobby --from 1 --limit 20",
+				Action:   operator.Do(historyOptions{limitOptions: limited}, history),
+			},
+			{
+				Name: "trace", Args: "ROOM SEQ", Summary: "Show the path of a message through edges and core nodes",
+				About:    "Edges trace slow messages, and the share of all messages that tracing.share sets.",
+				Examples: "barrage room trace lobby 42",
+				Action:   operator.Do(plain, showTrace),
+			},
+			{Name: "policy", Summary: "Show or set the policies of all rooms", Commands: []*cli.Command{
+				{
+					Name: "show", Summary: "Print the policies, as a file that set accepts",
+					Examples: "barrage room policy show", Action: operator.Do(plain, showPolicies),
+				},
+				{
+					Name: "set", Args: "FILE", Summary: "Replace all policies with those in a YAML file",
+					About:    "If the file has a version, the command fails when the policies have changed since then.",
+					Examples: "barrage room policy set policies.yaml", Action: operator.Do(plain, setPolicies),
+				},
+			}},
+			{
+				Name: "audit", Summary: "Show who changed what",
+				Examples: "barrage room audit --room lobby",
+				Action:   operator.Do(auditOptions{limitOptions: limited}, audit),
+			},
+			{
+				Name: "mute", Args: "ROOM USER", Summary: "Stop a user from publishing", About: patternNote, Group: moderation,
+				Examples: "barrage room mute lobby ann --for 10m --reason spam",
+				Action:   operator.Do(timed, mute), Refused: []string{"purge"},
+			},
+			{
+				Name: "unmute", Args: "ROOM USER", Summary: "Let a muted user publish again", About: patternNote, Group: moderation,
+				Examples: "barrage room unmute lobby ann",
+				Action:   operator.Do(plain, lift(protocol.Unmute, "may publish")), Refused: []string{"for", "purge", "reason"},
+			},
+			{
+				Name: "ban", Args: "ROOM USER", Summary: "Remove a user from a room, and keep them out", About: patternNote, Group: moderation,
+				Examples: "barrage room ban lobby eve --purge --reason spam\nbarrage room ban 'live:*' eve --for 24h",
+				Action:   operator.Do(banOptions{muteOptions: timed}, ban),
+			},
+			{
+				Name: "unban", Args: "ROOM USER", Summary: "Let a banned user join again", About: patternNote, Group: moderation,
+				Examples: "barrage room unban lobby eve",
+				Action:   operator.Do(plain, lift(protocol.Unban, "may come back")), Refused: []string{"for", "purge", "reason"},
+			},
+			{
+				Name: "sanctions", Args: "ROOM", Summary: "List the mutes and bans in a room", Group: moderation,
+				Examples: "barrage room sanctions lobby\n# List those that were set for patterns:\nbarrage room sanctions '*'",
+				Action:   operator.Do(plain, sanctions),
+			},
+			{
+				Name: "slow", Args: "ROOM INTERVAL|off", Summary: "Set the minimum interval between a user's messages", Group: moderation,
+				About:    "The slow mode has no end time. With off, the room returns to the slow mode of its policy.",
+				Examples: "barrage room slow lobby 5s\nbarrage room slow lobby off",
+				Action:   operator.Do(plain, slow),
+			},
+			{
+				Name: "retract", Args: "ROOM SEQ", Summary: "Remove one message", Group: moderation,
+				Examples: "barrage room retract lobby 42 --reason 'off topic'",
+				Action:   operator.Do(reasoned, retract),
+			},
+			{
+				Name: "purge", Args: "ROOM USER", Summary: "Remove all of a user's messages from a room", Group: moderation,
+				Examples: "barrage room purge lobby eve --reason spam",
+				Action:   operator.Do(reasoned, purge),
+			},
+			{
+				Name: "erase", Args: "USER [PATTERN]", Summary: "Remove all of a user's messages from every room", Group: moderation,
+				About:    "PATTERN limits the rooms. --timeout applies to each batch of rooms. If the command is\ninterrupted, it is safe to repeat.",
+				Examples: "barrage room erase eve --reason 'account deleted'\nbarrage room erase eve 'live:*'",
+				Action:   cli.Do(func() reasonOptions { return reasoned }, erase),
+			},
+		},
+	}
 }
 
-var requests = ops.Commands[request]{Of: "room", List: []ops.Command[request]{
-	{Name: "list", Help: "rooms by name:\tbarrage room list [PATTERN]", Run: request{"room list [flags] [PATTERN]", 0, 1, (*client).list, false}},
-	{Name: "show", Help: "one room:\tbarrage room show ROOM", Run: request{"room show [flags] ROOM", 1, 1, (*client).show, false}},
-	{Name: "history", Help: "its latest messages:\tbarrage room history ROOM [--limit N] [--from SEQ]", Run: request{"room history [flags] ROOM", 1, 1, (*client).history, false}},
-	{Name: "trace", Help: "a message's path:\tbarrage room trace ROOM SEQ", Run: request{"room trace [flags] ROOM SEQ", 2, 2, (*client).trace, false}},
-	{Name: "policy", Help: "rules of all rooms:\tbarrage room policy show\n\tbarrage room policy set FILE", Run: request{"room policy [flags] show|set [FILE]", 1, 2, (*client).policy, false}},
-	{Name: "mute", Help: "and unmute a user:\tbarrage room mute ROOM USER [--for 10m] [--reason WHY]", Run: request{"room mute [flags] ROOM USER", 2, 2, sanction(protocol.Mute), false}},
-	{Name: "unmute", Run: request{"room unmute [flags] ROOM USER", 2, 2, sanction(protocol.Unmute), false}},
-	{Name: "ban", Help: "and unban a user:\tbarrage room ban ROOM USER [--for 10m] [--reason WHY]", Run: request{"room ban [flags] ROOM USER", 2, 2, sanction(protocol.Ban), false}},
-	{Name: "unban", Run: request{"room unban [flags] ROOM USER", 2, 2, sanction(protocol.Unban), false}},
-	{Name: "retract", Help: "remove a message:\tbarrage room retract ROOM SEQ [--reason WHY]", Run: request{"room retract [flags] ROOM SEQ", 2, 2, (*client).retract, false}},
-	{Name: "purge", Help: "all that a user wrote:\tbarrage room purge ROOM USER [--reason WHY]", Run: request{"room purge [flags] ROOM USER", 2, 2, (*client).purge, false}},
-	{Name: "erase", Help: "the same in all rooms:\tbarrage room erase USER [PATTERN] [--reason WHY]", Run: request{"room erase [flags] USER [PATTERN]", 1, 2, (*client).erase, true}},
-	{Name: "slow", Help: "set the slow mode:\tbarrage room slow ROOM 5s|off", Run: request{"room slow [flags] ROOM PAUSE|off", 2, 2, (*client).slow, false}},
-	{Name: "sanctions", Help: "mutes and bans:\tbarrage room sanctions ROOM", Run: request{"room sanctions [flags] ROOM", 1, 1, (*client).sanctions, false}},
-	{Name: "audit", Help: "who changed what:\tbarrage room audit [--room ROOM]", Run: request{"room audit [flags]", 0, 0, (*client).audit, false}},
-}, Tail: `
-mute, unmute, ban, unban and sanctions also take a pattern in place of ROOM, for all
-rooms that match it, now or later: barrage room ban 'live:*' USER.
-
-The commands ask the core node at --server (or BARRAGE_CORE_SERVER) with the
-credentials in --tls (or BARRAGE_OPERATOR_TLS); "barrage cert issue --role operator"
-creates them. Write -- before a user id that begins with -, and put both after all
-flags: barrage room mute --for 10m lobby -- -x9
-`}
+const moderation = "Moderation"
 
 const (
 	pageRooms = 500     // rooms in one request
 	pageBytes = 1 << 20 // bytes of history in one request
 )
 
-type options struct {
+type limitOptions struct {
 	operator.Options `yaml:",inline"`
 
-	Output string        `yaml:"output" short:"o" help:"table or json"`
-	Limit  uint32        `yaml:"limit" short:"n" help:"largest number of items to show"`
-	From   uint64        `yaml:"from" help:"with history: first seq; 0: show the latest messages"`
-	For    time.Duration `yaml:"for" help:"with mute and ban: how long; 0: until it is lifted"`
-	Reason string        `yaml:"reason" help:"with mute, ban, retract, purge and erase: the reason, which is shown to users"`
-	Purge  bool          `yaml:"purge" help:"with ban: also remove everything that the user has written in the room"`
-	Room   string        `yaml:"room" help:"with audit: only show records about this room"`
+	Limit uint32 `yaml:"limit" short:"n" help:"maximum number of rows"`
 }
 
 // Validate returns an error if the options cannot work.
-func (o options) Validate() error {
-	switch {
-	case o.Output != "table" && o.Output != "json":
-		return fmt.Errorf("output %q: use table or json", o.Output)
-	case o.Limit == 0:
-		return fmt.Errorf("limit must be more than 0")
+func (o limitOptions) Validate() error {
+	if o.Limit == 0 {
+		return errors.New("--limit must be greater than 0")
 	}
 	return o.Options.Validate()
 }
 
-// client is one invocation.
-type client struct {
-	options
-	rpc    rpc.OperatorClient
-	stdout io.Writer
+type historyOptions struct {
+	limitOptions `yaml:",inline"`
+
+	From uint64 `yaml:"from" value:"SEQ" help:"first message to show (default: show the latest messages)"`
 }
 
-// Run runs one of the subcommands.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	verb, rest, err := requests.Find(args)
-	if err != nil {
-		return err
-	}
-	o := options{Options: operator.Defaults(), Output: "table", Limit: 100}
-	if rest, err = ops.Arguments(verb.usage, &o, rest, verb.min, verb.max); err != nil {
-		return err
-	}
-	if !verb.many {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, o.Timeout)
-		defer cancel()
-	}
-	return o.Call(ctx, stderr, func(ctx context.Context, core rpc.OperatorClient) error {
-		return verb.run(&client{options: o, rpc: core, stdout: stdout}, ctx, rest)
-	})
-}
-
-func (c *client) list(ctx context.Context, args []string) error {
+func list(ctx context.Context, c operator.Call, o *limitOptions) error {
 	pattern := "*"
-	if len(args) == 1 {
-		pattern = args[0]
+	if len(c.Args) == 1 {
+		pattern = c.Args[0]
 	}
 	rooms := []view.Room{} // an empty list is [] in JSON
 	cursor := ""
-	for len(rooms) < int(c.Limit) {
-		page, err := c.rpc.ListRooms(ctx, &rpc.ListRoomsRequest{
-			Pattern: pattern, Cursor: cursor, Limit: min(c.Limit-uint32(len(rooms)), pageRooms),
+	for len(rooms) < int(o.Limit) {
+		page, err := c.Core.ListRooms(ctx, &rpc.ListRoomsRequest{
+			Pattern: pattern, Cursor: cursor, Limit: min(o.Limit-uint32(len(rooms)), pageRooms),
 		})
 		if err != nil {
 			return err
@@ -126,58 +160,61 @@ func (c *client) list(ctx context.Context, args []string) error {
 			break
 		}
 	}
-	if c.Output == "json" {
-		return ops.WriteJSON(c.stdout, rooms)
+	if c.JSON {
+		return ops.WriteJSON(c.Out, rooms)
 	}
-	return writeRooms(c.stdout, rooms, cursor != "")
+	return writeRooms(c.Out, rooms, cursor != "")
 }
 
-func (c *client) show(ctx context.Context, args []string) error {
-	room, err := protocol.CanonicalRoom(args[0])
+func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	room, err := protocol.CanonicalRoom(c.Args[0])
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	detail, err := c.rpc.ShowRoom(ctx, &rpc.HeadRequest{Room: room})
+	detail, err := c.Core.ShowRoom(ctx, &rpc.HeadRequest{Room: room})
 	if err != nil {
 		return err
 	}
 	if code := protocol.Code(detail.GetCode()); code != protocol.OK {
-		return protocol.Errorf(code, "there is no room %s now; barrage room list shows the existing ones", room)
+		return protocol.Errorf(code, "there is no room %s; see barrage room list", room)
 	}
 	shown := view.OfRoom(detail)
-	if c.Output == "json" {
-		return ops.WriteJSON(c.stdout, shown)
+	if c.JSON {
+		return ops.WriteJSON(c.Out, shown)
 	}
-	return writeRoom(c.stdout, shown)
+	return writeRoom(c.Out, shown)
 }
 
-func (c *client) history(ctx context.Context, args []string) error {
-	room, err := protocol.CanonicalRoom(args[0])
+func history(ctx context.Context, c operator.Call, o *historyOptions) error {
+	room, err := protocol.CanonicalRoom(c.Args[0])
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	request := &rpc.HistoryRequest{
-		Room: room, From: c.From, Reverse: c.From == 0,
-		Limit: min(c.Limit, protocol.MaxHistory), MaxBytes: pageBytes,
+	if o.Limit > protocol.MaxHistory {
+		c.Warnf("showing at most %d messages; use --from for more", protocol.MaxHistory)
 	}
-	page, err := c.rpc.RoomHistory(ctx, request)
+	request := &rpc.HistoryRequest{
+		Room: room, From: o.From, Reverse: o.From == 0,
+		Limit: min(o.Limit, protocol.MaxHistory), MaxBytes: pageBytes,
+	}
+	page, err := c.Core.RoomHistory(ctx, request)
 	if err != nil {
 		return err
 	}
 	if code := protocol.Code(page.GetCode()); code == protocol.NotFound {
-		return protocol.Errorf(code, "there is no room %s now; barrage room list shows the existing ones", room)
+		return protocol.Errorf(code, "there is no room %s; see barrage room list", room)
 	} else if code != protocol.OK {
 		return protocol.Errorf(code, "room %s: the history has messages %d to %d", room, page.GetFirst(), page.GetHead())
 	}
 	if protocol.CRC(page.GetRecords()) != page.GetCrc() {
-		return protocol.Errorf(protocol.Corrupt, "the records of room %s did not arrive as they were sent", room)
+		return protocol.Errorf(protocol.Corrupt, "the records of room %s were corrupted in transit", room)
 	}
 	messages, err := view.OfRecords(page.GetRecords())
 	if err != nil {
 		return err
 	}
-	if c.Output == "json" {
-		return ops.WriteJSON(c.stdout, messages)
+	if c.JSON {
+		return ops.WriteJSON(c.Out, messages)
 	}
-	return writeMessages(c.stdout, messages)
+	return writeMessages(c.Out, messages)
 }

@@ -69,10 +69,15 @@ func (o *operator) RoomHistory(_ context.Context, r *rpc.HistoryRequest) (*rpc.H
 
 var noon = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
 
+func TestMain(m *testing.M) {
+	operatortest.WithoutContexts()
+	m.Run()
+}
+
 func run(t *testing.T, flags []string, args ...string) (string, error) {
 	t.Helper()
 	var out, diagnostics bytes.Buffer
-	err := room.Run(t.Context(), append(args, flags...), &out, &diagnostics)
+	err := room.Command().Run(t.Context(), append(args, flags...), &out, &diagnostics)
 	return out.String(), err
 }
 
@@ -108,7 +113,7 @@ func TestShow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"3, led by c2", "a region", "recovery point", "5s", "1 to 3", "z", "[heart clap]"} {
+	for _, want := range []string{"3, led by c2", "a region", "recovery point", "5s", "1 to 3", "z", "heart, clap"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing:\n%s", want, out)
 		}

@@ -19,17 +19,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// trace shows the path of one message through edges and core nodes.
-func (c *client) trace(ctx context.Context, args []string) error {
-	room, err := protocol.CanonicalRoom(args[0])
+// showTrace shows the path of one message through edges and core nodes.
+func showTrace(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	room, err := protocol.CanonicalRoom(c.Args[0])
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	seq, err := strconv.ParseUint(args[1], 10, 64)
-	if err != nil || seq == 0 {
-		return ops.Usagef("seq %q: give the number of the message, as history shows it", args[1])
+	seq, err := parseSeq(c.Args[1])
+	if err != nil {
+		return err
 	}
-	spans, err := c.rpc.TraceMessage(ctx, &rpc.TraceRequest{Room: room, Seq: seq})
+	spans, err := c.Core.TraceMessage(ctx, &rpc.TraceRequest{Room: room, Seq: seq})
 	if err != nil {
 		return err
 	}
@@ -42,19 +42,19 @@ func (c *client) trace(ctx context.Context, args []string) error {
 		if silent != "" {
 			silent = "; " + silent
 		}
-		return protocol.Errorf(protocol.NotFound, "there is no trace of message %d of %s%s. Edges trace the share of messages that is set by tracing.share, "+
-			"and slow messages; core nodes keep about the last thousand traces until they stop", seq, room, silent)
+		return protocol.Errorf(protocol.NotFound, "there is no trace of message %d of %s%s. Edges trace slow messages, and the share of all messages that "+
+			"tracing.share sets. Core nodes keep about the last 1,000 traces in memory", seq, room, silent)
 	}
-	if c.Output == "json" {
-		return ops.WriteJSON(c.stdout, struct {
+	if c.JSON {
+		return ops.WriteJSON(c.Out, struct {
 			Spans       []trace.Part `json:"spans"`
 			Unreachable []string     `json:"unreachable,omitempty"`
 		}{parts, spans.GetUnreachable()})
 	}
-	if err := writeTrace(c.stdout, parts); err != nil || silent == "" {
+	if err := writeTrace(c.Out, parts); err != nil || silent == "" {
 		return err
 	}
-	_, err = fmt.Fprintln(c.stdout, silent)
+	_, err = fmt.Fprintln(c.Out, silent)
 	return err
 }
 

@@ -16,9 +16,9 @@ import (
 
 func writeRooms(w io.Writer, rooms []view.Room, more bool) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tBYTES\tACTIVE\tSURVIVE") // Flush returns any error
+	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tSIZE\tACTIVE\tSURVIVE") // Flush returns any error
 	for _, r := range rooms {
-		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, r.Bytes,
+		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, human.Size(r.Bytes),
 			human.Time(r.Active), r.Survive)
 	}
 	return flushList(t, w, more)
@@ -41,7 +41,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 	row("room", "%s", operator.Printable(r.Room))
 	row("shard", "%d, led by %s", r.Shard, r.Leader)
 	row("epoch", "%s", r.Epoch)
-	row("history", "%d to %d, %d bytes", r.First, r.Head, r.Bytes)
+	row("history", "%d to %d, %s", r.First, r.Head, human.Size(r.Bytes))
 	row("members", "%d", r.Members)
 	row("created", "%s", human.Time(r.Created))
 	row("active", "%s", human.Time(r.Active))
@@ -50,12 +50,12 @@ func writeRoom(w io.Writer, r view.Room) error {
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
 	if p := r.Policy; p != nil {
 		row("policy", "%s", operator.Printable(p.Pattern))
-		row("  keeps", "%d messages, %d bytes, %s", p.RetainMessages, p.RetainBytes, milliseconds(p.RetainAgeMS))
-		row("  message", "up to %d bytes", p.MessageBytes)
+		row("  retention", "%d messages, %s, %s", p.RetainMessages, human.Size(int64(p.RetainBytes)), milliseconds(p.RetainAgeMS))
+		row("  message size", "up to %s", human.Size(int64(p.MessageBytes)))
 		row("  room rate", "%d/s, burst %d", p.PublishRate, p.PublishBurst)
 		row("  user rate", "%d/s, burst %d, slow mode %s", p.UserRate, p.UserBurst, milliseconds(uint64(p.SlowModeMS)))
-		row("  roster", "names up to %d members, events %t", p.RosterLimit, p.PresenceEvents)
-		row("  everybody may", "%v", p.Verbs)
+		row("  roster", "lists up to %d members, presence events %s", p.RosterLimit, map[bool]string{true: "on", false: "off"}[p.PresenceEvents])
+		row("  default verbs", "%s", cmp.Or(strings.Join(p.Verbs, ", "), "none; tokens grant access"))
 		for _, list := range []struct {
 			name  string
 			users []string
@@ -65,22 +65,36 @@ func writeRoom(w io.Writer, r view.Room) error {
 			}
 		}
 		if p.Role != "" {
-			row("  everybody else is", "%s", p.Role)
+			row("  default role", "%s", p.Role)
 		}
-		row("  filter", "%s, from severity %d; external check %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
+		row("  filter", "%s, from severity %d; moderation hook %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
 		later := false // the rows above cover the fields up to hook
 		p.Each(func(name string, v reflect.Value) {
 			if later && isSet(v) {
-				row("  "+name, "%s", operator.Printable(fmt.Sprint(v)))
+				row("  "+name, "%s", operator.Printable(policyValue(name, v)))
 			}
 			later = later || name == "hook"
 		})
-		row("  dropped", "after %s idle and empty", milliseconds(p.IdleMS))
+		row("  deleted", "after %s without members or messages", milliseconds(p.IdleMS))
 	}
 	return t.Flush()
 }
 
-func milliseconds(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }
+// policyValue formats a field of a policy. The end of its name gives the unit.
+func policyValue(name string, v reflect.Value) string {
+	if list, ok := v.Interface().([]string); ok {
+		return strings.Join(list, ", ")
+	}
+	switch {
+	case v.CanUint() && strings.HasSuffix(name, "_ms"):
+		return milliseconds(v.Uint())
+	case v.CanUint() && strings.HasSuffix(name, "_bytes"):
+		return human.Size(v.Uint())
+	}
+	return fmt.Sprint(v)
+}
+
+func milliseconds(ms uint64) string { return human.Duration(time.Duration(ms) * time.Millisecond) }
 
 func writeMessages(w io.Writer, messages []view.Message) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -88,7 +102,7 @@ func writeMessages(w io.Writer, messages []view.Message) error {
 	for _, m := range messages {
 		text := operator.Printable(m.Text)
 		if len(m.Data) > 0 {
-			text += fmt.Sprintf(" (+%d bytes of data)", len(m.Data))
+			text += fmt.Sprintf(" (+%s of data)", human.Size(len(m.Data)))
 		}
 		switch {
 		case m.Purge != "":

@@ -15,10 +15,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -30,18 +30,22 @@ const (
 	maxAnswer = 4 << 20
 )
 
-func defaults() Options { return Options{Timeout: 30 * time.Second} }
-
-// find returns the link to the API and the token file, from the flags or else from the
-// environment. The environment does not set the flags' defaults, because the help prints
-// defaults and a link may contain a token.
-func (o Options) find() (link, tokenFile string) {
-	link, tokenFile = cmp.Or(o.API, os.Getenv("BARRAGE_ADMIN_API")), cmp.Or(o.TokenFile, os.Getenv("BARRAGE_ADMIN_TOKEN_FILE"))
-	if link == "" {
-		text, _ := os.ReadFile(filepath.Join(operator.Defaults().TLS, linkFile)) // only "barrage dev" writes it
-		link = cmp.Or(strings.TrimSpace(string(text)), "http://127.0.0.1:8070")
+// find returns the link to the API and the token file. A dev server's link counts as coming from
+// where its directory came from, so the variables that "barrage dev" prints override a saved context.
+func (o options) find(c *cli.Call) (link, tokenFile string) {
+	explicit := func(flag, value, variable string) bool {
+		return value != "" && (c.Given(flag) || value == os.Getenv(variable))
 	}
-	return link, tokenFile
+	if o.API == "" || !explicit("api", o.API, "BARRAGE_ADMIN_API") && explicit("tls", o.TLS, "BARRAGE_OPERATOR_TLS") {
+		if text, _ := os.ReadFile(filepath.Join(o.TLS, linkFile)); len(text) > 0 { // only "barrage dev" writes it
+			if !explicit("token-file", o.TokenFile, "BARRAGE_ADMIN_TOKEN_FILE") {
+				o.TokenFile = "" // it belongs to the context's address
+			}
+			return strings.TrimSpace(string(text)), o.TokenFile
+		}
+	}
+	c.Ignoref([]string{"tls"}, "together with --api, or if the directory has no %s", linkFile)
+	return cmp.Or(o.API, "http://127.0.0.1:8070"), o.TokenFile
 }
 
 // api calls the admin API of a federation process.
@@ -65,7 +69,7 @@ func open(link, tokenFile string) (*api, error) {
 	if tokenFile != "" {
 		text, err := os.ReadFile(tokenFile)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, ops.Usagef("--token-file: %w; make a token with: barrage token sign --admin admin", err)
+			return nil, ops.Usagef("--token-file: %w; create a token with: barrage token sign --admin admin", err)
 		}
 		if err != nil {
 			return nil, ops.Usagef("--token-file: %w", err)
@@ -73,7 +77,7 @@ func open(link, tokenFile string) (*api, error) {
 		token = strings.TrimSpace(string(text))
 	}
 	if token == "" || len(token) > protocol.MaxToken || strings.ContainsAny(token, " \r\n") {
-		return nil, ops.Usagef("a token is needed: name its file with --token-file; barrage token sign --admin admin makes one")
+		return nil, ops.Usagef("a token is needed: pass its file with --token-file; barrage token sign --admin admin creates one")
 	}
 	return &api{base: u.Scheme + "://" + u.Host, token: token, client: &http.Client{
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment},
@@ -98,24 +102,24 @@ func (a *api) do(ctx context.Context, method, path string, in, out any) error {
 	resp, err := a.client.Do(req)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("barrage federation at %s did not answer in time; --timeout waits longer", a.base)
+		return fmt.Errorf("barrage federation at %s did not respond in time; raise --timeout to wait longer", a.base)
 	case err != nil:
 		return fmt.Errorf("cannot reach barrage federation at %s: %w. Check that it is running, or choose another one with --api", a.base, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
-		return fmt.Errorf("read the answer of %s: %w", a.base, err)
+		return fmt.Errorf("read the response from %s: %w", a.base, err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		if err := json.Unmarshal(text, out); err != nil {
-			return fmt.Errorf("%s does not answer as barrage federation does; check --api", a.base)
+			return fmt.Errorf("the response from %s is not from barrage federation; check --api", a.base)
 		}
 		return nil
 	}
 	var problem struct{ Message, Hint string }
 	if json.Unmarshal(text, &problem) != nil || problem.Message == "" {
-		return fmt.Errorf("%s answered %s, and not as barrage federation does; check --api", a.base, resp.Status)
+		return fmt.Errorf("%s responded with %s, and does not seem to be barrage federation; check --api", a.base, resp.Status)
 	}
 	if problem.Hint != "" {
 		problem.Message += "; " + problem.Hint

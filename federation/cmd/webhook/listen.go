@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -29,25 +30,26 @@ const (
 	closeTimeout  = time.Second
 )
 
-func runListen(ctx context.Context, args []string, stdout, _ io.Writer) error {
-	const usage = "webhook listen [flags] [NAME]"
-	o := listenOptions{Options: defaults(), Listen: "127.0.0.1:9000"}
-	rest, err := ops.Flags(usage, &o, args)
-	if err != nil {
-		return err
-	}
-	if len(rest) > 1 || len(rest) == 0 && o.Key == "" {
-		return ops.Usagef("usage: barrage %s; name the webhook, or its key with --key", usage)
+func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
+	name := c.Arg(0)
+	switch {
+	case o.Key == "" && name == "":
+		return ops.Usagef("name the webhook, or pass its key with --key")
+	case o.Key != "":
+		c.Ignoref([]string{"api", "token-file", "tls", "timeout", "context"}, "together with --key")
+		if name != "" {
+			c.Warnf("NAME has no effect together with --key")
+		}
 	}
 	if o.Key == "" {
-		err := o.connect(ctx, stdout, func(ctx context.Context, c *call) error {
+		err := o.connect(ctx, c, func(ctx context.Context, c *call) error {
 			var h view.Webhook
-			err := c.do(ctx, http.MethodGet, path(rest[0]), nil, &h)
+			err := c.do(ctx, http.MethodGet, path(name), nil, &h)
 			o.Key = h.PublicKey
 			return err
 		})
 		if isNotFound(err) {
-			return ops.Usagef("%w. To add it, run: barrage webhook set %s http://%s/", err, rest[0], o.Listen)
+			return ops.Usagef("%w. To add it, run: barrage webhook set %s http://%s/", err, name, o.Listen)
 		}
 		if err != nil {
 			return err
@@ -61,8 +63,12 @@ func runListen(ctx context.Context, args []string, stdout, _ io.Writer) error {
 	if err != nil {
 		return ops.Usagef("--listen: %w", err)
 	}
-	fmt.Fprintf(stdout, "events are expected at http://%s/; Ctrl-C stops it\n", ln.Addr())
-	return serve(ctx, ln, &receiver{key: key, json: o.JSON, stdout: stdout, seen: map[string]bool{}})
+	r := &receiver{key: key, json: c.JSON, stdout: c.Out, notes: c.Out, seen: map[string]bool{}}
+	if c.JSON {
+		r.notes = c.Err
+	}
+	fmt.Fprintf(r.notes, "listening for events at http://%s/; press Ctrl-C to stop\n", ln.Addr())
+	return serve(ctx, ln, r)
 }
 
 func serve(ctx context.Context, ln net.Listener, r *receiver) error {
@@ -88,12 +94,13 @@ func serve(ctx context.Context, ln net.Listener, r *receiver) error {
 
 // A receiver prints the events that are posted to it.
 type receiver struct {
-	// Set by runListen, never changed.
+	// Set by listen, never changed.
 	key  signature.Key
 	json bool
 
 	mu     sync.Mutex // guards the fields below
 	stdout io.Writer
+	notes  io.Writer       // for lines that are not events
 	seen   map[string]bool // ids of events
 }
 
@@ -111,7 +118,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		fmt.Fprintf(r.stdout, "refused a request: %s\n", operator.Printable(err.Error()))
+		fmt.Fprintf(r.notes, "refused a request: %s\n", operator.Printable(err.Error()))
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}

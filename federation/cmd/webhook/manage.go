@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -23,7 +21,7 @@ import (
 func path(name string) string { return "/" + url.PathEscape(name) }
 
 func (c *call) json(v any) error {
-	e := json.NewEncoder(c.stdout)
+	e := json.NewEncoder(c.Out)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
 	return e.Encode(v)
@@ -37,7 +35,7 @@ func (c *call) list(ctx context.Context, _ []string) error {
 	if c.JSON {
 		return c.json(all.Webhooks)
 	}
-	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tSTATE\tROOMS\tEVENTS\tURL")
 	for _, h := range all.Webhooks {
 		state := "on"
@@ -54,7 +52,7 @@ func roomsOf(h view.Webhook) string {
 }
 
 func eventsOf(h view.Webhook) string {
-	return cmp.Or(strings.Join(h.Events, ","), "all but message.*")
+	return cmp.Or(strings.Join(h.Events, ","), "all except message.*")
 }
 
 func (c *call) show(ctx context.Context, args []string) error {
@@ -69,9 +67,9 @@ func (c *call) print(h view.Webhook) error {
 	if c.JSON {
 		return c.json(h)
 	}
-	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "name\t%s\nurl\t%s\nrooms\t%s\nevents\t%s\n", h.Name, operator.Printable(h.URL), roomsOf(h), eventsOf(h))
-	fmt.Fprintf(w, "keep bytes\t%s\nreplay for\t%s\n", config.Bytes(h.KeepBytes), time.Duration(h.ReplayMS)*time.Millisecond)
+	fmt.Fprintf(w, "keep bytes\t%s\nreplay for\t%s\n", human.Size(int64(h.KeepBytes)), human.Duration(time.Duration(h.ReplayMS)*time.Millisecond))
 	if h.Off != "" {
 		fmt.Fprintf(w, "off\t%s\n", operator.Printable(h.Off))
 	}
@@ -79,23 +77,19 @@ func (c *call) print(h view.Webhook) error {
 	return w.Flush()
 }
 
-func runSet(ctx context.Context, args []string, stdout, _ io.Writer) error {
-	o := setOptions{Options: defaults()}
-	rest, err := ops.Arguments("webhook set [flags] NAME [URL]", &o, args, 1, 2)
-	if err != nil {
-		return err
-	}
-	return o.connect(ctx, stdout, func(ctx context.Context, c *call) error { return c.set(ctx, rest, o) })
-}
-
 // set adds a webhook, or changes what the flags name. Everything else stays as it is,
-// except that the webhook is switched on unless --off is given.
-func (c *call) set(ctx context.Context, args []string, o setOptions) error {
+// except that the webhook is enabled unless --off is given.
+func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
+	for flag, empty := range map[string]bool{"rooms": len(o.Rooms) == 0, "events": len(o.Events) == 0, "keep-bytes": o.KeepBytes == 0, "replay-for": o.ReplayFor == ""} {
+		if empty {
+			c.Ignoref([]string{flag}, "when it is empty or zero; the setting keeps its value")
+		}
+	}
 	var h view.Webhook
 	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)
 	if isNotFound(err) {
 		if len(args) == 1 {
-			return ops.Usagef("%w. To add it, name the URL of its receiver: barrage webhook set %s URL", err, args[0])
+			return ops.Usagef("%w. To add it, give the URL of its receiver: barrage webhook set %s URL", err, args[0])
 		}
 		err = nil
 	}
@@ -146,7 +140,7 @@ func (c *call) remove(ctx context.Context, args []string) error {
 	if c.JSON {
 		return c.json(gone)
 	}
-	_, err := fmt.Fprintf(c.stdout, "%s is removed\n", gone.Name)
+	_, err := fmt.Fprintf(c.Out, "removed %s\n", gone.Name)
 	return err
 }
 
@@ -166,7 +160,7 @@ func (c *call) test(ctx context.Context, args []string) error {
 	if c.JSON {
 		return nil
 	}
-	_, err := fmt.Fprintf(c.stdout, "the receiver answered %d after %d ms\n", a.Status, a.TookMS)
+	_, err := fmt.Fprintf(c.Out, "the receiver responded with %d after %s\n", a.Status, human.Duration(time.Duration(a.TookMS)*time.Millisecond))
 	return err
 }
 
@@ -174,13 +168,13 @@ func (c *call) test(ctx context.Context, args []string) error {
 func eventAge(what, text string, least time.Duration) (int64, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil || d < least || d > rpc.MaxEventAge {
-		return 0, ops.Usagef("%s %.80q: use a duration from %s to %.0fh, such as 30m", what, text, least, rpc.MaxEventAge.Hours())
+		return 0, ops.Usagef("%s %.80q: use a duration from %s to %s, such as 30m", what, text, human.Duration(least), human.Duration(rpc.MaxEventAge))
 	}
 	return d.Milliseconds(), nil
 }
 
 func (c *call) replay(ctx context.Context, args []string) error {
-	last, err := eventAge("replay the last", args[1], time.Millisecond)
+	last, err := eventAge("DURATION", args[1], time.Millisecond)
 	if err != nil {
 		return err
 	}
@@ -191,11 +185,11 @@ func (c *call) replay(ctx context.Context, args []string) error {
 	if c.JSON {
 		return c.json(r)
 	}
-	text := fmt.Sprintf("The events since %s are sent again, with the same ids.", human.Time(r.Since))
+	text := fmt.Sprintf("The events since %s will be sent again, with the same ids.", human.Time(r.Since))
 	if !r.Complete {
 		text += "\n" + operator.Printable(r.Missing)
 	}
-	_, err = fmt.Fprintln(c.stdout, text)
+	_, err = fmt.Fprintln(c.Out, text)
 	return err
 }
 
@@ -207,14 +201,14 @@ func (c *call) deliveries(ctx context.Context, args []string) error {
 	if c.JSON {
 		return c.json(all.Deliveries)
 	}
-	w := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "TIME\tSTATUS\tTOOK\tEVENTS\tERROR")
 	for _, a := range all.Deliveries {
 		status := "-"
 		if a.Status != 0 {
 			status = fmt.Sprint(a.Status)
 		}
-		took := time.Duration(a.TookMS) * time.Millisecond
+		took := human.Duration(time.Duration(a.TookMS) * time.Millisecond)
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", human.Time(a.Time), status, took, a.Events, cmp.Or(operator.Printable(a.Error), "-"))
 	}
 	return w.Flush()

@@ -4,100 +4,103 @@ package webhook
 
 import (
 	"context"
-	"errors"
-	"io"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-var commands = ops.Commands[ops.Run]{Of: "webhook", List: []ops.Command[ops.Run]{
-	{Name: "list", Help: "all webhooks:\tbarrage webhook list", Run: request("webhook list [flags]", 0, (*call).list)},
-	{Name: "show", Help: "one webhook, with its keys:\tbarrage webhook show NAME", Run: request("webhook show [flags] NAME", 1, (*call).show)},
-	{Name: "set", Help: "add, change or switch on a webhook:\tbarrage webhook set NAME [URL] [--rooms 'live:*'] [--events member.joined,member.left]", Run: runSet},
-	{Name: "remove", Help: "remove a webhook:\tbarrage webhook remove NAME", Run: request("webhook remove [flags] NAME", 1, (*call).remove)},
-	{Name: "test", Help: "send it a test event now:\tbarrage webhook test NAME", Run: request("webhook test [flags] NAME", 1, (*call).test)},
-	{Name: "deliveries", Help: "the last requests to its receiver:\tbarrage webhook deliveries NAME", Run: request("webhook deliveries [flags] NAME", 1, (*call).deliveries)},
-	{Name: "replay", Help: "send recent events again:\tbarrage webhook replay NAME 30m", Run: request("webhook replay [flags] NAME DURATION", 2, (*call).replay)},
-	{Name: "listen", Help: "receive and print events here:\tbarrage webhook listen NAME [--listen 127.0.0.1:9000]", Run: runListen},
-}, Tail: `
-The commands use the admin API of "barrage federation" at --api (or BARRAGE_ADMIN_API) with
-the token in --token-file (or BARRAGE_ADMIN_TOKEN_FILE); "barrage token sign --admin admin"
-makes one. With the variables that "barrage dev" prints, they find its API by themselves.
-`}
+// Command returns the command "barrage webhook".
+func Command() *cli.Command {
+	defaults := options{TLS: operator.Defaults().TLS, Timeout: 30 * time.Second}
+	request := func(run func(*call, context.Context, []string) error) cli.Action {
+		return cli.Do(func() options { return defaults }, func(ctx context.Context, c *cli.Call, o *options) error {
+			return o.connect(ctx, c, func(ctx context.Context, c *call) error { return run(c, ctx, c.Args) })
+		})
+	}
+	return &cli.Command{
+		Name: "webhook", Summary: "Manage webhooks, and receive their events",
+		About: `
+These commands call the admin API of "barrage federation" at --api, with the token in
+--token-file. "barrage token sign --admin admin" creates a token. With the variables that
+"barrage dev" prints, they need neither flag.`,
+		Commands: []*cli.Command{
+			{Name: "list", Summary: "List the webhooks", Examples: "barrage webhook list", Action: request((*call).list)},
+			{Name: "show", Args: "NAME", Summary: "Show a webhook and its keys", Examples: "barrage webhook show shop", Action: request((*call).show)},
+			{
+				Name: "set", Args: "NAME [URL]", Summary: "Add, change or enable a webhook",
+				About:    "Settings that you leave out keep their values, except that the webhook is enabled unless\nyou give --off.",
+				Examples: "barrage webhook set shop https://shop.example.com/events --rooms 'live:*'\nbarrage webhook set shop --events member.joined,member.left\nbarrage webhook set shop --off maintenance",
+				Action: cli.Do(func() setOptions { return setOptions{options: defaults} }, func(ctx context.Context, c *cli.Call, o *setOptions) error {
+					return o.connect(ctx, c, func(ctx context.Context, c *call) error { return c.set(ctx, c.Args, o) })
+				}),
+			},
+			{Name: "remove", Args: "NAME", Summary: "Remove a webhook", Examples: "barrage webhook remove shop", Action: request((*call).remove)},
+			{Name: "test", Args: "NAME", Summary: "Send a test event to a webhook", Examples: "barrage webhook test shop", Action: request((*call).test)},
+			{
+				Name: "deliveries", Args: "NAME", Summary: "List the latest delivery attempts",
+				Examples: "barrage webhook deliveries shop", Action: request((*call).deliveries),
+			},
+			{
+				Name: "replay", Args: "NAME DURATION", Summary: "Send recent events again",
+				Examples: "barrage webhook replay shop 30m", Action: request((*call).replay),
+			},
+			{
+				Name: "listen", Args: "[NAME]", Summary: "Receive events on this machine, and print them",
+				About:    "The command verifies each signature with the key of the webhook NAME, or with --key.\nWith -o json, it prints one event per line.",
+				Examples: "barrage webhook set local http://127.0.0.1:9000/\nbarrage webhook listen local",
+				Action:   cli.Do(func() listenOptions { return listenOptions{options: defaults, Listen: "127.0.0.1:9000"} }, listen),
+			},
+		},
+	}
+}
 
-// Options are the flags of all commands that call the API.
-type Options struct {
-	API       string        `yaml:"api" help:"URL of barrage federation, or the link to its console; absent: that of barrage dev, or http://127.0.0.1:8070"`
-	TokenFile string        `yaml:"token_file" help:"file with a token of role admin; the link to the console has one"`
-	Timeout   time.Duration `yaml:"timeout" help:"how long to wait for an answer"`
-	JSON      bool          `yaml:"json" help:"for scripts"`
+// options are the flags of all commands that call the API. API comes before TokenFile, because a
+// context's token is used only with that context's address.
+type options struct {
+	API       string        `yaml:"api" value:"URL" env:"BARRAGE_ADMIN_API" context:"api" help:"URL of barrage federation, or a console link; by default the dev server's, or http://127.0.0.1:8070"`
+	TokenFile string        `yaml:"token_file" value:"FILE" env:"BARRAGE_ADMIN_TOKEN_FILE" context:"token-file" help:"file with a token of role admin; a console link already has one"`
+	TLS       string        `yaml:"tls" value:"DIR" env:"BARRAGE_OPERATOR_TLS" context:"tls" help:"operator directory of a dev server, which has its console link"`
+	Timeout   time.Duration `yaml:"timeout" help:"how long to wait for the result"`
 }
 
 // Validate refuses options that cannot work.
-func (o Options) Validate() error {
-	if o.Timeout <= 0 {
-		return errors.New("timeout must be more than 0")
-	}
-	return nil
-}
+func (o options) Validate() error { return operator.Options{Timeout: o.Timeout}.Validate() }
 
 type setOptions struct {
-	Options `yaml:",inline"`
+	options `yaml:",inline"`
 
-	Rooms  []string `yaml:"rooms" help:"patterns of room names, such as live:*; absent: as before, or all rooms"`
-	Events []string `yaml:"events" help:"types of events; absent: as before, or all but message.*"`
-	NewKey bool     `yaml:"new_key" help:"replace the key that signs; the old one signs too until the key is replaced again"`
-	Off    string   `yaml:"off" help:"deliver nothing, for this reason; without the flag, the webhook is switched on"`
+	Rooms  []string `yaml:"rooms" value:"PATTERN,..." help:"rooms whose events are sent, such as live:* (default: all)"`
+	Events []string `yaml:"events" value:"TYPE,..." help:"event types to send (default: all except message.*)"`
+	NewKey bool     `yaml:"new_key" help:"rotate the signing key; the old key also signs until the next rotation"`
+	Off    string   `yaml:"off" value:"REASON" help:"disable the webhook"`
 
-	KeepBytes config.Bytes `yaml:"keep_bytes" help:"how much of its events a shard keeps, 1MiB to 16GiB; absent: as before, or 256MiB"`
-	ReplayFor string       `yaml:"replay_for" help:"up to which age delivered events are kept for a replay, 0s to 24h; absent: as before, or 1h"`
+	KeepBytes config.Bytes `yaml:"keep_bytes" help:"how much each shard stores of the webhook's events, 1MiB to 16GiB (default: 256MiB)"`
+	ReplayFor string       `yaml:"replay_for" value:"DURATION" help:"how long delivered events are kept for replay, 0s to 24h (default: 1h)"`
 }
 
 type listenOptions struct {
-	Options `yaml:",inline"`
+	options `yaml:",inline"`
 
-	Listen string `yaml:"listen" help:"address to receive events at"`
-	Key    string `yaml:"key" help:"public key (whpk_…) or secret (whsec_…) of the webhook, instead of its name"`
+	Listen string `yaml:"listen" value:"HOST:PORT" help:"address to listen on"`
+	Key    string `yaml:"key" value:"KEY" help:"public key (whpk_…) or secret (whsec_…) of the webhook, instead of NAME"`
 }
 
-// call is one invocation.
+// call is one run of a command that is connected to the API.
 type call struct {
+	*cli.Call
 	*api
-	Options
-	stdout io.Writer
-}
-
-// Run runs one of the subcommands.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	run, rest, err := commands.Find(args)
-	if err != nil {
-		return err
-	}
-	return run(ctx, rest, stdout, stderr)
-}
-
-// request is a subcommand that has no flags but Options.
-func request(usage string, arguments int, run func(*call, context.Context, []string) error) ops.Run {
-	return func(ctx context.Context, args []string, stdout, _ io.Writer) error {
-		o := defaults()
-		rest, err := ops.Arguments(usage, &o, args, arguments, arguments)
-		if err != nil {
-			return err
-		}
-		return o.connect(ctx, stdout, func(ctx context.Context, c *call) error { return run(c, ctx, rest) })
-	}
 }
 
 // connect calls run with a client of the API.
-func (o Options) connect(ctx context.Context, stdout io.Writer, run func(context.Context, *call) error) error {
-	a, err := open(o.find())
+func (o options) connect(ctx context.Context, c *cli.Call, run func(context.Context, *call) error) error {
+	a, err := open(o.find(c))
 	if err != nil {
 		return err
 	}
 	defer a.client.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	return run(ctx, &call{api: a, Options: o, stdout: stdout})
+	return run(ctx, &call{c, a})
 }

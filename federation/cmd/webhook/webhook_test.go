@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
-	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -19,11 +19,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	operatortest.WithoutContexts()
+	goleak.VerifyTestMain(m)
+}
 
 // An apiServer is the admin API with one webhook, shop.
 type apiServer struct {
@@ -81,23 +84,26 @@ func start(t *testing.T) *apiServer {
 func run(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
-	err := Run(t.Context(), args, &out, io.Discard)
+	err := Command().Run(t.Context(), args, &out, io.Discard)
 	return out.String(), err
 }
 
 func TestCommands(t *testing.T) {
 	a := start(t)
 	for _, c := range []struct{ args, want string }{
-		{"list", "shop  off    live:*  all but message.*  https://example.com/x"},
+		{"list", "shop  off    live:*  all except message.*  https://example.com/x"},
 		{"list --json", `"name": "shop"`},
 		{"show shop", "secret      whsec_"},
-		{"remove shop", "shop is removed"},
+		{"remove shop", "removed shop"},
 		{"replay shop 30m", "with the same ids.\nThey are deleted."},
-		{"test shop", "answered 200 after 12 ms"},
+		{"test shop", "responded with 200 after 12ms"},
 		{"deliveries shop", `500     1.5s  3       it \x1b[31mfailed`},
 	} {
 		if out, err := run(t, strings.Fields(c.args)...); err != nil || !strings.Contains(out, c.want) {
 			t.Errorf("%s: %v\n%s\nwant %s", c.args, err, out, c.want)
+		}
+		if out, err := run(t, strings.Fields(c.args+" -o json")...); err != nil || !json.Valid([]byte(out)) {
+			t.Errorf("%s as JSON: %v\n%s", c.args, err, out)
 		}
 	}
 	a.fail = "no answer"
@@ -128,7 +134,7 @@ func TestSetChangesWhatIsNamed(t *testing.T) {
 func TestMistakes(t *testing.T) {
 	start(t)
 	for args, want := range map[string]string{
-		"sit":                                "use list, show",
+		"sit":                                "did you mean set?",
 		"show":                               "usage: barrage webhook show",
 		"set":                                "usage: barrage webhook set",
 		"replay shop":                        "NAME DURATION",
@@ -136,14 +142,14 @@ func TestMistakes(t *testing.T) {
 		"set shop --replay-for long":         "from 0s to 24h",
 		"set new":                            "barrage webhook set new URL",
 		"show other":                         "there is no such webhook",
-		"listen":                             "name the webhook, or its key",
+		"listen":                             "name the webhook, or pass its key",
 		"listen other":                       "To add it, run: barrage webhook set other http://127.0.0.1:9000/",
 		"listen --key x":                     "begins with whpk_",
 		"listen shop --listen x":             "--listen",
 		"list --api nowhere":                 "--api: use the URL",
 		"list --api http://example.com":      "unencrypted",
 		"list --api http://127.0.0.1:1":      "a token is needed",
-		"list --timeout 0s":                  "more than 0",
+		"list --timeout 0s":                  "greater than 0",
 		"list --token-file /does/not/exist":  "barrage token sign",
 		"list --token-file " + wrongToken(t): "no token; get one",
 	} {
@@ -151,9 +157,34 @@ func TestMistakes(t *testing.T) {
 			t.Errorf("%s: %v %s, want %q", args, err, out, want)
 		}
 	}
-	var help *ops.HelpRequested
-	if _, err := run(t, "list", "--help"); !errors.As(err, &help) || strings.Contains(help.Text, "secret") {
+	if out, err := run(t, "list", "--help"); err != nil || strings.Contains(out, "secret") {
 		t.Errorf("the help has the token: %v", err)
+	}
+}
+
+func TestTheDevServerIsFoundByItsDirectory(t *testing.T) {
+	start(t)
+	dir := t.TempDir()
+	write := func(name, text string) string {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.Join(dir, name)
+	}
+	write(linkFile, os.Getenv("BARRAGE_ADMIN_API")+"\n")
+	t.Setenv("BARRAGE_ADMIN_API", "")
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	t.Setenv("BARRAGE_CONTEXTS_FILE", write("contexts.json", fmt.Sprintf(
+		`{"current": "prod", "contexts": {"dev": {"tls": %q}, "prod": {"api": %q, "token_file": %q}}}`, dir, other.URL, wrongToken(t))))
+	for _, c := range []struct {
+		variable, args string
+		found          bool
+	}{{"", "list", false}, {"", "list --context dev", true}, {dir, "list", true}, {dir, "list --context prod", false}} {
+		t.Setenv("BARRAGE_OPERATOR_TLS", c.variable)
+		if _, err := run(t, strings.Fields(c.args)...); c.found && err != nil || !c.found && !strings.Contains(fmt.Sprint(err), other.URL) {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
 
@@ -176,11 +207,28 @@ func (o output) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+func TestListenPrintsOnlyEventsAsJSON(t *testing.T) {
+	start(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	var out bytes.Buffer
+	notes, ended := output{make(chan string, 10)}, make(chan error, 1)
+	go func() {
+		ended <- Command().Run(ctx, []string{"listen", "shop", "--listen", "127.0.0.1:0", "-o", "json"}, &out, notes)
+	}()
+	greeting := <-notes.lines
+	cancel()
+	if err := <-ended; err != nil || out.Len() > 0 || !strings.HasPrefix(greeting, "listening") {
+		t.Errorf("%v; printed %q and %q", err, &out, greeting)
+	}
+}
+
 func TestListen(t *testing.T) {
 	start(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	out, ended := output{make(chan string, 10)}, make(chan error, 1)
-	go func() { ended <- Run(ctx, []string{"listen", "shop", "--listen", "127.0.0.1:0"}, out, io.Discard) }()
+	go func() {
+		ended <- Command().Run(ctx, []string{"listen", "shop", "--listen", "127.0.0.1:0"}, out, io.Discard)
+	}()
 	defer func() {
 		cancel()
 		if err := <-ended; err != nil {

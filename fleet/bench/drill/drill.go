@@ -1,6 +1,6 @@
 // Package drill is the command "barrage drill". It cuts a part of a running cluster
 // off the network for a while. Meanwhile, clients in every region exchange messages
-// and check that all promises are kept. The command reports the longest wait.
+// and check that all guarantees hold. The command reports the longest wait.
 package drill
 
 import (
@@ -13,34 +13,21 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"text/tabwriter"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-const usage = `Usage: barrage drill region REGION [flags]   like a power failure of a region
-       barrage drill core NODE [flags]       a core node, as "barrage core status" names it
-       barrage drill edge EDGE [flags]       an edge
-       barrage drill partition REGION REGION [flags]   cut the link between two regions
-       barrage drill slow REGION REGION [flags]        delay it, by --delay
-
-This is a real outage: the processes leave the network for --for, and return by
-themselves. Clients in every region exchange messages in a separate room and check
-every message. The exit code is 1 when one was lost, doubled or out of order, when
-an application would have seen an error, when a client waited longer than --recovery,
-or when the outage touched none of the clients.
-
-The command asks the core node at --server (or BARRAGE_CORE_SERVER) with the
-credentials in --tls (or BARRAGE_OPERATOR_TLS). See barrage drill region --help.
-`
-
-// ErrMissed says that the drill found a broken promise or a longer wait than allowed, or
+// ErrMissed says that the drill found a violated guarantee or a longer wait than allowed, or
 // that it proved nothing because it touched none of its clients.
 var ErrMissed = errors.New("the drill failed")
 
@@ -57,31 +44,41 @@ const (
 type options struct {
 	operator.Options `yaml:",inline"`
 
-	For      time.Duration `yaml:"for" help:"length of the outage: 1s to 2m"`
-	Delay    time.Duration `yaml:"delay" help:"for slow: what each round trip takes longer, up to 2s; 0: 300ms"`
-	Recovery time.Duration `yaml:"recovery" help:"the objective: the longest time that a client may wait for an acknowledgement"`
-	Reason   string        `yaml:"reason" help:"why, for the audit log"`
+	For      time.Duration `yaml:"for" help:"duration of the outage, 1s to 2m"`
+	Recovery time.Duration `yaml:"recovery" help:"recovery objective: the longest that a client may wait for an acknowledgement"`
+	Reason   string        `yaml:"reason" help:"reason, for the audit log"`
 	Clients  int           `yaml:"clients" help:"number of clients in each region"`
-	Edges    []string      `yaml:"edges" help:"URLs of a region's edges, as reached from this machine, as REGION=URL; clients start with the first one; default: the URLs that the cluster has"`
-	CA       string        `yaml:"ca" help:"file with the CA certificates of the edges; empty: the system's"`
-	Key      string        `yaml:"token_key" help:"private key file that signs the clients' tokens; empty: no tokens are needed"`
-	KeyID    string        `yaml:"token_key_id" help:"kid of these tokens"`
-	JSON     bool          `yaml:"json" help:"for scripts"`
+	Edges    []string      `yaml:"edges" value:"REGION=URL,..." help:"edge URLs that this machine can reach; clients try them in order (default: the URLs that the edges advertise)"`
+	CA       string        `yaml:"ca" value:"FILE" help:"CA certificates for verifying the edges (default: the system's)"`
+	Key      string        `yaml:"token_key" value:"FILE" help:"private key that signs the clients' tokens (default: anonymous clients)"`
+	KeyID    string        `yaml:"token_key_id" value:"ID" help:"key id (kid) for those tokens"`
 }
 
 // Validate refuses options that cannot work.
 func (o *options) Validate() error {
 	switch {
-	case o.Timeout <= 0 || o.Recovery <= 0:
-		return errors.New("timeout and recovery must be more than 0")
+	case o.Recovery <= 0:
+		return errors.New("--recovery must be greater than 0")
 	case o.For < rpc.MinDrill || o.For > rpc.MaxDrill:
-		return fmt.Errorf("for: use %v to %v", rpc.MinDrill, rpc.MaxDrill)
-	case o.Delay != 0 && o.Delay < time.Millisecond || o.Delay > rpc.MaxDrillDelay:
-		return fmt.Errorf("delay: use 1ms to %v", rpc.MaxDrillDelay)
+		return fmt.Errorf("--for: use %s to %s", human.Duration(rpc.MinDrill), human.Duration(rpc.MaxDrill))
 	case o.Clients < 1 || o.Clients > 100:
-		return errors.New("clients: use 1 to 100")
+		return errors.New("--clients: use 1 to 100")
 	}
-	return nil
+	return o.Options.Validate()
+}
+
+type slowOptions struct {
+	options `yaml:",inline"`
+
+	Delay time.Duration `yaml:"delay" help:"latency to add to each round trip, 1ms to 2s"`
+}
+
+// Validate refuses options that cannot work.
+func (o *slowOptions) Validate() error {
+	if o.Delay < time.Millisecond || o.Delay > rpc.MaxDrillDelay {
+		return fmt.Errorf("--delay: use 1ms to %s", human.Duration(rpc.MaxDrillDelay))
+	}
+	return o.options.Validate()
 }
 
 // report is the result of a drill. Its JSON is for scripts. Times are in
@@ -103,6 +100,7 @@ type report struct {
 // A drill is one invocation.
 type drill struct {
 	options
+	Delay   time.Duration // of a slow link
 	rpc     rpc.OperatorClient
 	part    string
 	name    string
@@ -110,40 +108,53 @@ type drill struct {
 	regions []string   // of the clients
 	urls    [][]string // endpoints of their edges
 	votes   bool       // the part includes a core node that votes, or the link carries a room's log
-	stdout  io.Writer
 	began   time.Time
+
+	mu   sync.Mutex // held while printing to call
+	call *cli.Call
 }
 
-// Run runs the command "barrage drill".
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if len(args) == 0 || args[0] == "-h" || args[0] == "--help" {
-		return &ops.HelpRequested{Text: usage}
+// Command returns the command "barrage drill".
+func Command() *cli.Command {
+	defaults := options{Options: operator.Defaults(), For: 10 * time.Second, Recovery: 10 * time.Second, Clients: 2}
+	outage := func(part, args, summary, example string) *cli.Command {
+		return &cli.Command{
+			Name: part, Args: args, Summary: summary, About: about, Examples: example,
+			Action: cli.Do(func() options { return defaults }, func(ctx context.Context, c *cli.Call, o *options) error {
+				return start(ctx, c, &drill{options: *o, part: part})
+			}),
+		}
 	}
-	if !slices.Contains([]string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge, rpc.PartPartition, rpc.PartSlow}, args[0]) {
-		return ops.Usagef("drill %s: use region, core or edge, or partition or slow", args[0])
+	return &cli.Command{
+		Name: "drill", Summary: "Cause a short outage, and check that no message is lost", About: about + "\n" + operator.About,
+		Commands: []*cli.Command{
+			outage(rpc.PartRegion, "REGION", "Take a region off the network, as in a power failure", "barrage drill region eu --for 30s"),
+			outage(rpc.PartCore, "NODE", "Take a core node off the network", "barrage drill core c1 --recovery 5s"),
+			outage(rpc.PartEdge, "EDGE", "Take an edge off the network", "barrage drill edge e1 --token-key key.pem"),
+			outage(rpc.PartPartition, "REGION REGION", "Cut the link between two regions", "barrage drill partition eu us"),
+			{
+				Name: rpc.PartSlow, Args: "REGION REGION", Summary: "Add latency to the link between two regions", About: about,
+				Examples: "barrage drill slow eu us --delay 500ms",
+				Action: cli.Do(func() slowOptions { return slowOptions{defaults, defaultDelay} }, func(ctx context.Context, c *cli.Call, o *slowOptions) error {
+					return start(ctx, c, &drill{options: o.options, Delay: o.Delay, part: rpc.PartSlow})
+				}),
+			},
+		},
 	}
-	d := &drill{part: args[0], stdout: stdout, began: time.Now()}
-	d.options = options{Options: operator.Defaults(), For: 10 * time.Second, Recovery: 10 * time.Second, Clients: 2}
-	names := []string{"NAME"}
-	if d.ofLink() {
-		names = []string{"REGION", "REGION"}
+}
+
+const about = `
+The outage is real, and ends by itself after --for. Meanwhile, test clients in every region
+exchange messages in a room of their own. The exit code is 1 if a message was lost, duplicated
+or reordered, an application would have seen an error, a client waited longer than --recovery,
+or the outage affected none of the clients.`
+
+func start(ctx context.Context, c *cli.Call, d *drill) error {
+	d.call, d.name, d.other, d.began = c, c.Args[0], c.Arg(1), time.Now()
+	if d.Key == "" {
+		c.Ignoref([]string{"token-key-id"}, "without --token-key")
 	}
-	form := fmt.Sprintf("drill %s %s [flags]", d.part, strings.Join(names, " "))
-	rest, err := ops.Flags(form, &d.options, args[1:])
-	switch {
-	case err != nil:
-		return err
-	case len(rest) != len(names):
-		return ops.Usagef("usage: barrage %s", form)
-	case d.part == rpc.PartSlow:
-		d.Delay = cmp.Or(d.Delay, defaultDelay)
-	case d.Delay != 0:
-		return ops.Usagef("--delay is only for barrage drill slow")
-	}
-	if d.name = rest[0]; d.ofLink() {
-		d.other = rest[1]
-	}
-	conn, err := d.Dial(stderr)
+	conn, err := d.Dial(c.Err)
 	if err != nil {
 		return err
 	}
@@ -173,6 +184,7 @@ func (d *drill) run(ctx context.Context) error {
 		}
 		cfg.TLS = &tls.Config{RootCAs: roots}
 	}
+	defer d.showProgress(ctx, cfg.Duration)()
 	talking, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	account, err := soak.Run(talking, cfg, func() {
@@ -205,7 +217,7 @@ func (d *drill) prepare(ctx context.Context) error {
 		return fmt.Errorf("ask core node %s: %w", d.Server, err)
 	}
 	if missing := st.GetUnreachable(); len(missing) > 0 {
-		return fmt.Errorf("%s cannot be reached: end this fault before you start a drill; see barrage core status", strings.Join(missing, ", "))
+		return fmt.Errorf("%s cannot be reached: fix that before you start a drill; see barrage core status", strings.Join(missing, ", "))
 	}
 	if err := d.known(st.GetState()); err != nil {
 		return err
@@ -284,7 +296,7 @@ func (d *drill) known(state *rpc.ControlState) error {
 	}
 	for _, name := range wanted {
 		if !slices.Contains(names, name) {
-			return ops.Usagef("there is no %s %q; there are: %s", kind, name, operator.Printable(strings.Join(names, ", ")))
+			return ops.Usagef("there is no %s %q; use one of: %s", kind, name, operator.Printable(strings.Join(names, ", ")))
 		}
 	}
 	return nil
@@ -309,11 +321,11 @@ func (d *drill) cut(ctx context.Context) error {
 	}
 	switch name, other := operator.Printable(d.name), operator.Printable(d.other); d.part {
 	case rpc.PartPartition:
-		d.say("the link between %s and %s is cut for %v, and returns by itself", name, other, d.For)
+		d.say("the link between %s and %s is cut for %v, and returns by itself", name, other, human.Duration(d.For))
 	case rpc.PartSlow:
-		d.say("round trips between %s and %s take %v longer for %v", name, other, d.Delay, d.For)
+		d.say("round trips between %s and %s take %v longer for %v", name, other, human.Duration(d.Delay), human.Duration(d.For))
 	default:
-		d.say("%s %s leaves the network for %v, and returns by itself", d.part, name, d.For)
+		d.say("%s %s leaves the network for %v, and returns by itself", d.part, name, human.Duration(d.For))
 	}
 	return nil
 }
@@ -327,16 +339,16 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 		st, err := d.rpc.ClusterStatus(asking, &rpc.StatusRequest{})
 		stop()
 		if err == nil && len(st.GetUnreachable()) == 0 {
-			d.say("every core node answers again")
+			d.say("every core node responds again")
 			return nil
 		}
 		if pause(ctx, checkEvery) {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("%w: core node %s does not answer, %v later: %w", ErrMissed, d.Server, returnTimeout, err)
+			return fmt.Errorf("%w: core node %s still does not respond after %v: %w", ErrMissed, d.Server, human.Duration(returnTimeout), err)
 		}
-		return fmt.Errorf("%w: %s cannot be reached, %v later; see barrage core status", ErrMissed, strings.Join(st.GetUnreachable(), ", "), returnTimeout)
+		return fmt.Errorf("%w: %s still cannot be reached after %v; see barrage core status", ErrMissed, strings.Join(st.GetUnreachable(), ", "), human.Duration(returnTimeout))
 	}
 }
 
@@ -354,7 +366,7 @@ func (d *drill) judge(account *soak.Report) error {
 	}
 	why := append(slices.Clone(account.Broken), account.Errors...)
 	if r.Recovery > float64(r.Objective) {
-		why = append(why, fmt.Sprintf("a client waited %s for an acknowledgement; the objective is %v", seconds(r.Recovery), d.Recovery))
+		why = append(why, fmt.Sprintf("a client waited %s for an acknowledgement; the objective is %v", seconds(r.Recovery), human.Duration(d.Recovery)))
 	}
 	if !r.Touched {
 		why = append(why, d.untouched())
@@ -363,30 +375,49 @@ func (d *drill) judge(account *soak.Report) error {
 }
 
 func (d *drill) print(r *report) error {
-	if d.JSON {
-		return ops.WriteJSON(d.stdout, r)
-	}
-	w := tabwriter.NewWriter(d.stdout, 0, 0, 2, ' ', 0)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.call.Print(r, func(w io.Writer) error { return d.write(w, r) })
+}
+
+func (d *drill) write(out io.Writer, r *report) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\nclients of\tacknowledged\tlongest silence")
 	for i, region := range r.Account.Regions {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", operator.Printable(r.Regions[i]), region.Acknowledged, seconds(region.Silence))
 	}
-	fmt.Fprintf(w, "\n%d sent, %d acknowledged, %d delivered; %d promises broken, %d errors\n", r.Account.Sent, r.Account.Acknowledged, r.Account.Delivered, len(r.Account.Broken), len(r.Account.Errors))
+	fmt.Fprintf(w, "\n%d sent, %d acknowledged, %d delivered; %d guarantees violated, %d errors\n", r.Account.Sent, r.Account.Acknowledged, r.Account.Delivered, len(r.Account.Broken), len(r.Account.Errors))
 	if r.Touched {
-		fmt.Fprintf(w, "recovered after %s; the objective is %v\n", seconds(r.Recovery), d.Recovery)
+		fmt.Fprintf(w, "recovered after %s; the objective is %v\n", seconds(r.Recovery), human.Duration(d.Recovery))
 	} else {
-		fmt.Fprintln(w, "the outage touched none of the clients")
+		fmt.Fprintln(w, "the outage affected none of the clients")
 	}
 	return w.Flush()
 }
 
 func seconds(ms float64) string { return fmt.Sprintf("%.1f s", ms/1000) }
 
-// say reports the progress to the user.
+// say prints a step of the drill. The drill continues even if its output cannot be written.
 func (d *drill) say(format string, args ...any) {
-	if !d.JSON {
-		_, _ = fmt.Fprintf(d.stdout, "%5.1fs  %s\n", time.Since(d.began).Seconds(), fmt.Sprintf(format, args...)) // the drill continues even if its output cannot be written
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.call.JSON {
+		_ = d.call.Printf(nil, "%5.1fs  %s", time.Since(d.began).Seconds(), fmt.Sprintf(format, args...))
 	}
+}
+
+// showProgress shows the elapsed time until stop is called.
+func (d *drill) showProgress(ctx context.Context, planned time.Duration) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var showing sync.WaitGroup
+	showing.Go(func() {
+		for pause(ctx, time.Second) {
+			d.mu.Lock()
+			d.call.Progressf("%s of about %s", human.Duration(time.Since(d.began).Round(time.Second)), human.Duration(planned))
+			d.mu.Unlock()
+		}
+	})
+	return func() { cancel(); showing.Wait() }
 }
 
 // pause returns false if ctx ends first.

@@ -44,9 +44,9 @@ func TestClientsBeginWhereTheyWillMissSomething(t *testing.T) {
 		{part: "edge", name: "e2", want: "eu [ws://e2 tcp://e2 ws://e1 tcp://e1] us [wss://us]"},
 		{part: "core", name: "c1", edges: []string{"eu=ws://a", "eu=ws://b"}, want: "eu [ws://a ws://b]"},
 		{part: "core", name: "c1", edges: []string{"ws://a"}, err: "use REGION=URL"},
-		{part: "core", name: "old", err: `there is no core "old"; there are: c1`},
-		{part: "edge", name: "c1", err: "there are: e1, e2, e3, e4"},
-		{part: "region", name: "eu", missing: "c2", err: "c2 cannot be reached: end this fault before you start a drill"},
+		{part: "core", name: "old", err: `there is no core "old"; use one of: c1`},
+		{part: "edge", name: "c1", err: "use one of: e1, e2, e3, e4"},
+		{part: "region", name: "eu", missing: "c2", err: "c2 cannot be reached: fix that before you start a drill"},
 	} {
 		st := &rpc.ClusterStatusResponse{State: state}
 		if c.missing != "" {

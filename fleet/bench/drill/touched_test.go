@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/soak"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -37,7 +38,7 @@ func TestADrillThatTouchedNoClientFails(t *testing.T) {
 		{"core", "learner", soak.Report{Max: 3000}, true},
 	} {
 		var out bytes.Buffer
-		d := &drill{part: c.part, name: c.name, rpc: cluster{status: st}, stdout: &out}
+		d := &drill{part: c.part, name: c.name, rpc: cluster{status: st}, call: &cli.Call{Out: &out}}
 		d.options = options{Options: operator.Options{Timeout: time.Minute}, For: 10 * time.Second, Recovery: 10 * time.Second}
 		if err := d.prepare(t.Context()); err != nil {
 			t.Fatal(err)

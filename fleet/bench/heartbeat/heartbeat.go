@@ -8,78 +8,61 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-const usage = `Usage: barrage heartbeat classes [flags] [TEXT]   how long a silent connection survives in clients' networks
-       barrage heartbeat simulate [flags]         test the heartbeat's rules in simulated networks
-
-classes shows the classes whose names contain TEXT. A core node knows those of all edges.
-It asks the one at --server (or BARRAGE_CORE_SERVER) with the credentials in --tls (or
-BARRAGE_OPERATOR_TLS). See barrage heartbeat classes --help.
-`
-
 type options struct {
 	operator.Options `yaml:",inline"`
 
-	Output string `yaml:"output" short:"o" help:"table or json"`
-	Limit  int    `yaml:"limit" short:"n" help:"largest number of classes to show"`
+	Limit int `yaml:"limit" short:"n" help:"maximum number of classes"`
 }
 
 // Validate refuses options that cannot work.
 func (o options) Validate() error {
-	switch {
-	case o.Output != "table" && o.Output != "json":
-		return fmt.Errorf("output %q: use table or json", o.Output)
-	case o.Timeout <= 0 || o.Limit <= 0:
-		return errors.New("timeout and limit must be more than 0")
+	if o.Limit <= 0 {
+		return errors.New("--limit must be greater than 0")
 	}
-	return nil
+	return o.Options.Validate()
 }
 
-// Command returns the command "barrage heartbeat". simulate is its second subcommand.
-func Command(simulate ops.Run) ops.Run {
-	commands := ops.Commands[ops.Run]{Of: "heartbeat", Head: usage, List: []ops.Command[ops.Run]{
-		{Name: "classes", Run: classes}, {Name: "simulate", Run: simulate},
+// Command returns the command "barrage heartbeat".
+func Command() *cli.Command {
+	return &cli.Command{Name: "heartbeat", Summary: "Inspect or simulate the adaptive heartbeat", Commands: []*cli.Command{
+		{
+			Name: "classes", Args: "[TEXT]", Summary: "Show how long idle connections survive in your clients' networks",
+			About: `
+Edges group networks into classes. SURVIVES is the longest silence that connections in a
+class survive. OUTLIVED and BROKEN count the silences that they did and did not survive; an
+observation counts half after a day. TEXT selects the classes whose names contain it.`,
+			Examples: "barrage heartbeat classes\nbarrage heartbeat classes cellular --limit 10",
+			Action:   operator.Do(options{operator.Defaults(), 50}, classes),
+		},
+		simulate.Command(),
 	}}
-	return func(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-		run, rest, err := commands.Find(args)
-		if err != nil {
-			return err
-		}
-		return run(ctx, rest, stdout, stderr)
-	}
 }
 
-func classes(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	o := options{Options: operator.Defaults(), Output: "table", Limit: 50}
-	rest, err := ops.Arguments("heartbeat classes [flags] [TEXT]", &o, args, 0, 1)
+func classes(ctx context.Context, c operator.Call, o *options) error {
+	known, err := c.Core.HeartbeatClasses(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	return o.Call(ctx, stderr, func(ctx context.Context, core rpc.OperatorClient) error {
-		known, err := core.HeartbeatClasses(ctx, &rpc.StatusRequest{})
-		if err != nil {
-			return err
-		}
-		list, err := view(known, strings.Join(rest, ""))
-		if err != nil {
-			return fmt.Errorf("core node %s: %w", o.Server, err)
-		}
-		return show(stdout, list, o)
-	})
+	list, err := view(known, c.Arg(0))
+	if err != nil {
+		return fmt.Errorf("core node %s: %w", o.Server, err)
+	}
+	return show(c.Call, list, o.Limit)
 }
 
 // class is a class of networks as this command shows it; its JSON is for scripts.
@@ -114,18 +97,18 @@ func view(known *rpc.HeartbeatShare, text string) ([]class, error) {
 
 func round(n float64) float64 { return math.Round(10*n) / 10 }
 
-func show(stdout io.Writer, list []class, o options) error {
+func show(c *cli.Call, list []class, limit int) error {
 	all := len(list)
-	list = list[:min(all, o.Limit)]
-	if o.Output == "json" {
-		return ops.WriteJSON(stdout, list)
+	list = list[:min(all, limit)]
+	if c.JSON {
+		return ops.WriteJSON(c.Out, list)
 	}
-	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CLASS\tSURVIVES\tOUTLIVED\tBROKEN")
 	for _, c := range list {
 		survives := "-"
 		if c.Survives > 0 {
-			survives = (time.Duration(c.Survives) * time.Second).String()
+			survives = human.Duration(time.Duration(c.Survives) * time.Second)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%g\t%g\n", operator.Printable(c.Class), survives, c.Outlived, c.Broken)
 	}
@@ -133,7 +116,7 @@ func show(stdout io.Writer, list []class, o options) error {
 		return err
 	}
 	if all > len(list) {
-		_, err := fmt.Fprintf(stdout, "%d more; see --limit\n", all-len(list))
+		_, err := fmt.Fprintf(c.Out, "%d more; see --limit\n", all-len(list))
 		return err
 	}
 	return nil

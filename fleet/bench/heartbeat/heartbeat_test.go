@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -26,7 +27,7 @@ func TestClassesAreShownWithWhatTheySurvive(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := show(&out, list, options{Output: "table", Limit: 2}); err != nil {
+	if err := show(&cli.Call{Out: &out}, list, 2); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(out.String(), "\n")

@@ -247,14 +247,14 @@ func (u *upgrade) sameAudit(t *testing.T, o operator, what string) {
 // hold keeps the level of the release, so that a rollback remains possible.
 func (u *upgrade) hold(t *testing.T) {
 	t.Helper()
-	says(t, u.as(u.new, 1).run(t, "core", "level", "hold", "we", "try", "it"), fmt.Sprintf("level %d, held by", u.from.level), "we try it")
+	says(t, u.as(u.new, 1).run(t, "core", "level", "hold", "we", "try", "it"), fmt.Sprintf("level %d, pinned by", u.from.level), "we try it")
 }
 
 // release lets the level rise. If the working tree has a higher level than the release, the
 // release must then refuse to start.
 func (u *upgrade) release(t *testing.T, l *load) {
 	t.Helper()
-	says(t, u.as(u.new, 2).run(t, "core", "level"), fmt.Sprintf("level %d, held by", u.from.level), "we try it")
+	says(t, u.as(u.new, 2).run(t, "core", "level"), fmt.Sprintf("level %d, pinned by", u.from.level), "we try it")
 	u.as(u.new, 2).run(t, "core", "level", "release")
 	u.awaitLevel(t, rpc.Level)
 	// The nodes have changed their versions at different entries. A replica that differs stops serving, so both

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,14 +18,10 @@ func TestCommand(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs the whole simulation twice")
 	}
-	var drawn []simulate.Picture
-	plotter := simulate.Plotter{
-		Check: func(string) error { return nil },
-		Draw:  func(_ string, p simulate.Picture) error { drawn = append(drawn, p); return nil },
-	}
-	args := []string{"--clients=5", "--floor=60s", "--span=6h", "--plot=x.svg"}
+	file := filepath.Join(t.TempDir(), "chart.svg")
+	args := []string{"--clients=5", "--floor=60s", "--span=6h", "--plot", file}
 	var text, document bytes.Buffer
-	if err := simulate.Command(plotter)(t.Context(), args, &text, io.Discard); err != nil {
+	if err := simulate.Command().Run(t.Context(), args, &text, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"Mars", "fixed, 270 s", "Barrage, 60 to 1500 s, side flow", "QUIC", "floor of 60 s", "at most"} {
@@ -31,10 +29,10 @@ func TestCommand(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, &text)
 		}
 	}
-	if len(drawn) != 1 || len(drawn[0].Seconds[0]) < 5 || len(drawn[0].Beats[3]) != 3 {
-		t.Errorf("drawn was %+v", drawn)
+	if chart, err := os.ReadFile(file); err != nil || !bytes.Contains(chart, []byte("Barrage, side flow")) {
+		t.Errorf("the chart lacks a rule: %v", err)
 	}
-	if err := simulate.Command(plotter)(t.Context(), append(args, "--json"), &document, io.Discard); err != nil {
+	if err := simulate.Command().Run(t.Context(), append(args, "--json"), &document, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	var r simulate.Report
@@ -44,8 +42,8 @@ func TestCommand(t *testing.T) {
 }
 
 func TestCommandRefusesWhatCannotBeRun(t *testing.T) {
-	for _, arg := range []string{"--clients=0", "--span=1s", "--loss=99", "--loss=NaN", "--tcp=5m", "--quic=x", "--floor=", "--floor=1h", "--floor=x", "--plot=x.svg", "--what", "what"} {
-		err := simulate.Command(simulate.Plotter{})(t.Context(), []string{arg}, io.Discard, io.Discard)
+	for _, arg := range []string{"--clients=0", "--span=1s", "--loss=99", "--loss=NaN", "--tcp=5m", "--quic=x", "--floor=", "--floor=1h", "--floor=x", "--plot=x.gif", "--what", "what"} {
+		err := simulate.Command().Run(t.Context(), []string{arg}, io.Discard, io.Discard)
 		var usage *ops.UsageError
 		if !errors.As(err, &usage) {
 			t.Errorf("%s: %v", arg, err)

@@ -5,20 +5,22 @@ import (
 	"io"
 	"text/tabwriter"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // Print writes the report as tables.
 func (r *Report) Print(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	_, _ = fmt.Fprint(out, "TCP\tbeats\tunreachable, %\t\t\t\tdeaths\tright after\tbeats\t\n\tan hour\t")
+	_, _ = fmt.Fprint(out, "TCP\tbeats\tunreachable, %\t\t\t\tdisconnects\tconverged after\tbeats\t\n\tper hour\t")
 	for _, n := range NATs() {
 		_, _ = fmt.Fprintf(out, "%v\t", n)
 	}
-	_, _ = fmt.Fprintln(out, "a day\tmedian, p90\tmedian, p90\t")
+	_, _ = fmt.Fprintln(out, "per day\tmedian, p90\tmedian, p90\t")
 	for _, l := range r.TCP {
 		l.print(out)
 	}
-	_, _ = fmt.Fprint(out, "\t\t\t\t\t\t\t\t\t\nQUIC\tbeats\tunreachable\t\t\t\tforgotten\tright after\tbeats\t\n")
+	_, _ = fmt.Fprint(out, "\t\t\t\t\t\t\t\t\t\nQUIC\tbeats\tunreachable\t\t\t\tforgotten\tconverged after\tbeats\t\n")
 	for _, l := range r.QUIC {
 		l.print(out)
 	}
@@ -53,7 +55,7 @@ func (l Line) print(w io.Writer) {
 		_, _ = fmt.Fprintf(w, "never: %.0f %%\t\t\n", 100*(1-a.Right))
 		return
 	}
-	_, _ = fmt.Fprintf(w, "%v, %v\t%d, %d\t\n", a.RightAfter[0].Round(time.Minute), a.RightAfter[1].Round(time.Minute), a.RightBeats[0], a.RightBeats[1])
+	_, _ = fmt.Fprintf(w, "%s, %s\t%d, %d\t\n", human.Duration(a.RightAfter[0].Round(time.Minute)), human.Duration(a.RightAfter[1].Round(time.Minute)), a.RightBeats[0], a.RightBeats[1])
 }
 
 // most is the share of clients that must have found the interval for the quantiles to be

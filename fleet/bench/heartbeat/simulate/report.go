@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
@@ -56,8 +57,8 @@ func (r Rule) String() string {
 	return text
 }
 
-// Run simulates everything, with each of the floors.
-func (o *Options) Run(ctx context.Context, floors []time.Duration) (r Report, err error) {
+// Run simulates everything, with each of the floors. It reports each step to progress.
+func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func(format string, args ...any)) (r Report, err error) {
 	tcp, quic := others(), others()
 	for _, side := range []bool{false, true} {
 		quic = append(quic, Rule{Floor: heartbeat.DefaultFloor, Cap: heartbeat.QUICCap, SideFlow: side})
@@ -67,7 +68,8 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration) (r Report, er
 			}
 		}
 	}
-	for _, rule := range tcp {
+	for i, rule := range tcp {
+		progress("simulating TCP, rule %d of %d", i+1, len(tcp))
 		line := Line{Rule: rule.String(), rule: rule}
 		for _, nat := range NATs() {
 			if err := ctx.Err(); err != nil {
@@ -77,13 +79,15 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration) (r Report, er
 		}
 		r.TCP = append(r.TCP, line)
 	}
-	for _, rule := range quic {
+	for i, rule := range quic {
+		progress("simulating QUIC, rule %d of %d", i+1, len(quic))
 		r.QUIC = append(r.QUIC, Line{rule.String(), []Alone{o.Alone(idle.QUIC, Silent, rule)}, rule})
 	}
 	for _, floor := range floors {
 		if err := ctx.Err(); err != nil {
 			return Report{}, err
 		}
+		progress("simulating classes of networks, with a floor of %s", human.Duration(floor))
 		rules := heartbeat.RulesFor(idle.TCP, false, floor, 0)
 		f := Floor{
 			Floor:       floor,

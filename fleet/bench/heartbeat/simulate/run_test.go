@@ -12,7 +12,7 @@ import (
 func TestAllBarsAreMet(t *testing.T) {
 	o := simulate.Defaults()
 	o.Clients = 100
-	r, err := o.Run(t.Context(), []time.Duration{time.Minute})
+	r, err := o.Run(t.Context(), []time.Duration{time.Minute}, t.Logf)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,13 +12,16 @@ import (
 	"io"
 	"os"
 	"os/user"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -33,40 +36,52 @@ const (
 )
 
 type options struct {
-	Server    string        `yaml:"server" help:"URLs of edges, separated by commas: ws, wss, tcp, tcps, quic, or https for WebTransport"`
-	Room      string        `yaml:"room" help:"room to join"`
-	Name      string        `yaml:"name" help:"your name, on servers that allow anonymous users (barrage dev)"`
-	Token     config.Secret `yaml:"token" help:"your token; other users of this machine may be able to see it"`
-	TokenFile string        `yaml:"token_file" help:"file with your token; it is read again for every connection"`
-	CA        string        `yaml:"ca" help:"file with the authorities of the servers' certificates; empty: the system's"`
-	Plain     bool          `yaml:"plain" help:"plain lines, even in a terminal"`
+	Server    string        `yaml:"server" value:"URL,..." help:"edges to connect to: ws, wss, tcp, tcps, quic, or https for WebTransport"`
+	Room      string        `yaml:"room" value:"ROOM" help:"room to join, instead of the argument"`
+	Name      string        `yaml:"name" help:"your name, on a server that allows anonymous users, such as the dev server"`
+	Token     config.Secret `yaml:"token" value:"TOKEN" help:"your token; other users of this machine may be able to see it"`
+	TokenFile string        `yaml:"token_file" value:"FILE" help:"file with your token, which is read again for every connection"`
+	CA        string        `yaml:"ca" value:"FILE" help:"CA certificates for verifying the edges (default: the system's)"`
+	Plain     bool          `yaml:"plain" help:"no colours or line editing, even in a terminal"`
+
+	json io.Writer // receives the messages as JSON lines; nil: they appear on the screen
 }
 
-// Run joins a room and chats until the input ends, ctx ends, or the user types /quit. A
-// goroutine reads the input until its end, which may be after Run has returned.
-func Run(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
-	o := options{Server: defaultServer, Room: "lobby"}
-	rest, err := ops.Flags("chat [flags] [ROOM]", &o, args)
-	if err != nil {
-		return err
+// Command returns the command "barrage chat". It chats until the input ends, ctx ends, or the
+// user types /quit. A goroutine reads the input until its end, which may be after that.
+func Command() *cli.Command {
+	return &cli.Command{
+		Name: "chat", Args: "[ROOM]", Summary: "Chat in a room from the terminal",
+		About: `
+Each line of input is sent as a message; type /help for commands. With -o json, each message
+is printed as one line of JSON, and everything else goes to standard error.`,
+		Examples: "barrage chat lobby --name ann\nbarrage chat live:42 --server wss://chat.example.com/v1/ws --token-file ann.jwt",
+		Action: cli.Do(func() options { return options{Server: defaultServer, Room: "lobby"} }, func(ctx context.Context, c *cli.Call, o *options) error {
+			if len(c.Args) > 0 {
+				o.Room = c.Args[0]
+				c.Ignoref([]string{"room"}, "together with ROOM")
+			}
+			if !encrypted.MatchString(o.Server) {
+				c.Ignoref([]string{"ca"}, "unless a URL in --server uses TLS")
+			}
+			screen := c.Out
+			if c.JSON {
+				o.json, o.Plain, screen = c.Out, true, c.Err
+			}
+			return run(ctx, *o, nil, c.In, screen)
+		}),
 	}
-	switch len(rest) {
-	case 0:
-	case 1:
-		o.Room = rest[0]
-	default:
-		return ops.Usagef("chat: name only one room; use /room to change to another")
-	}
-	return run(ctx, o, nil, in, out)
 }
 
-// run is Run with a dialer; nil means the network.
+var encrypted = regexp.MustCompile(`(?i)(wss|tcps|quic|https)://`)
+
+// run chats through a dialer; nil means the network.
 func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out io.Writer) error {
 	if o.Token != "" && o.TokenFile != "" {
-		return ops.Usagef("chat: use --token or --token-file, not both")
+		return ops.Usagef("use --token or --token-file, not both")
 	}
 	if o.Name != "" && (o.Token != "" || o.TokenFile != "") {
-		return ops.Usagef("chat: your name comes from the token; leave out --name")
+		return ops.Usagef("your name comes from the token; leave out --name")
 	}
 	servers := strings.Split(strings.ReplaceAll(o.Server, " ", ""), ",")
 	for _, server := range servers {
@@ -92,7 +107,7 @@ func run(ctx context.Context, o options, dialer client.Dialer, in io.Reader, out
 
 	talking, stop := context.WithCancel(ctx) // ends when the client closes; Dial returns the reason itself
 	defer stop()
-	t := &talk{screen: scr, stop: stop}
+	t := &talk{screen: scr, json: o.json, stop: stop}
 	t.client, err = client.Dial(ctx, client.Config{
 		Endpoints: servers, Token: o.token, Client: "barrage-chat/" + ops.Version().Version,
 		TLS: secure, Dialer: dialer, OnState: t.connection,
@@ -122,7 +137,7 @@ func (o options) token(context.Context) (string, error) {
 			return "", err
 		}
 		if len(b) > protocol.MaxToken {
-			return "", fmt.Errorf("%s holds %d bytes; a token has at most %d", o.TokenFile, len(b), protocol.MaxToken)
+			return "", fmt.Errorf("%s is too large: a token has at most %s", o.TokenFile, human.Size(protocol.MaxToken))
 		}
 		return strings.TrimSpace(string(b)), nil
 	case o.Token != "":
@@ -147,7 +162,7 @@ func explain(o options, err error) error {
 	case errors.Is(err, context.Canceled):
 		return nil
 	case errors.As(err, &e) && (e.Code == protocol.CloseUnauthenticated || e.Code == protocol.TokenInvalid):
-		return fmt.Errorf("%s refused the login: %w; name a file with a token by --token-file; \"barrage token\" makes tokens", o.Server, err)
+		return fmt.Errorf("%s refused the login: %w; pass a token with --token-file; \"barrage token sign\" creates one", o.Server, err)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package chat
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -118,6 +119,20 @@ func TestConversation(t *testing.T) {
 	})
 }
 
+func TestMessagesAsJSON(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lines bytes.Buffer
+		c := start(t.Context(), clienttest.New(), options{Name: "bob", json: &lines})
+		c.enter("hello")
+		c.finish(t)
+		c.want(t, welcome)
+		var m struct{ Room, Sender, Text string }
+		if err := json.Unmarshal(lines.Bytes(), &m); err != nil || m.Room != "lobby" || m.Sender != "bob" || m.Text != "hello" {
+			t.Errorf("%v: %s", err, &lines)
+		}
+	})
+}
+
 func TestLostConnectionIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
@@ -223,7 +238,7 @@ func TestTokensAndNames(t *testing.T) {
 		t.Errorf("token %q, %v, want the OS user's name", got, err)
 	}
 	for _, args := range [][]string{{"--name", "x", "--token", "y"}, {"--token", "x", "--token-file", "y"}, {"two", "rooms"}, {"--nonsense"}, {"--server", "foo"}} {
-		if err := Run(ctx, args, strings.NewReader(""), io.Discard); err == nil {
+		if err := Command().Run(ctx, args, io.Discard, io.Discard); err == nil {
 			t.Errorf("%v should be refused", args)
 		}
 	}

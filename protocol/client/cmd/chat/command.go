@@ -23,13 +23,13 @@ const (
 
 const help = `/who          list the members
 /history [N]  show the last N messages (default 20)
-/room NAME    change to another room
-/me TEXT      describe what you do
+/room NAME    switch to another room
+/me TEXT      send an action, as in /me waves
 /quit         leave (also Ctrl-D and Ctrl-C)
 //TEXT        send text that begins with /
-times are in the time zone of this machine
-moderators:   /retract N [WHY]  /mute USER [10m] [WHY]  /unmute USER  /ban USER [10m] [WHY]
-              /purge USER [WHY] removes all that a user has written
+times are in your local time zone
+moderators:   /retract N [REASON]  /mute USER [10m] [REASON]  /unmute USER  /ban USER [10m] [REASON]
+              /purge USER [REASON] removes all of a user's messages
               /unban USER  /slow 5s  /slow off  /approve N (in the room mod:NAME)`
 
 // typed handles one line of input: a command, or text to send.
@@ -57,7 +57,7 @@ func (t *talk) typed(ctx context.Context, line string) error {
 		return errQuit
 	case "me":
 		if rest == "" {
-			return errors.New("add what you do: /me waves")
+			return errors.New("add an action: /me waves")
 		}
 		return t.say(kindAction, rest)
 	case "who":
@@ -98,7 +98,7 @@ func (t *talk) who(ctx context.Context) error {
 	for _, m := range page.Members {
 		name := t.screen.name(m.User, clean(cmp.Or(m.Name, m.User)), false)
 		if m.Sessions > 1 {
-			name += fmt.Sprintf(" (%d times)", m.Sessions)
+			name += fmt.Sprintf(" (%d sessions)", m.Sessions)
 		}
 		names = append(names, name)
 	}

@@ -50,7 +50,7 @@ func (t *talk) moderate(ctx context.Context, action, rest string) error {
 		if m.Duration == 0 {
 			t.screen.note("slow mode is reset to the room's policy")
 		} else {
-			t.screen.note("each user may send one message every %s", m.Duration)
+			t.screen.note("each user may send one message every %s", human.Duration(m.Duration))
 		}
 	}
 	return nil
@@ -77,7 +77,7 @@ func parse(action, rest string) (client.Moderation, error) {
 		}
 		pause, err := time.ParseDuration(first)
 		if err != nil || pause <= 0 {
-			return m, errors.New("add the pause between two messages: /slow 5s, or /slow off")
+			return m, errors.New("add the interval between messages: /slow 5s, or /slow off")
 		}
 		m.Duration = pause
 	default:

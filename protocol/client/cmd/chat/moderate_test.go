@@ -68,7 +68,7 @@ func TestModerating(t *testing.T) {
 		for line, want := range map[string]string{
 			"/retract":      "— add the number of a message: /retract 42",
 			"/approve none": "— add the number of a message: /approve 42",
-			"/slow down":    "— add the pause between two messages: /slow 5s, or /slow off",
+			"/slow down":    "— add the interval between messages: /slow 5s, or /slow off",
 			"/ban":          "— add a user: /ban USER",
 		} {
 			mia.enter(line)

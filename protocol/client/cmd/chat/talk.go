@@ -3,14 +3,17 @@ package chat
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // kindAction is the kind of a message that says what its sender does (/me).
@@ -20,6 +23,7 @@ const kindAction = "action"
 // goroutine, the commands on another.
 type talk struct {
 	screen *screen
+	json   io.Writer // see options
 	client *client.Client
 	stop   context.CancelFunc
 
@@ -151,6 +155,8 @@ func (t *talk) messages(ms []client.Message) {
 	now := time.Now()
 	for _, m := range ms {
 		switch {
+		case t.json != nil:
+			t.printJSON(m)
 		case m.Purge != "":
 			t.screen.note("all messages of %s were retracted by %s%s", clean(m.Purge), clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Retracts != 0:
@@ -160,6 +166,26 @@ func (t *talk) messages(ms []client.Message) {
 			t.screen.print(t.line(m, own, mod, now))
 		}
 	}
+}
+
+// printJSON prints a message as one line, with the members that "barrage room history" has.
+func (t *talk) printJSON(m client.Message) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_ = json.NewEncoder(t.json).Encode(struct { // as on the screen, a closed output does not end the chat
+		Room     string    `json:"room"`
+		Seq      uint64    `json:"seq"`
+		Time     time.Time `json:"time"`
+		Sender   string    `json:"sender"`
+		Name     string    `json:"name,omitempty"`
+		Kind     string    `json:"kind,omitempty"`
+		Text     string    `json:"text,omitempty"`
+		Data     []byte    `json:"data,omitempty"`
+		Retracts uint64    `json:"retracts,omitempty"`
+		Purge    string    `json:"purge,omitempty"`
+		Gone     string    `json:"gone,omitempty"`
+		Shadow   bool      `json:"shadow,omitempty"`
+	}{t.name, m.Seq, m.Time.UTC(), m.Sender, m.Name, m.Kind, m.Text, m.Data, m.Retracts, m.Purge, m.Gone, m.Shadow})
 }
 
 // line formats one message: 14:05 alice: hello. Moderators see its number too.
@@ -172,7 +198,7 @@ func (t *talk) line(m client.Message, own string, mod bool, now time.Time) strin
 	}
 	text := clean(m.Text)
 	if text == "" && len(m.Data) > 0 {
-		text = t.screen.dim(fmt.Sprintf("[%d bytes of %s]", len(m.Data), clean(cmp.Or(m.Kind, "data"))))
+		text = t.screen.dim(fmt.Sprintf("[%s of %s]", human.Size(len(m.Data)), clean(cmp.Or(m.Kind, "data"))))
 	}
 	switch {
 	case m.Gone != "":

@@ -1,8 +1,8 @@
 package chat
 
 import (
-	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,7 +11,7 @@ import (
 
 func TestATokenFileThatIsNotThereEndsTheCommand(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "none")
-	err := Run(t.Context(), []string{"--server", "tcp://127.0.0.1:1", "--plain", "--token-file", path}, strings.NewReader(""), &bytes.Buffer{})
+	err := Command().Run(t.Context(), []string{"--server", "tcp://127.0.0.1:1", "--plain", "--token-file", path}, io.Discard, io.Discard)
 	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), path) {
 		t.Errorf("got %v", err)
 	}

@@ -8,47 +8,53 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-type run = func(args []string, stdout io.Writer) error
-
-var commands = ops.Commands[run]{Of: "cert", List: []ops.Command[run]{
-	{Name: "init", Help: "make a cluster's authority:\tbarrage cert init --dir pki --cluster NAME", Run: initialise},
-	{Name: "issue", Help: "make a process's certificate:\tbarrage cert issue --dir pki --role core --name c1 --out c1", Run: issue},
-}, Tail: "\nAn authority's ca.key can make any identity: keep it away from the processes.\n"}
-
 const defaultTTL = 365 * 24 * time.Hour
 
-// Run runs one of the subcommands.
-func Run(_ context.Context, args []string, stdout, _ io.Writer) error {
-	run, rest, err := commands.Find(args)
-	if err != nil {
-		return err
+// Command returns the command "barrage cert".
+func Command() *cli.Command {
+	return &cli.Command{
+		Name: "cert", Summary: "Create a cluster's certificate authority, and issue certificates",
+		About: "Anyone who has the CA's ca.key can create any identity. Do not put it on the servers.",
+		Commands: []*cli.Command{
+			{
+				Name: "init", Summary: "Create the certificate authority (CA) of a cluster",
+				Examples: "barrage cert init --dir pki --cluster prod",
+				Action:   cli.Do(func() initOptions { return initOptions{Dir: "pki", Cluster: "default"} }, initialise),
+			},
+			{
+				Name: "issue", Summary: "Issue a certificate for a process or an operator",
+				About: "A certificate of role public is the one that an edge presents to clients. It needs --host.",
+				Examples: `
+barrage cert issue --role core --name c1 --out pki/c1
+barrage cert issue --role operator --name ann --out operator
+barrage cert issue --role public --name eu --host eu.example.com`,
+				Action: cli.Do(func() issueOptions { return issueOptions{Dir: "pki", TTL: defaultTTL} }, issue),
+			},
+		},
 	}
-	return run(rest, stdout)
 }
 
-func initialise(args []string, stdout io.Writer) error {
-	o := struct {
-		Dir     string `yaml:"dir" help:"where ca.crt and ca.key are written"`
-		Cluster string `yaml:"cluster" help:"name of the cluster; part of every identity"`
-	}{Dir: "pki", Cluster: "default"}
-	if err := noArguments(ops.Flags("cert init [--dir pki] [--cluster NAME]", &o, args)); err != nil {
-		return err
-	}
+type initOptions struct {
+	Dir     string `yaml:"dir" value:"DIR" help:"directory for ca.crt and ca.key"`
+	Cluster string `yaml:"cluster" value:"NAME" help:"name of the cluster, which is part of every identity"`
+}
+
+func initialise(_ context.Context, c *cli.Call, o *initOptions) error {
 	// A new authority would lock out every process of the old one.
 	switch _, err := os.Stat(filepath.Join(o.Dir, pki.FileCAKey)); {
 	case err == nil:
-		return fmt.Errorf("%s already has an authority; choose another --dir", o.Dir)
+		return fmt.Errorf("%s already has a CA; choose another --dir", o.Dir)
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}
@@ -59,26 +65,23 @@ func initialise(args []string, stdout io.Writer) error {
 	if err := ca.Write(o.Dir); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "authority of cluster %s written to %s\nnext: barrage cert issue --dir %s --role core --name c1 --out c1\n",
-		ca.Cluster(), o.Dir, ops.ShellWord(o.Dir))
-	return err
+	return c.Printf(map[string]string{"cluster": ca.Cluster(), "dir": o.Dir},
+		"CA of cluster %s written to %s\nnext: barrage cert issue --dir %s --role core --name c1 --out c1", ca.Cluster(), o.Dir, ops.ShellWord(o.Dir))
 }
 
-func issue(args []string, stdout io.Writer) error {
-	o := struct {
-		Dir  string        `yaml:"dir" help:"the authority's directory"`
-		Role string        `yaml:"role" help:"core, edge, federation, operator, hook, or public: for clients, with the hosts of --host"`
-		Name string        `yaml:"name" help:"name of the process or person"`
-		Host []string      `yaml:"host" help:"host names or addresses for the certificate; clients check those of a public one"`
-		TTL  time.Duration `yaml:"ttl" help:"how long it is valid"`
-		Out  string        `yaml:"out" help:"directory to write ca.crt, tls.crt and tls.key to (default: the name)"`
-	}{Dir: "pki", TTL: defaultTTL}
-	if err := noArguments(ops.Flags("cert issue [--dir pki] --role ROLE --name NAME [flags]", &o, args)); err != nil {
-		return err
-	}
+type issueOptions struct {
+	Dir  string        `yaml:"dir" value:"DIR" help:"directory of the CA"`
+	Role string        `yaml:"role" value:"ROLE" help:"core, edge, federation, operator, hook or public; required"`
+	Name string        `yaml:"name" value:"NAME" help:"name of the process or person; required"`
+	Host []string      `yaml:"host" value:"HOST,..." help:"DNS names or IP addresses for the certificate"`
+	TTL  time.Duration `yaml:"ttl" help:"how long the certificate is valid"`
+	Out  string        `yaml:"out" value:"DIR" help:"directory for ca.crt, tls.crt and tls.key (default: the name)"`
+}
+
+func issue(_ context.Context, c *cli.Call, o *issueOptions) error {
 	switch {
 	case o.TTL == 0:
-		return ops.Usagef("--ttl must be more than 0")
+		return ops.Usagef("--ttl must be greater than 0")
 	case o.Role == "":
 		return ops.Usagef("--role is missing: use core, edge, federation, operator, hook or public")
 	case o.Name == "":
@@ -86,7 +89,7 @@ func issue(args []string, stdout io.Writer) error {
 	}
 	ca, err := pki.LoadCA(o.Dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w; make one with: barrage cert init --dir %s", err, o.Dir)
+		return fmt.Errorf("%w; create a CA with: barrage cert init --dir %s", err, o.Dir)
 	}
 	if err != nil {
 		return err
@@ -99,17 +102,12 @@ func issue(args []string, stdout io.Writer) error {
 	if err := certificate.Write(o.Out); err != nil {
 		return err
 	}
-	id := pki.Identity{Cluster: ca.Cluster(), Role: pki.Role(o.Role), Name: o.Name}.String()
-	if pki.Role(o.Role) == pki.Public {
-		id = "certificate of " + strings.Join(o.Host, ", ")
+	until := time.Now().Add(o.TTL).Truncate(time.Second)
+	issued := map[string]any{"role": o.Role, "name": o.Name, "hosts": append([]string{}, o.Host...), "dir": o.Out, "valid_until": until.UTC()}
+	what := "certificate for " + strings.Join(o.Host, ", ")
+	if pki.Role(o.Role) != pki.Public {
+		what = pki.Identity{Cluster: ca.Cluster(), Role: pki.Role(o.Role), Name: o.Name}.String()
+		issued["identity"] = what
 	}
-	_, err = fmt.Fprintf(stdout, "%s written to %s, valid until %s\n", id, o.Out, human.Time(time.Now().Add(o.TTL)))
-	return err
-}
-
-func noArguments(rest []string, err error) error {
-	if err == nil && len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q", rest[0])
-	}
-	return err
+	return c.Printf(issued, "%s written to %s, valid until %s", what, o.Out, human.Time(until))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"os"
@@ -19,7 +20,7 @@ import (
 func run(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
-	err := cert.Run(t.Context(), args, &out, &out)
+	err := cert.Command().Run(t.Context(), args, &out, &out)
 	return out.String(), err
 }
 
@@ -48,6 +49,15 @@ func TestInitThenIssue(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(out, pki.FileCAKey)); !errors.Is(err, os.ErrNotExist) {
 		t.Error("the authority's key was given to a process")
+	}
+}
+
+func TestResultsAsJSON(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range [][2]string{{"init", `"cluster": "default"`}, {"issue --role core --name c1", `"identity": "spiffe://barrage/default/core/c1"`}} {
+		if out, err := run(t, strings.Fields(c[0]+" -o json")...); err != nil || !json.Valid([]byte(out)) || !strings.Contains(out, c[1]) {
+			t.Errorf("%s: %v: %s", c[0], err, out)
+		}
 	}
 }
 
@@ -93,7 +103,7 @@ func TestAPublicCertificate(t *testing.T) {
 		t.Errorf("without hosts: %v", err)
 	}
 	said, err := run(t, "issue", "--dir", authority, "--role", "public", "--name", "eu", "--host", "eu.example.com", "--host", "10.0.0.1", "--out", out)
-	if err != nil || !strings.Contains(said, "certificate of eu.example.com, 10.0.0.1 written to") {
+	if err != nil || !strings.Contains(said, "certificate for eu.example.com, 10.0.0.1 written to") {
 		t.Fatal(said, err)
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(out, pki.FileCert), filepath.Join(out, pki.FileKey))

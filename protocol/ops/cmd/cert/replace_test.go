@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
-	if err := cert.Run(context.Background(), os.Args[2:], os.Stdout, os.Stderr); err != nil {
+	if err := cert.Command().Run(context.Background(), os.Args[2:], os.Stdout, os.Stderr); err != nil {
 		panic(err)
 	}
 }

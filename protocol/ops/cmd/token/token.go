@@ -1,5 +1,5 @@
 // Package token is the command "barrage token". It creates signing keys and tokens
-// for trials, tests and scripts, and shows the content of a token. In production, the
+// for development, tests and scripts, and shows the content of a token. In production, the
 // application's server creates the tokens of its users, with any JWT library.
 package token
 
@@ -19,45 +19,56 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-var commands = ops.Commands[ops.Run]{Of: "token", List: []ops.Command[ops.Run]{
-	{Name: "new-key", Help: "make a signing key:\tbarrage token new-key --alg EdDSA --out key.pem", Run: func(_ context.Context, args []string, stdout, _ io.Writer) error {
-		return newKey(args, stdout)
-	}},
-	{Name: "sign", Help: "make a token with it:\tbarrage token sign --key key.pem --user ann --room 'lobby:*=join,publish'\n" +
-		"or one with a role:\tbarrage token sign --key key.pem --user mia --room 'lobby:*=moderator'\n" +
-		"or for the admin API:\tbarrage token sign --key admin.pem --user olga --admin operator", Run: func(_ context.Context, args []string, stdout, _ io.Writer) error {
-		return sign(args, stdout, time.Now())
-	}},
-	{Name: "show", Help: "print a token, NOT verified:\tbarrage token show TOKEN   (- reads it from standard input)", Run: func(_ context.Context, args []string, stdout, stderr io.Writer) error {
-		return show(args, os.Stdin, stdout, stderr, time.Now())
-	}},
-}}
-
 // maxInput limits the size of a key or token, in bytes.
 const maxInput = 64 << 10
 
-// Run runs one of the subcommands.
-func Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	run, rest, err := commands.Find(args)
-	if err != nil {
-		return err
+// Command returns the command "barrage token".
+func Command() *cli.Command {
+	return &cli.Command{
+		Name: "token", Summary: "Create signing keys and tokens, and inspect tokens",
+		About: "In production, your back end signs its users' tokens, with any JWT library.",
+		Commands: []*cli.Command{
+			{
+				Name: "new-key", Summary: "Create a signing key",
+				About:    "The public key is written next to the private key, with .pub before the extension.\nExisting files are never overwritten.",
+				Examples: "barrage token new-key --alg EdDSA --out key.pem",
+				Action:   cli.Do(func() keyOptions { return keyOptions{Alg: token.EdDSA, Out: "key.pem"} }, newKey),
+			},
+			{
+				Name: "sign", Summary: "Sign a token",
+				About: `
+--room grants verbs or a role in the rooms that match a pattern. The verbs are join, publish,
+history, members, moderate and trace, and for the server API speak and manage. The roles are
+owner, moderator, member and muted; each implies verbs.`,
+				Examples: `
+barrage token sign --key key.pem --user ann --room 'lobby:*=join,publish'
+barrage token sign --key key.pem --user mia --room 'lobby:*=moderator'
+# For the admin API:
+barrage token sign --key admin.pem --user olga --admin operator`,
+				Action: cli.Do(func() signOptions { return signOptions{Key: "key.pem", TTL: time.Hour} }, sign),
+			},
+			{
+				Name: "show", Args: "TOKEN", Summary: "Print the header and claims of a token, without verifying it",
+				About:    "If TOKEN is -, the token is read from standard input. The output is always JSON.",
+				Examples: "barrage token show -",
+				Action:   cli.Do(nil, show),
+			},
+		},
 	}
-	return run(ctx, rest, stdout, stderr)
 }
 
-func newKey(args []string, stdout io.Writer) error {
-	o := struct {
-		Alg string `yaml:"alg" help:"EdDSA, ES256, RS256 or HS256"`
-		Out string `yaml:"out" help:"file for the private key; the public key is written beside it, with .pub before the extension"`
-	}{Alg: token.EdDSA, Out: "key.pem"}
-	if err := noArguments(ops.Flags("token new-key [--alg ALG] [--out FILE]", &o, args)); err != nil {
-		return err
-	}
+type keyOptions struct {
+	Alg string `yaml:"alg" value:"NAME" help:"algorithm: EdDSA, ES256, RS256 or HS256"`
+	Out string `yaml:"out" value:"FILE" help:"file for the private key"`
+}
+
+func newKey(_ context.Context, c *cli.Call, o *keyOptions) error {
 	private, public, err := token.NewKey(o.Alg)
 	if err != nil {
 		return &ops.UsageError{Err: err}
@@ -66,15 +77,15 @@ func newKey(args []string, stdout io.Writer) error {
 		return err
 	}
 	if public == nil {
-		_, err = fmt.Fprintf(stdout, "secret: %s\nnext: barrage edge-node --auth-keys %s:%s …\n", o.Out, o.Alg, ops.ShellWord(o.Out))
-		return err
+		return c.Printf(map[string]string{"alg": o.Alg, "secret_file": o.Out},
+			"secret: %s\nnext: barrage edge-node --auth-keys %s:%s …", o.Out, o.Alg, ops.ShellWord(o.Out))
 	}
 	pub := publicPath(o.Out)
 	if err := ops.WriteKey(pub, public, 0o644); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "private key: %s\npublic key:  %s\nnext: barrage edge-node --auth-keys %s:%s …\n", o.Out, pub, o.Alg, ops.ShellWord(pub))
-	return err
+	return c.Printf(map[string]string{"alg": o.Alg, "private_key_file": o.Out, "public_key_file": pub},
+		"private key: %s\npublic key:  %s\nnext: barrage edge-node --auth-keys %s:%s …", o.Out, pub, o.Alg, ops.ShellWord(pub))
 }
 
 func publicPath(private string) string {
@@ -84,21 +95,19 @@ func publicPath(private string) string {
 	return private + ".pub"
 }
 
-func sign(args []string, stdout io.Writer, now time.Time) error {
-	o := struct {
-		Key   string        `yaml:"key" help:"file with the private key, or the secret of HS256"`
-		ID    string        `yaml:"kid" help:"key id for the token's header"`
-		User  string        `yaml:"user" help:"user id (sub)"`
-		Name  string        `yaml:"name" help:"display name"`
-		Room  roomList      `yaml:"room" help:"grant as PATTERN=VERB,VERB; may be repeated; verbs: join, publish, history, members, moderate, trace, and for the server API speak, manage; or a role, which implies verbs: owner, moderator, member, muted"`
-		Admin string        `yaml:"admin" help:"role in the admin API of barrage federation: viewer, moderator, operator or admin"`
-		TTL   time.Duration `yaml:"ttl" help:"how long it is valid; 0: no expiry"`
-		Aud   []string      `yaml:"aud" help:"audience (aud)"`
-		Iss   string        `yaml:"iss" help:"issuer (iss)"`
-	}{Key: "key.pem", TTL: time.Hour}
-	if err := noArguments(ops.Flags("token sign --key FILE --user USER [flags]", &o, args)); err != nil {
-		return err
-	}
+type signOptions struct {
+	Key   string        `yaml:"key" value:"FILE" help:"file with the private key, or with the HS256 secret"`
+	ID    string        `yaml:"kid" value:"ID" help:"key id for the token's header"`
+	User  string        `yaml:"user" value:"ID" help:"user id (sub); required"`
+	Name  string        `yaml:"name" help:"display name"`
+	Room  roomList      `yaml:"room" value:"GRANT" help:"PATTERN=VERB,VERB or PATTERN=ROLE; may be repeated"`
+	Admin string        `yaml:"admin" value:"ROLE" help:"role in the admin API: viewer, moderator, operator or admin"`
+	TTL   time.Duration `yaml:"ttl" help:"how long the token is valid; 0 means no expiry"`
+	Aud   []string      `yaml:"aud" help:"audience (aud)"`
+	Iss   string        `yaml:"iss" help:"issuer (iss)"`
+}
+
+func sign(_ context.Context, c *cli.Call, o *signOptions) error {
 	if o.User == "" {
 		return ops.Usagef("--user is missing: set the user id of the token")
 	}
@@ -107,7 +116,7 @@ func sign(args []string, stdout io.Writer, now time.Time) error {
 	}
 	text, err := textfile.ReadFile(o.Key, maxInput)
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w; make a key with: barrage token new-key --out %s", err, o.Key)
+		return fmt.Errorf("%w; create a key with: barrage token new-key --out %s", err, o.Key)
 	}
 	if err != nil {
 		return err
@@ -120,18 +129,17 @@ func sign(args []string, stdout io.Writer, now time.Time) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	c := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin}
-	c.Subject, c.Issuer, c.Audience = o.User, o.Iss, o.Aud
-	c.IssuedAt = jwt.NewNumericDate(now)
+	claims, now := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin}, time.Now()
+	claims.Subject, claims.Issuer, claims.Audience = o.User, o.Iss, o.Aud
+	claims.IssuedAt = jwt.NewNumericDate(now)
 	if o.TTL > 0 {
-		c.ExpiresAt = jwt.NewNumericDate(now.Add(o.TTL))
+		claims.ExpiresAt = jwt.NewNumericDate(now.Add(o.TTL))
 	}
-	signed, err := token.Sign(c, algorithm, key, o.ID)
+	signed, err := token.Sign(claims, algorithm, key, o.ID)
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	_, err = fmt.Fprintln(stdout, signed)
-	return err
+	return c.Printf(map[string]string{"token": signed}, "%s", signed)
 }
 
 // roomList has the values of --room, which the flag parser has split at their commas. A part
@@ -166,18 +174,10 @@ func (l roomList) grants() ([]token.Grant, error) {
 	return grants, nil
 }
 
-func show(args []string, stdin io.Reader, stdout, stderr io.Writer, now time.Time) error {
-	var o struct{}
-	rest, err := ops.Flags("token show TOKEN", &o, args)
-	if err != nil {
-		return err
-	}
-	if len(rest) != 1 {
-		return ops.Usagef("usage: barrage token show TOKEN")
-	}
-	raw := rest[0]
+func show(_ context.Context, c *cli.Call, _ *cli.NoFlags) error {
+	raw := c.Args[0]
 	if raw == "-" {
-		text, err := io.ReadAll(io.LimitReader(stdin, maxInput))
+		text, err := io.ReadAll(io.LimitReader(c.In, maxInput))
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func show(args []string, stdin io.Reader, stdout, stderr io.Writer, now time.Tim
 	}
 	parts := strings.Split(strings.TrimSpace(raw), ".")
 	if len(parts) != 3 {
-		return fmt.Errorf("this is not a token: it has %d parts between dots, not 3. Give the token itself, or - and the token on standard input", len(parts))
+		return fmt.Errorf("this is not a token: it has %d dot-separated parts instead of 3. Pass the token itself, or - to read it from standard input", len(parts))
 	}
 	var decoded [2]map[string]any
 	for i, what := range []string{"header", "claims"} {
@@ -199,10 +199,10 @@ func show(args []string, stdin io.Reader, stdout, stderr io.Writer, now time.Tim
 			return fmt.Errorf("%s: not a JSON object", what)
 		}
 	}
-	if err := ops.WriteJSON(stdout, map[string]any{"header": decoded[0], "claims": decoded[1]}); err != nil {
+	if err := ops.WriteJSON(c.Out, map[string]any{"header": decoded[0], "claims": decoded[1]}); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stderr, "The signature was NOT verified: anyone could have written this token.%s\n", validity(decoded[1], now))
+	_, err := fmt.Fprintf(c.Err, "The signature was NOT verified: anyone could have written this token.%s\n", validity(decoded[1], time.Now()))
 	return err
 }
 
@@ -218,14 +218,7 @@ func validity(claims map[string]any, now time.Time) string {
 	}
 	at := time.Unix(int64(seconds), 0)
 	if left := at.Sub(now); left > 0 {
-		return fmt.Sprintf(" It expires in %s, at %s.", left.Round(time.Second), human.Time(at))
+		return fmt.Sprintf(" It expires in %s, at %s.", human.Duration(left.Round(time.Second)), human.Time(at))
 	}
 	return fmt.Sprintf(" It expired at %s.", human.Time(at))
-}
-
-func noArguments(rest []string, err error) error {
-	if err == nil && len(rest) > 0 {
-		return ops.Usagef("unexpected argument %q", rest[0])
-	}
-	return err
 }

@@ -20,7 +20,7 @@ import (
 func run(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
 	var out, diagnostics bytes.Buffer
-	err = command.Run(t.Context(), args, &out, &diagnostics)
+	err = command.Command().Run(t.Context(), args, &out, &diagnostics)
 	return out.String(), diagnostics.String(), err
 }
 
@@ -80,6 +80,22 @@ func TestNewKeySignShow(t *testing.T) {
 	}
 }
 
+func TestResultsAsJSON(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key.pem")
+	var result map[string]string
+	out, _, err := run(t, "new-key", "--out", path, "-o", "json")
+	if err != nil || json.Unmarshal([]byte(out), &result) != nil || result["private_key_file"] != path {
+		t.Fatalf("%v: %s", err, out)
+	}
+	out, _, err = run(t, "sign", "--key", path, "--user", "ann", "-o", "json")
+	if err != nil || json.Unmarshal([]byte(out), &result) != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if out, _, err = run(t, "show", result["token"], "-o", "json"); err != nil || !json.Valid([]byte(out)) {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
 func TestKeysAreNotOverwritten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key.pem")
 	if _, _, err := run(t, "new-key", "--out", path); err != nil {
@@ -119,8 +135,7 @@ func TestUsageErrors(t *testing.T) {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}
-	var help *ops.HelpRequested
-	if _, _, err := run(t); !errors.As(err, &help) {
+	if out, _, err := run(t); err != nil || !strings.Contains(out, "new-key") {
 		t.Errorf("no arguments: %v", err)
 	}
 	for _, bad := range []string{"x", "a.b", "!.!.!", "e30.W10.", "bnVsbA"} {

@@ -3,29 +3,18 @@ package simulate
 import (
 	"time"
 
+	"github.com/barrage-im/barrage/predictor/study/plot"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
-// A Picture shows how rules search for the interval, and their costs.
-type Picture struct {
-	Timeout float64 // seconds after which the network in the search drops a connection
-	Names   []string
-	// Indexed by rule and heartbeat of the search: when it was sent, and after how much
-	// silence.
-	Hours, Seconds [][]float64
-	// Indexed by rule and setting: heartbeats per hour, and the share of the time in
-	// which the client could not be reached, in percent.
-	Beats, Dark [][]float64
-}
-
-// Parameters of the search in the picture.
+// Parameters of the search in the chart.
 const (
 	shownTimeout = 800 * time.Second
 	shownSpan    = 5 * time.Hour
 )
 
-// Picture converts a report to a picture.
-func (o *Options) Picture(r *Report) (p Picture) {
+// chart shows how the rules of a report search for the interval, and their costs.
+func (o *Options) chart(r *Report) (p plot.HeartbeatData) {
 	p.Timeout = shownTimeout.Seconds()
 	groups := []struct {
 		name  string
