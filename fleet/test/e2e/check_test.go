@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// TestExternalChecks lets real edges ask the checks that docs/guide/filter.md shows, one each.
+// TestExternalChecks lets real edges call the hooks in docs/examples/moderation-hook, one each.
 func TestExternalChecks(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
@@ -30,7 +30,7 @@ func TestExternalChecks(t *testing.T) {
 		{"check.php", []string{need.Program(t, "php"), "-S", addresses[1]}},
 	}
 	for i, c := range checks {
-		path := guideProgram(t, "guide/filter.md", c.file)
+		path := exampleProgram(t, "moderation-hook", c.file)
 		p := newProcess(t, c.file, c.run[0], "", append(c.run[1:], path)...)
 		p.env = []string{"CHECK_SECRET=" + secret, "PORT=" + portOf(addresses[i])}
 		p.start(t)

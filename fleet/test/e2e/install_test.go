@@ -18,8 +18,8 @@ func TestLongInstallFromAClone(t *testing.T) {
 	p.sh(p.block("README.md", "clone"))
 	reader := p.hello()
 
-	p.save("docs/guide/install.md", "main.go")
-	p.sh(p.block("docs/guide/install.md", "go"))
+	p.save("docs/guide/go.md", "main.go")
+	p.sh(p.block("docs/guide/go.md", "go"))
 	p.awaitOutput(reader, "hello from Go (sent)")
 }
 

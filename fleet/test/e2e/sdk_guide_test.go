@@ -65,10 +65,18 @@ func guideFile(t *testing.T, page, name string) string {
 	return string(block[1])
 }
 
-// guideProgram writes such a file beside the Node packages of the tests, and returns its path.
-func guideProgram(t *testing.T, page, name string) string {
+// exampleProgram copies a file of docs/examples next to the Node packages of the tests, and
+// returns the path of the copy.
+func exampleProgram(t *testing.T, folder, name string) string {
 	t.Helper()
-	path := file(t, name, guideFile(t, page, name))
+	if filepath.Ext(name) == ".go" {
+		folder += "/go" // a Go program needs a folder of its own
+	}
+	text, err := os.ReadFile(filepath.Join("../../../docs/examples", folder, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := file(t, name, string(text))
 	modules, err := filepath.Abs(filepath.Join(webDir, "node_modules"))
 	if err := errors.Join(err, os.Symlink(modules, filepath.Join(filepath.Dir(path), "node_modules"))); err != nil {
 		t.Fatal(err)

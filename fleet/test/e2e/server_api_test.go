@@ -13,8 +13,8 @@ import (
 
 var devToken = regexp.MustCompile(`export TOKEN=(\S+)`)
 
-// TestServerAPIGuide runs the programs of docs/guide/server-api.md unchanged, each against a trial of
-// its own, with the token that the trial prints.
+// TestServerAPIGuide runs the programs in docs/examples/server-api unchanged, each against its
+// own dev server, with the token that the server prints.
 func TestServerAPIGuide(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -37,7 +37,7 @@ func TestServerAPIGuide(t *testing.T) {
 				t.Fatalf("the greeting has no token for back ends:\n%s", d.said(t))
 			}
 			api := "http://" + d.pages[0] + "/v1"
-			path := file(t, c.file, guideFile(t, "guide/server-api.md", c.file))
+			path := exampleProgram(t, "server-api", c.file)
 			cmd := exec.CommandContext(t.Context(), c.run[0], append(c.run[1:], path)...)
 			cmd.Env = append(os.Environ(), "API="+api, "TOKEN="+granted[1])
 			if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "Sold out!") {

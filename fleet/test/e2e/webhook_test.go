@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A webhookReceiver is one of the receivers in docs/guide/webhooks.md.
+// A webhookReceiver is one of the receivers in docs/examples/webhooks.
 type webhookReceiver struct {
 	name string // of the file; without the extension, also of the webhook
 	run  func(t *testing.T, path, address string) []string
@@ -41,8 +41,8 @@ func receivers() []webhookReceiver {
 	}
 }
 
-// TestWebhookReceivers delivers events of a real room to the receivers that docs/guide/webhooks.md
-// shows.
+// TestWebhookReceivers delivers events of a real room to the receivers in
+// docs/examples/webhooks.
 func TestWebhookReceivers(t *testing.T) {
 	d := startDev(t)
 	d.operator.atLevel(t, rpc.LevelWebhooks) // a moment after the start
@@ -59,7 +59,7 @@ func TestWebhookReceivers(t *testing.T) {
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &hook)); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
-		command := r.run(t, guideProgram(t, "guide/webhooks.md", r.name), address)
+		command := r.run(t, exampleProgram(t, "webhooks", r.name), address)
 		p := newProcess(t, r.name, command[0], "", command[1:]...)
 		p.env = []string{"WEBHOOK_SECRET=" + hook.Secret, "PORT=" + portOf(address)}
 		p.start(t)

@@ -1,0 +1,69 @@
+// This bot prints a room and replies to "!ping" until it is interrupted. Start "barrage dev",
+// then run it. TOKEN holds its token, if the server needs one. See docs/guide/go.md.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+
+	"github.com/barrage-im/barrage/protocol/client"
+)
+
+func main() {
+	endpoint := flag.String("endpoint", "ws://localhost:8080/v1/ws", "URL of an edge")
+	room := flag.String("room", "lobby", "room to join")
+	flag.Parse()
+	if err := run(*endpoint, *room); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(endpoint, room string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+
+	c, err := client.Dial(ctx, client.Config{
+		Endpoints: []string{endpoint},
+		Token:     func(context.Context) (string, error) { return os.Getenv("TOKEN"), nil },
+		OnState:   func(s client.State) { log.Println("connection:", s.Phase) },
+	})
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", endpoint, err)
+	}
+	defer c.Close()
+
+	_, err = c.Join(ctx, room, client.JoinOptions{}, client.Events{
+		OnMessages: func(messages []client.Message) {
+			for _, m := range messages {
+				log.Printf("%s: %s", m.Sender, m.Text)
+				if m.Text == "!ping" {
+					reply(c, room, m)
+				}
+			}
+		},
+		OnGap: func(g client.Gap) { log.Printf("missed %d messages: %s", g.Count(), g.Reason) },
+	})
+	if err != nil {
+		return fmt.Errorf("join %s: %w", room, err)
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// reply runs in a callback, which must not block, so it uses PublishAsync.
+func reply(c *client.Client, room string, to client.Message) {
+	// The key is derived from the question, so two copies of the bot that run as the same user reply once.
+	pong := client.Message{Text: "pong", Key: fmt.Sprintf("pong-%s-%d", to.Epoch, to.Seq)}
+	report := func(_ client.Ack, err error) {
+		if err != nil {
+			log.Println("reply:", err)
+		}
+	}
+	if err := c.PublishAsync(room, pong, report); err != nil {
+		log.Println("reply:", err)
+	}
+}

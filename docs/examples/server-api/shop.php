@@ -1,0 +1,25 @@
+<?php
+// Publishes, reads and moderates through the server API. Set API and TOKEN: see docs/guide/server-api.md.
+
+function call(string $method, string $path, ?array $body = null): array
+{
+    $context = stream_context_create(['http' => [
+        'method' => $method,
+        'header' => ['Authorization: Bearer ' . getenv('TOKEN'), 'Content-Type: application/json'],
+        'content' => $body === null ? '' : json_encode($body),
+        'ignore_errors' => true,
+        'timeout' => 30,
+    ]]);
+    $answer = json_decode(file_get_contents(getenv('API') . $path, false, $context), true);
+    if (isset($answer['hint'])) {
+        throw new RuntimeException("{$answer['name']}: {$answer['message']}; {$answer['hint']}");
+    }
+    return $answer;
+}
+
+call('POST', '/rooms/live:42/messages', ['text' => 'Sold out!', 'key' => 'order-1042']);
+call('POST', '/messages', ['messages' => [['rooms' => ['live:42', 'live:43'], 'text' => 'Back at 8', 'key' => 'break-7']]]);
+$messages = call('GET', '/rooms/live:42/messages?reverse=true&limit=10')['messages'];
+$total = call('GET', '/rooms/live:42/members')['total'];
+call('POST', '/rooms/live:42/moderation', ['action' => 'mute', 'user' => 'bob', 'duration_ms' => 600000]);
+echo $total, ' ', json_encode(array_column($messages, 'text')), "\n";
