@@ -30,7 +30,7 @@ func BenchmarkPublish(b *testing.B) {
 		b.Fatal(err)
 	}
 	rooms := map[uint32][]string{}
-	for s := uint32(1); s <= shards; s++ {
+	for s := uint32(1); s <= roomShards; s++ {
 		for i := range 25 {
 			rooms[s] = append(rooms[s], roomOf(b, m.GetWelcome().GetState(), s, fmt.Sprint("room", i)))
 		}
@@ -69,8 +69,8 @@ func BenchmarkPublish(b *testing.B) {
 		frames++
 		return m.GetResults().GetShard(), n
 	}
-	for s := uint32(1); s <= shards; s++ {
-		send(s, outstanding/shards)
+	for s := uint32(1); s <= roomShards; s++ {
+		send(s, outstanding/roomShards)
 	}
 	for done < 2*outstanding {
 		s, n := receive()

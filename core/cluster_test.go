@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/barrage-im/barrage/core"
-	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/cmd"
+	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
@@ -51,7 +51,7 @@ type node struct {
 	waitsFor    atomic.Value // a string: what the node has waited for while it had no data
 }
 
-const shards = 2
+const roomShards = 2
 
 // startCluster starts n nodes. They elect quickly, so on a busy machine a leader may change at any time.
 func startCluster(t testing.TB, n int) *cluster {
@@ -99,7 +99,7 @@ func startFirstRelease(t testing.TB) (*cluster, *node) {
 func (c *cluster) config(i int) core.Config {
 	cfg := core.Default()
 	cfg.Node, cfg.Region, cfg.Data = fmt.Sprintf("n%d", i), fmt.Sprintf("r%d", i), filepath.Join(c.dir, fmt.Sprintf("n%d", i))
-	cfg.Listen, cfg.Shards, cfg.Heartbeat, cfg.Drain = "127.0.0.1:0", shards, c.heartbeat, 10*time.Second
+	cfg.Listen, cfg.Shards, cfg.Heartbeat, cfg.Drain = "127.0.0.1:0", roomShards, c.heartbeat, 10*time.Second
 	cfg.Storage.Cache, cfg.LevelAfter, cfg.LevelHold = 4<<20, c.levelAfter, c.hold
 	if i == 1 {
 		cfg.Bootstrap = true
@@ -190,7 +190,7 @@ func (c *cluster) dial(n *node, role pki.Role, name string) *grpc.ClientConn {
 	if role == pki.Core {
 		cluster = n.Cluster()
 	}
-	conn, err := api.Dial(n.cfg.Advertise, c.credentials(role, name), nil, api.Naming(cluster))
+	conn, err := peers.Dial(n.cfg.Advertise, c.credentials(role, name), nil, peers.Naming(cluster))
 	if err != nil {
 		c.t.Fatal(err)
 	}

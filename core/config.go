@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 )
@@ -84,7 +84,7 @@ func (c Config) Validate() error {
 	switch {
 	case c.Node == "":
 		bad("node: set the name of this node, as in its certificate")
-	case api.BaseName(c.Node) != c.Node:
+	case shards.BaseName(c.Node) != c.Node:
 		bad("node %q: a name must not end in a dot and a number; such names are for nodes that have lost their data", c.Node)
 	}
 	if c.Region == "" {

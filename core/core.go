@@ -20,6 +20,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/outage"
@@ -220,15 +221,14 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 	if c.member.Bootstrap {
 		first = []replica.Peer{{ID: self.GetId(), Address: self.GetAddress(), Voter: true}}
 	}
-	return replica.Config{
+	return server.Replicas(replica.Config{
 		Bootstrap: first,
 		Node:      self.GetId(), Address: self.GetAddress(), Dir: c.cfg.Data, Shards: c.member.all(),
-		Machine: api.NewMachine, Codec: api.NewCodec, Applied: server.Applied, Restored: server.Restored, Dial: server.DialRaft,
-		LeaderPriority: server.LeaderPriority, Clock: clock, Work: c.work,
+		Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
 		LogBytes: int64(c.cfg.Storage.LogBytes), CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast)},
 		Fatal: func(err error) { c.fail(classify(err)) },
-	}
+	})
 }
 
 // fail stores the first fatal error.
@@ -247,12 +247,12 @@ func (c *Core) Failed() <-chan error { return c.fatal }
 func (c *Core) becomeMember(ctx context.Context) {
 	var logged time.Time
 	led := time.Now() // when control last had a leader
-	for !c.server.Member() {
+	for !c.server.Members().Member() {
 		err := c.makeCluster(ctx)
 		if err == nil {
-			err = c.server.Join(ctx, c.member.Cluster, c.seeds())
+			err = c.server.Members().Join(ctx, c.member.Cluster, c.seeds())
 		}
-		if _, _, ok := c.node.Shard(api.ControlShard).Leader(); ok {
+		if _, _, ok := c.node.Shard(shards.ControlID).Leader(); ok {
 			led = time.Now()
 		}
 		// One seed of another cluster must not end a node whose own cluster is only starting.
@@ -288,7 +288,7 @@ func (c *Core) pause(ctx context.Context, most time.Duration) bool {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	end := time.Now().Add(most)
-	for time.Now().Before(end) && !c.server.Member() {
+	for time.Now().Before(end) && !c.server.Members().Member() {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -305,7 +305,7 @@ func (c *Core) makeCluster(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
-	err := c.server.Init(ctx, c.member.init(c.cfg, c.level))
+	err := c.server.Members().Init(ctx, c.member.init(c.cfg, c.level))
 	if errors.Is(err, &protocol.Error{Code: protocol.BadArgument}) {
 		return nil // the cluster is already initialised
 	}
@@ -329,7 +329,7 @@ func (c *Core) State() (*rpc.ControlState, <-chan struct{}) { return c.server.St
 
 // controlTime returns the time of the control shard.
 func (c *Core) controlTime() int64 {
-	ms, _ := c.ShardTime(api.ControlShard)
+	ms, _ := c.ShardTime(shards.ControlID)
 	return ms
 }
 
@@ -338,18 +338,7 @@ func (c *Core) controlTime() int64 {
 func (c *Core) ShardTime(shard uint32) (ms int64, sure bool) { return c.node.Shard(shard).Time() }
 
 // Ready returns the reason why this node cannot serve edges yet, or nil if it can.
-func (c *Core) Ready() error {
-	if err := c.server.Ready(); err != nil {
-		return err
-	}
-	if err := c.server.NotJoined(); err != nil {
-		return err
-	}
-	if c.server.Starting() {
-		return errors.New("the new cluster has not reached its first level yet")
-	}
-	return nil
-}
+func (c *Core) Ready() error { return c.server.Ready() }
 
 // WaitReady waits until the node is ready or has a fatal error.
 func (c *Core) WaitReady(ctx context.Context) error {
@@ -373,7 +362,7 @@ func (c *Core) WaitReady(ctx context.Context) error {
 
 // Close transfers leadership to other nodes, for at most the configured time, and then closes the node.
 func (c *Core) Close() error {
-	c.server.StepDown(context.Background(), c.cfg.Drain)
+	c.server.Members().StepDown(context.Background(), c.cfg.Drain)
 	return c.Kill()
 }
 

@@ -30,5 +30,5 @@ func (c *Core) Cluster() string { return c.member.Cluster }
 
 // DialRaft opens a connection as this node's replicas do.
 func (c *Core) DialRaft(ctx context.Context, address string) (net.Conn, error) {
-	return c.server.DialRaft(ctx, address)
+	return c.server.Replicas(replica.Config{}).Dial(ctx, address)
 }

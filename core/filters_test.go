@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/machine/machinetest"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -92,7 +92,7 @@ func (c *cluster) arrives(n *node, bundle []byte) {
 }
 
 // chunks returns the number of stored chunks of a node.
-func (n *node) chunks() int { return n.stored(api.ControlShard, 'c') }
+func (n *node) chunks() int { return n.stored(shards.ControlID, 'c') }
 
 // stored returns the number of keys of a kind in the store of a shard.
 func (n *node) stored(shard uint32, kind byte) (count int) {
@@ -104,7 +104,7 @@ func TestABundleIsPushedFetchedAndRemoved(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bundle := randomBundle(3_000_000)
-	follower := c.follows(api.ControlShard)
+	follower := c.follows(shards.ControlID)
 	if res := c.push(follower, stage(1, control.ModeReport), bundle); res.GetCode() != 0 {
 		t.Fatalf("push: %v", res)
 	}
@@ -119,12 +119,12 @@ func TestABundleIsPushedFetchedAndRemoved(t *testing.T) {
 	}
 
 	// If only the mode changes, the bundle is not stored again.
-	leader := c.leads(api.ControlShard)
-	before := leader.Shard(api.ControlShard).AppliedIndex()
+	leader := c.leads(shards.ControlID)
+	before := leader.Shard(shards.ControlID).AppliedIndex()
 	if res := c.push(follower, stage(1, control.ModeEnforce), bundle); res.GetCode() != 0 {
 		t.Fatalf("enforce: %v", res)
 	}
-	if entries := leader.Shard(api.ControlShard).AppliedIndex() - before; entries > 6 {
+	if entries := leader.Shard(shards.ControlID).AppliedIndex() - before; entries > 6 {
 		t.Errorf("a change of the mode needed %d entries", entries)
 	}
 
@@ -178,7 +178,7 @@ func TestANewNodeGetsBundlesWithTheSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.Shard(api.ControlShard).Snapshot(t.Context()); err != nil {
+	if err := n.Shard(shards.ControlID).Snapshot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.arrives(c.add(), bundle)

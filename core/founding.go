@@ -11,7 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/members"
+	"github.com/barrage-im/barrage/core/port"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -37,11 +39,11 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 	}
 	var why atomic.Pointer[error]
 	why.Store(new(errors.New("this node has no data, and is looking for its cluster")))
-	stop := api.AnswerEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *why.Load() }, opts.Log)
+	stop := port.AnswerEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *why.Load() }, opts.Log)
 	defer func() { next = stop() }()
 	var logged time.Time
 	for pause := probePauseMin; ; pause = min(2*pause, probePauseMax) {
-		m, err := decide(cfg, api.Probe(ctx, seeds, opts.Credentials, opts.Dial))
+		m, err := decide(cfg, members.Search(ctx, seeds, opts.Credentials, opts.Dial))
 		if ctx.Err() != nil {
 			return nil, nil, fmt.Errorf("stopped before a cluster was found at %s", strings.Join(cfg.Join, ", "))
 		}
@@ -65,7 +67,7 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 
 // decide returns the membership of a node without data, or what the node must wait for. A seed that does not answer
 // may have the cluster's data, so a cluster is created only if every seed has said that it is empty.
-func decide(cfg Config, answers []api.Answer) (*membership, error) {
+func decide(cfg Config, answers []members.Answer) (*membership, error) {
 	var states []*rpc.ControlState
 	var unknown []string
 	creator := "" // the lowest name of the seeds that would create a cluster
@@ -127,13 +129,13 @@ func founder(cfg Config) *membership {
 
 // joiner returns the membership of a new node of an existing cluster.
 func joiner(cfg Config, state *rpc.ControlState) *membership {
-	m := &membership{Node: api.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
+	m := &membership{Node: members.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
 	for _, p := range state.GetPlacements() {
 		m.Shards = append(m.Shards, p.GetShards()...)
 	}
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {
-			m.Members = append(m.Members, api.BaseName(n.GetId()))
+			m.Members = append(m.Members, shards.BaseName(n.GetId()))
 		}
 	}
 	return m

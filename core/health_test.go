@@ -55,13 +55,13 @@ func TestANodeWithoutALeaderTellsItsEdges(t *testing.T) {
 	}
 	own, stray := c.feed(n, 1), c.feed(n, 2)
 	other.kill(t)
-	awaitProblems(t, stream, shards+1)
+	awaitProblems(t, stream, roomShards+1)
 
-	refused, _, err := c.attachIf(n, 1, proto.Uint32(shards))
+	refused, _, err := c.attachIf(n, 1, proto.Uint32(roomShards))
 	if id := refused.Trailer().Get(rpc.UnhealthyKey); err == nil || len(id) != 1 || id[0] != n.cfg.Node {
 		t.Errorf("an edge that wants a better node got %v, from %v", err, id)
 	}
-	if _, welcome, err := c.attachIf(n, 3, nil); err != nil || len(welcome.GetHealth().GetProblems()) != shards+1 {
+	if _, welcome, err := c.attachIf(n, 3, nil); err != nil || len(welcome.GetHealth().GetProblems()) != roomShards+1 {
 		t.Errorf("an edge that takes any node got %v, %v", welcome.GetHealth(), err)
 	}
 	await.True(t, "the feed of an edge that is attached elsewhere ends", func() bool { return len(stray.ended) > 0 })

@@ -37,7 +37,7 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 		return slices.ContainsFunc(c.status(n).GetNodes(), func(m *rpc.Node) bool { return m.GetId() == "n3" && m.GetRemoved() })
 	})
 	for _, m := range c.nodes {
-		for shard := range uint32(shards + 1) {
+		for shard := range uint32(roomShards + 1) {
 			eventually(t, fmt.Sprintf("%s knows the new voters of shard %d", m.Node(), shard), func() bool {
 				return slices.Equal(m.Shard(shard).Status().GetVoters(), []string{"n1", "n2", "n3.2"})
 			})
@@ -199,7 +199,7 @@ func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 	c := startSteadyCluster(t, 3)
 	leader := c.leads(1)
 	terms := map[uint32]uint64{}
-	for shard := range uint32(shards + 1) {
+	for shard := range uint32(roomShards + 1) {
 		if st := leader.Shard(shard).Status(); st.GetState() == "leader" {
 			terms[shard] = st.GetTerm()
 		}
@@ -215,7 +215,7 @@ func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 		}
 	}
 	follower := c.follows(1)
-	for shard := range uint32(shards + 1) {
+	for shard := range uint32(roomShards + 1) {
 		eventually(t, "the follower knows the new leader", func() bool {
 			id, _, ok := follower.Shard(shard).Leader()
 			return ok && id != leader.cfg.Node

@@ -7,7 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/port"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -22,7 +23,7 @@ type membership struct {
 	Shards    []uint32 `json:"shards"`    // the room shards, without control
 	Bootstrap bool     `json:"bootstrap"` // whether this node still has to create the cluster
 
-	// As in api.Cluster. Releases before level 3 neither write nor read them.
+	// As in port.Cluster. Releases before level 3 neither write nor read them.
 	RenewedFrom []string `json:"renewed_from,omitempty"`
 	Level       uint32   `json:"level,omitempty"`
 	Members     []string `json:"members,omitempty"`
@@ -51,14 +52,14 @@ func identify(cfg Config) (*membership, error) {
 	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 {
 		return nil, &Fault{fmt.Errorf("%s is damaged", path)}
 	}
-	if api.BaseName(m.Node) != cfg.Node {
+	if shards.BaseName(m.Node) != cfg.Node {
 		return nil, &Mismatch{fmt.Errorf("data directory %s belongs to node %s, not %s", cfg.Data, m.Node, cfg.Node)}
 	}
 	return m, nil
 }
 
-func (m *membership) cluster() api.Cluster {
-	return api.Cluster{ID: m.Cluster, RenewedFrom: m.RenewedFrom, Level: m.Level, Members: m.Members}
+func (m *membership) cluster() port.Cluster {
+	return port.Cluster{ID: m.Cluster, RenewedFrom: m.RenewedFrom, Level: m.Level, Members: m.Members}
 }
 
 // init returns the first command of a new cluster.
@@ -69,7 +70,7 @@ func (m *membership) init(cfg Config, level uint32) *rpc.Init {
 }
 
 // all returns the shards that this node opens, control first.
-func (m *membership) all() []uint32 { return append([]uint32{api.ControlShard}, m.Shards...) }
+func (m *membership) all() []uint32 { return append([]uint32{shards.ControlID}, m.Shards...) }
 
 func (m *membership) write(path string) error {
 	b, err := json.Marshal(m)

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -31,24 +31,24 @@ func TestOnlyTheBootstrapNodeCreatesTheCluster(t *testing.T) {
 
 func TestAClusterIsCreatedOnlyWhenThereIsNone(t *testing.T) {
 	t.Parallel()
-	empty := func(name string, bootstraps bool) api.Answer {
-		return api.Answer{Empty: &rpc.NodeStatus{Node: &rpc.Node{Id: name}, Empty: true, Bootstraps: bootstraps}}
+	empty := func(name string, bootstraps bool) members.Answer {
+		return members.Answer{Empty: &rpc.NodeStatus{Node: &rpc.Node{Id: name}, Empty: true, Bootstraps: bootstraps}}
 	}
-	of := func(cluster string, renewedFrom ...string) api.Answer {
-		return api.Answer{State: &rpc.ControlState{Cluster: cluster, RenewedFrom: renewedFrom, Nodes: []*rpc.Node{{Id: "c2"}}}}
+	of := func(cluster string, renewedFrom ...string) members.Answer {
+		return members.Answer{State: &rpc.ControlState{Cluster: cluster, RenewedFrom: renewedFrom, Nodes: []*rpc.Node{{Id: "c2"}}}}
 	}
-	silent := api.Answer{Err: errors.New("c3:7000 does not answer")}
+	silent := members.Answer{Err: errors.New("c3:7000 does not answer")}
 	for name, c := range map[string]struct {
-		answers []api.Answer
+		answers []members.Answer
 		want    string
 	}{
-		"all are empty":            {[]api.Answer{empty("c1", false), empty("c2", true), empty("c3", false)}, "creates c2"},
-		"one is silent":            {[]api.Answer{empty("c1", false), silent}, "c3:7000 does not answer"},
-		"a lower name bootstraps":  {[]api.Answer{empty("c3", true), empty("c1", true)}, "waits for c1"},
-		"a higher name bootstraps": {[]api.Answer{empty("c3", true)}, "creates c2"},
-		"one has a cluster":        {[]api.Answer{silent, of("A")}, "joins A as c2.2"},
-		"two clusters":             {[]api.Answer{of("A"), of("B")}, "two clusters, A and B"},
-		"a renewed cluster":        {[]api.Answer{of("A"), of("B", "A"), of("A")}, "joins B as c2.2"},
+		"all are empty":            {[]members.Answer{empty("c1", false), empty("c2", true), empty("c3", false)}, "creates c2"},
+		"one is silent":            {[]members.Answer{empty("c1", false), silent}, "c3:7000 does not answer"},
+		"a lower name bootstraps":  {[]members.Answer{empty("c3", true), empty("c1", true)}, "waits for c1"},
+		"a higher name bootstraps": {[]members.Answer{empty("c3", true)}, "creates c2"},
+		"one has a cluster":        {[]members.Answer{silent, of("A")}, "joins A as c2.2"},
+		"two clusters":             {[]members.Answer{of("A"), of("B")}, "two clusters, A and B"},
+		"a renewed cluster":        {[]members.Answer{of("A"), of("B", "A"), of("A")}, "joins B as c2.2"},
 	} {
 		cfg := Default()
 		cfg.Node, cfg.Bootstrap = "c2", true

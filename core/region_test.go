@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -28,7 +28,7 @@ func (c *cluster) setRegion(n *node, name, state, expect string) *rpc.ControlRes
 func TestLeadersLeaveARegion(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	all := []uint32{api.ControlShard, 1, 2}
+	all := []uint32{shards.ControlID, 1, 2}
 	leader := c.leads(1)
 	others := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == leader })
 	left := leader.cfg.Region

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
 )
 
 // Renew creates a new cluster from the data of one node, and returns the IDs of the cluster and the node. All rooms
@@ -36,7 +36,7 @@ func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) 
 		return "", "", errors.Join(err, fmt.Errorf("%s is within the data directory, which must not change: choose another one", to))
 	}
 	m.RenewedFrom = append(m.RenewedFrom, m.Cluster)
-	m.Cluster, m.Bootstrap, m.Members = rand.Text(), false, []string{api.BaseName(m.Node)}
+	m.Cluster, m.Bootstrap, m.Members = rand.Text(), false, []string{shards.BaseName(m.Node)}
 	// The directory gets its final name only when it is complete, so that no node can start with an incomplete one.
 	parent := filepath.Dir(filepath.Clean(to))
 	if err := os.MkdirAll(parent, 0o700); err != nil {
@@ -46,9 +46,9 @@ func Renew(from, to string, log *slog.Logger) (cluster, node string, err error) 
 	if err != nil {
 		return "", "", err
 	}
-	cfg := replica.Config{Node: m.Node, Dir: from, Shards: m.all(), Machine: api.NewMachine, Codec: api.NewCodec}
+	cfg := replica.Config{Node: m.Node, Dir: from, Shards: m.all(), Machine: shards.NewMachine, Codec: shards.NewCodec}
 	err = replica.Renew(cfg, partial, log, func(shard uint32, by uint64, key, value []byte) (k, v []byte, err error) {
-		if shard == api.ControlShard {
+		if shard == shards.ControlID {
 			return control.Move(key, value, m.Cluster, m.Node)
 		}
 		return room.Move(key, value, by)

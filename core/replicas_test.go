@@ -72,7 +72,7 @@ func TestAReplicaThatDiffersStopsServing(t *testing.T) {
 	c.talk(7, 1)
 	eventually(t, "equal checksums", func() bool { _, err := c.compare(); return err == nil })
 	later, ends := filepath.Join(odd.cfg.Data, "state"), map[uint32]uint64{}
-	for shard := range uint32(shards + 1) {
+	for shard := range uint32(roomShards + 1) {
 		ends[shard] = odd.Shard(shard).LastIndex()
 	}
 	restartAfter(func(n *node) { n.cfg.Data = filepath.Join(copies, n.cfg.Node) })

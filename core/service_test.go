@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -46,7 +46,7 @@ func TestListenerRefusesStrangers(t *testing.T) { // B72
 	closes("HTTP", dial(), "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	closes("random bytes", dial(), strings.Repeat("\x93\x07\xff\x00barrage", 100))
 	edge := c.credentials(pki.Edge, "e")
-	closes("an edge that uses Raft", tls.Client(dial(), edge.ClientConfig(pki.Core, api.ALPNRaft)), "\x01")
+	closes("an edge that uses Raft", tls.Client(dial(), edge.ClientConfig(pki.Core, port.ALPNRaft)), "\x01")
 	closes("a client without ALPN", tls.Client(dial(), edge.ClientConfig(pki.Core)), "x")
 	closes("Raft with an unknown shard", tls.Client(dial(), c.credentials(pki.Core, "x").ClientConfig(pki.Core, "barrage-raft/3 "+c.nodes[0].Cluster())), "\xff\xff\x7f")
 

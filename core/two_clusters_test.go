@@ -19,7 +19,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/barrage-im/barrage/core"
-	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -51,9 +52,9 @@ func (c *cluster) calls(n *node, role pki.Role, name, cluster string) error {
 	c.t.Helper()
 	var opts []grpc.DialOption
 	if cluster != "" {
-		opts = append(opts, api.Naming(cluster))
+		opts = append(opts, peers.Naming(cluster))
 	}
-	conn, err := api.Dial(n.cfg.Advertise, c.credentials(role, name), nil, opts...)
+	conn, err := peers.Dial(n.cfg.Advertise, c.credentials(role, name), nil, opts...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -239,7 +240,7 @@ func TestWhoMayCallDependsOnTheClusterItNames(t *testing.T) {
 	// refusesOldRaft dials as an older release does. Either way the node closes the connection: the shard is unknown.
 	refusesOldRaft := func(name string) bool {
 		before := n.counted(t, refusedTotal, "unnamed_cluster")
-		dialer := tls.Dialer{NetDialer: &net.Dialer{}, Config: c.credentials(pki.Core, name).ClientConfig(pki.Core, api.ALPNRaft)}
+		dialer := tls.Dialer{NetDialer: &net.Dialer{}, Config: c.credentials(pki.Core, name).ClientConfig(pki.Core, port.ALPNRaft)}
 		conn, err := dialer.DialContext(t.Context(), "tcp", n.cfg.Advertise)
 		if err != nil {
 			t.Fatal(err)
@@ -287,7 +288,7 @@ func TestWhoMayCallDependsOnTheClusterItNames(t *testing.T) {
 // oldRaftServer listens as a core node of a release that does not name its cluster, and returns its address.
 func (c *cluster) oldRaftServer(name string) string {
 	c.t.Helper()
-	ln, err := tls.Listen("tcp", "127.0.0.1:0", c.credentials(pki.Core, name).ServerConfig(api.ALPNRaft))
+	ln, err := tls.Listen("tcp", "127.0.0.1:0", c.credentials(pki.Core, name).ServerConfig(port.ALPNRaft))
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -2,32 +2,25 @@ package api
 
 import (
 	"context"
-	"errors"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/duty"
+	"github.com/barrage-im/barrage/core/lane"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// errHandedOver: the edge has ended this attach because it continues in another one.
-var errHandedOver = errors.New("handed over")
-
-var errClosing = status.Error(codes.Unavailable, "this node is closing; attach to another one")
-
-// An edge is one attached edge incarnation. Its Attach call owns it: one goroutine reads, the handler writes, and a
-// third one renews the edge's lease.
+// An edge is one call of Attach. One goroutine reads, the handler writes, and a third one renews the edge's lease.
 type edge struct {
-	incarnation uint64
-	identity    string
-	lanes       *lanes
-	fenced      chan struct{} // closed when a newer Attach takes over
-	hellos      chan *rpc.Edge
+	lanes  *lane.Edge
+	hellos chan *rpc.Edge
 
 	mostProblems *uint32 // from the first hello; set before that is passed on
 }
@@ -37,8 +30,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	s := c.s
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	id, _ := caller(ctx)
-	e := &edge{identity: id.String(), lanes: newLanes(s, true, maxEdgeBytes), fenced: make(chan struct{}), hellos: make(chan *rpc.Edge, 1)}
+	id, _ := call.Caller(ctx)
+	e := &edge{lanes: s.lanes.NewEdge(id.String()), hellos: make(chan *rpc.Edge, 1)}
 
 	broken := make(chan error, 1)
 	s.wg.Go(func() { broken <- e.read(ctx, stream.Recv) })
@@ -46,13 +39,13 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	select {
 	case hello = <-e.hellos:
 	case err := <-broken:
-		return streamStatus(err)
-	case <-time.After(helloTimeout):
+		return call.StreamStatus(err)
+	case <-time.After(call.HelloTimeout):
 		return status.Error(codes.DeadlineExceeded, "no hello")
 	case <-s.ctx.Done():
-		return errClosing
+		return call.ErrClosing
 	}
-	if s.state.now().GetCluster() == "" {
+	if s.shards.State().GetCluster() == "" {
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; attach to another one")
 	}
 	problems, err := s.admit(stream, e.mostProblems) // before attach, which ends the edge's older stream
@@ -61,21 +54,19 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	}
 	var told healthReport
 	told.set(problems)
-	e.incarnation = hello.GetIncarnation()
-	if err := s.attach(e); err != nil {
+	if err := s.lanes.Attach(e.lanes, hello.GetIncarnation()); err != nil {
 		return err
 	}
-	defer s.detach(e)
-	s.log.Info("edge attached", "edge", hello.GetName(), "incarnation", e.incarnation, "region", hello.GetRegion())
-	lease := newLease(s, hello, actor(ctx))
-	defer lease.stop()
+	defer s.lanes.Detach(e.lanes)
+	s.log.Info("edge attached", "edge", hello.GetName(), "incarnation", hello.GetIncarnation(), "region", hello.GetRegion())
+	lease := duty.StartLease(s.ctx, s.control, s.log, hello, call.Actor(ctx))
+	defer lease.Stop()
 
-	state, changed := s.state.forEdges()
+	state, changed := s.shards.ForEdges()
 	err = stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
-		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: s.placementSurvives(state),
-		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.times(), Health: problems,
+		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: s.shards.PlacementSurvives(state),
+		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.shards.Times(), Health: problems,
 	}}})
-	var batch []answer
 	moved := changed // nil until stateEvery has passed since the last state was sent
 	pause := time.NewTimer(stateEvery)
 	defer pause.Stop()
@@ -90,10 +81,10 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			}
 		case <-told.recheck:
 			err = s.reportHealth(stream, &told)
-		case <-e.lanes.out.wake:
-			batch, err = e.flush(stream, batch)
+		case <-e.lanes.Answered():
+			err = e.lanes.Flush(stream)
 		case <-moved:
-			state, changed = s.state.forEdges()
+			state, changed = s.shards.ForEdges()
 			err = stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: state}})
 			moved = nil
 			pause.Reset(stateEvery)
@@ -102,23 +93,23 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		case <-sent.moved:
 			err = s.sendDisconnects(stream, &sent)
 		case h := <-e.hellos:
-			lease.renew(h)
-		case <-e.fenced:
+			lease.Renew(h)
+		case <-e.lanes.Fenced():
 			return nil // a newer attach of this incarnation has taken over
 		case err := <-broken:
 			if err == io.EOF { //nolint:errorlint // Recv returns it bare
-				lease.leave()
-				s.log.Info("edge detached", "edge", hello.GetName(), "incarnation", e.incarnation)
+				lease.Leave(s.ctx)
+				s.log.Info("edge detached", "edge", hello.GetName(), "incarnation", hello.GetIncarnation())
 			}
-			return streamStatus(err)
+			return call.StreamStatus(err)
 		case <-s.ctx.Done():
-			return errClosing
+			return call.ErrClosing
 		}
 	}
 	return err
 }
 
-// read owns the receiving side of the stream.
+// read owns the receiving side of the stream. It returns nil if the edge continues in another attach.
 func (e *edge) read(ctx context.Context, recv func() (*rpc.AttachRequest, error)) error {
 	var incarnation uint64
 	for {
@@ -144,11 +135,11 @@ func (e *edge) read(ctx context.Context, recv func() (*rpc.AttachRequest, error)
 			if incarnation == 0 {
 				return status.Error(codes.FailedPrecondition, "the first frame must be a hello")
 			}
-			if err := e.lanes.propose(ctx, incarnation, f.Proposal); err != nil {
+			if err := e.lanes.Propose(ctx, incarnation, f.Proposal); err != nil {
 				return err
 			}
 		case *rpc.AttachRequest_HandOver:
-			return errHandedOver
+			return nil
 		default:
 			return status.Error(codes.InvalidArgument, "this version does not support the frame")
 		}
@@ -169,87 +160,42 @@ func checkHello(h *rpc.Edge, incarnation uint64) error {
 	return nil
 }
 
-// flush sends the queued answers and releases their memory budget.
-func (e *edge) flush(stream rpc.Core_AttachServer, batch []answer) ([]answer, error) {
-	batch = e.lanes.out.take(batch)
-	cost := 0
-	for _, a := range batch {
-		m := &rpc.AttachResponse{}
-		if a.results != nil {
-			m.Frame = &rpc.AttachResponse_Results{Results: a.results}
-		} else {
-			m.Frame = &rpc.AttachResponse_Reset_{Reset_: a.reset}
-		}
-		if err := stream.Send(m); err != nil {
-			return batch, err
-		}
-		cost += a.cost
+// admit returns this node's health for a new edge, or an error if the edge has asked for a healthier node.
+func (s *Server) admit(stream rpc.Core_AttachServer, mostProblems *uint32) (*rpc.Health, error) {
+	if err := s.health.SendAway(); err != nil {
+		return nil, err
 	}
-	e.lanes.release(cost)
-	return batch, nil
+	h := s.health.Problems()
+	if mostProblems != nil && uint32(len(h.GetProblems())) > *mostProblems {
+		first := h.GetProblems()[0]
+		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
+		return nil, status.Errorf(codes.Unavailable, "core node %s cannot serve shard %d: %s", s.cfg.Self.GetId(), first.GetShard(), first.GetProblem())
+	}
+	return h, nil
 }
 
-// relayReset applies a reset that the leader's node has sent over a relay.
-func (l *lanes) relayReset(key laneKey, r *rpc.LaneReset) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	ln := l.byKey[key]
-	if ln == nil || len(ln.pending) == 0 || ln.pending[0].via == nil || ln.pending[0].generation > r.GetGeneration() {
-		return // the reset is from an older stream
-	}
-	l.resetLocked(key, ln, r.GetGeneration(), protocol.Code(r.GetCode()), time.Duration(r.GetRetryAfterMs())*time.Millisecond)
+// A healthReport is what one edge was last told about this node's health.
+type healthReport struct {
+	sent    *rpc.Health
+	recheck <-chan time.Time // nil while there are no problems
 }
 
-// attach registers e as the edge of its incarnation and ends an older Attach of the same incarnation.
-func (s *Server) attach(e *edge) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	old := s.edges[e.incarnation]
-	switch {
-	case old != nil && old.identity != e.identity:
-		return status.Error(codes.PermissionDenied, "this incarnation belongs to another identity")
-	case old == nil && len(s.edges) >= maxEdges:
-		return status.Errorf(codes.ResourceExhausted, "%d edges are attached to this node, which is its limit; attach to another one", maxEdges)
-	}
-	if old != nil {
-		close(old.fenced)
-	}
-	s.edges[e.incarnation] = e
-	s.metrics.edges.Set(float64(len(s.edges)))
-	return nil
-}
-
-func (s *Server) detach(e *edge) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.edges[e.incarnation] == e {
-		delete(s.edges, e.incarnation)
-		s.metrics.edges.Set(float64(len(s.edges)))
+func (r *healthReport) set(h *rpc.Health) {
+	r.sent, r.recheck = h, nil
+	if len(h.GetProblems()) > 0 {
+		r.recheck = time.After(recoveryEvery)
 	}
 }
 
-// edge returns the edge that is attached under an incarnation, or nil.
-func (s *Server) edge(incarnation uint64) *edge {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.edges[incarnation]
-}
-
-// eachEdge calls visit for all attached edges.
-func (s *Server) eachEdge(visit func(*edge)) {
-	s.mu.Lock()
-	all := slices.Collect(maps.Values(s.edges))
-	s.mu.Unlock()
-	for _, e := range all {
-		visit(e)
+// reportHealth tells an edge if other shards have problems than before. An error ends the stream.
+func (s *Server) reportHealth(stream rpc.Core_AttachServer, r *healthReport) error {
+	if err := s.health.SendAway(); err != nil {
+		return err
 	}
-}
-
-// streamStatus maps the end of a stream to its gRPC status. If the peer ended the stream itself, that is not an
-// error: a service mesh would count errors against this node.
-func streamStatus(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, errHandedOver) {
+	before := r.sent
+	r.set(s.health.Problems())
+	if slices.EqualFunc(before.GetProblems(), r.sent.GetProblems(), func(a, b *rpc.ShardProblem) bool { return a.GetShard() == b.GetShard() }) {
 		return nil
 	}
-	return err
+	return stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Health{Health: r.sent}})
 }

@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -82,7 +82,7 @@ var allowed = map[string][]pki.Role{
 }
 
 func (s *Server) authorise(ctx context.Context, method string) error {
-	id, ok := caller(ctx)
+	id, ok := call.Caller(ctx)
 	if !ok {
 		s.metrics.denied.WithLabelValues("identity").Inc()
 		return status.Error(codes.Unauthenticated, "no identity")
@@ -92,7 +92,7 @@ func (s *Server) authorise(ctx context.Context, method string) error {
 		s.log.Warn("call denied", "method", method, "identity", id.String())
 		return status.Errorf(codes.PermissionDenied, "%s may not call %s", id, method)
 	}
-	if err := s.checkCall(ctx, id, method); err != nil {
+	if err := s.port.CheckCall(ctx, id, method); err != nil {
 		return foreignError{err}
 	}
 	// Do not start a call whose deadline has passed.
@@ -112,18 +112,9 @@ type foreignError struct{ error }
 func (e foreignError) Unwrap() error              { return e.error }
 func (e foreignError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, e.Error()) }
 
-func caller(ctx context.Context) (pki.Identity, bool) {
-	p, ok := peer.FromContext(ctx)
-	if !ok {
-		return pki.Identity{}, false
-	}
-	info, ok := p.AuthInfo.(authInfo)
-	return info.id, ok
-}
-
 func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	if err := s.authorise(ctx, info.FullMethod); err != nil {
-		if errors.Is(err, errUnnamed) && info.FullMethod == rpc.Peer_Join_FullMethodName {
+		if errors.Is(err, port.ErrUnnamed) && info.FullMethod == rpc.Peer_Join_FullMethodName {
 			// With this answer an older release ends and shows the reason. After an error it would retry for ever.
 			return &rpc.JoinResponse{Code: uint32(protocol.Forbidden), Message: err.Error()}, nil
 		}
@@ -132,9 +123,9 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	if err := s.mayAnswer(info.FullMethod); err != nil {
 		return nil, err
 	}
-	timeout := callTimeout
+	timeout := call.Timeout
 	if info.FullMethod == rpc.Peer_Join_FullMethodName || info.FullMethod == rpc.Operator_DropNode_FullMethodName {
-		timeout = joinTimeout
+		timeout = call.JoinTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -150,10 +141,10 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 func (s *Server) mayAnswer(method string) error {
 	switch service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/"); {
 	case service == rpc.Core_ServiceDesc.ServiceName:
-		return s.sendAway()
+		return s.health.SendAway()
 	case service != rpc.Operator_ServiceDesc.ServiceName, method == rpc.Operator_ClusterStatus_FullMethodName, method == rpc.Operator_GetNode_FullMethodName:
 		return nil
-	case s.state.now().GetCluster() == "":
+	case s.shards.State().GetCluster() == "":
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; ask another one")
 	}
 	return nil
@@ -175,42 +166,4 @@ func (s *Server) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerIn
 		return err
 	}
 	return handle(srv, ss)
-}
-
-// A node that forwards an operator's change to the leaders names the operator in the metadata. The receiver acts only
-// for itself and does not forward the call again.
-const (
-	metaForwarded = "barrage-forwarded"
-	metaActor     = rpc.MetaActor
-)
-
-func forwarding(ctx context.Context, actor string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, metaForwarded, "1", metaActor, actor)
-}
-
-// delegating is for passing the whole request to another node, which then forwards it.
-func delegating(ctx context.Context, actor string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, metaActor, actor)
-}
-
-// forwarded reports whether a core node has forwarded the call.
-func forwarded(ctx context.Context) bool {
-	id, _ := caller(ctx)
-	return id.Role == pki.Core && len(metadata.ValueFromIncomingContext(ctx, metaForwarded)) > 0
-}
-
-// actor names the caller for the audit log. A federation process names the person on whose behalf it calls; that name
-// is appended to the identity of the process after a slash. No other part of an identity may contain further slashes,
-// so the result cannot be mistaken for another identity.
-func actor(ctx context.Context) string {
-	id, _ := caller(ctx)
-	named := metadata.ValueFromIncomingContext(ctx, metaActor)
-	switch {
-	case len(named) == 0:
-	case id.Role == pki.Core:
-		return named[0]
-	case id.Role == pki.Federation && protocol.CheckUser(named[0]) == nil:
-		return id.String() + "/" + named[0]
-	}
-	return id.String()
 }

@@ -2,38 +2,13 @@ package api
 
 import (
 	"context"
-	"sync"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
-
-// disconnectSignal wakes the attached edges' handlers when a user is disconnected.
-type disconnectSignal struct {
-	mu      sync.Mutex // guards the fields below
-	version uint64
-	moved   chan struct{} // closed at the next disconnect
-}
-
-// next returns a channel that is closed at the next disconnect.
-func (d *disconnectSignal) next() <-chan struct{} {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.moved
-}
-
-// reach stores the version of the newest disconnect.
-func (d *disconnectSignal) reach(version uint64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if version != d.version {
-		d.version = version
-		close(d.moved)
-		d.moved = make(chan struct{})
-	}
-}
 
 // ready is a closed channel.
 var ready = func() <-chan struct{} {
@@ -51,9 +26,9 @@ type disconnectCursor struct {
 // sendDisconnects sends the next disconnects to an edge, at most maxDisconnects of them, so that answers to publishes
 // do not wait for long.
 func (s *Server) sendDisconnects(stream rpc.Core_AttachServer, sent *disconnectCursor) error {
-	sent.moved = s.disconnects.next() // before the read, so that none is missed
+	sent.moved = s.shards.NextDisconnect() // before the read, so that none is missed
 	out := &rpc.Disconnects{}
-	s.viewControl(func(c *control.Control) {
+	s.shards.ViewControl(func(c *control.Control) {
 		out.TimeMs, out.Disconnects = c.Time(), c.Disconnects(sent.version, maxDisconnects)
 	})
 	n := len(out.Disconnects)
@@ -78,8 +53,8 @@ func (o operatorService) DropUser(ctx context.Context, req *rpc.DisconnectUser) 
 }
 
 func (s *Server) disconnect(ctx context.Context, req *rpc.DisconnectUser, audit bool) (*rpc.ControlResult, error) {
-	if err := control.DisconnectAllowed(s.node.Shard(ControlShard).Level()); err != nil {
-		return refusal(err.Code, err.Message), nil
+	if err := control.DisconnectAllowed(s.shards.Control().Level()); err != nil {
+		return call.Refusal(err.Code, err.Message), nil
 	}
 	d := proto.CloneOf(req)
 	d.Audit = audit

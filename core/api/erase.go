@@ -11,14 +11,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// eraseFor is how long one call of EraseUser searches rooms. It leaves enough of callTimeout for the last purge.
-const eraseFor = callTimeout / 4
+// eraseFor is how long one call of EraseUser searches rooms. It leaves enough of call.Timeout for the last purge.
+const eraseFor = call.Timeout / 4
 
 // EraseUser purges what a user has written in all rooms that match a pattern, and in their moderation feeds. It
 // searches the rooms' histories, so that rooms where the user never wrote get no message about it.
@@ -74,13 +76,13 @@ func (o operatorService) eraseIn(ctx context.Context, name string, req *rpc.Eras
 	if code != protocol.OK {
 		return false, nil, nil // the room has been dropped meanwhile
 	}
-	if err := o.s.acquire(ctx, o.s.historyReads); err != nil {
+	if err := o.s.historyReads.Acquire(ctx); err != nil {
 		return false, nil, err
 	}
 	reader, closer := shard.Reader()
 	wrote, refusal := room.Wrote(reader, info, req.GetUser())
 	err = closer.Close()
-	<-o.s.historyReads
+	o.s.historyReads.Release()
 	if err != nil {
 		return false, nil, status.Error(codes.Internal, err.Error())
 	}
@@ -103,11 +105,11 @@ func (o operatorService) eraseIn(ctx context.Context, name string, req *rpc.Eras
 
 // roomsAfter returns the names after a cursor that match accepts, sorted, at most maxRoomPage of them.
 func (s *Server) roomsAfter(cursor string, match func(string) bool) (names []string) {
-	for _, shard := range s.node.Shards() {
-		if shard.ID() == ControlShard {
+	for _, shard := range s.shards.All() {
+		if shard.ID() == shards.ControlID {
 			continue
 		}
-		viewRooms(shard, func(rooms *room.Shard) {
+		shards.ViewRooms(shard, func(rooms *room.Shard) {
 			for _, info := range rooms.List(cursor, maxRoomPage, match) {
 				names = append(names, info.Room)
 			}
@@ -120,10 +122,10 @@ func (s *Server) roomsAfter(cursor string, match func(string) bool) (names []str
 // catchUp waits until this node has every message that the leaders of the room shards have acknowledged. It also waits
 // for elections to end.
 func (s *Server) catchUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 	defer cancel()
-	for _, shard := range s.node.Shards() {
-		for shard.ID() != ControlShard {
+	for _, shard := range s.shards.All() {
+		for shard.ID() != shards.ControlID {
 			applied, err := s.appliedByLeader(ctx, shard)
 			if err == nil && shard.AppliedIndex() >= applied {
 				break
@@ -131,7 +133,7 @@ func (s *Server) catchUp(ctx context.Context) error {
 			select {
 			case <-ctx.Done():
 				return fmt.Errorf("this node may not have the newest messages of shard %d: try again, or ask another node: %w", shard.ID(), cmp.Or(err, errBehind))
-			case <-time.After(retryPause):
+			case <-time.After(call.RetryPause):
 			}
 		}
 	}
@@ -152,7 +154,7 @@ func (s *Server) appliedByLeader(ctx context.Context, shard *replica.Shard) (uin
 	if shard.IsLeader() {
 		head, err = appliedHere(ctx, shard)
 	} else {
-		conn, dialErr := s.peers.conn(address)
+		conn, dialErr := s.peers.Conn(address)
 		if dialErr != nil {
 			return 0, dialErr
 		}

@@ -13,7 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -24,9 +26,9 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 	s := o.s
 	select {
 	case s.pushes <- struct{}{}:
-		defer func() { <-s.pushes }()
+		defer s.pushes.Release()
 	default:
-		return stream.SendAndClose(refusal(protocol.Overloaded, "this node is handling other pushes: wait until they have finished, or use another node (--server)"))
+		return stream.SendAndClose(call.Refusal(protocol.Overloaded, "this node is handling other pushes: wait until they have finished, or use another node (--server)"))
 	}
 	ctx, cancel := context.WithTimeout(stream.Context(), pushTimeout)
 	defer cancel()
@@ -36,7 +38,7 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 	select {
 	case err := <-broken:
 		if refused, ok := errors.AsType[*protocol.Error](err); ok {
-			return stream.SendAndClose(refusal(refused.Code, refused.Message))
+			return stream.SendAndClose(call.Refusal(refused.Code, refused.Message))
 		}
 		if err != nil {
 			return err
@@ -44,7 +46,7 @@ func (o operatorService) PushFilter(stream rpc.Operator_PushFilterServer) error 
 	case <-ctx.Done():
 		return status.FromContextError(ctx.Err()).Err()
 	case <-s.ctx.Done():
-		return errClosing
+		return call.ErrClosing
 	}
 	return stream.SendAndClose(s.push(ctx, p))
 }
@@ -105,9 +107,9 @@ func (p *pushed) check() error {
 
 // push proposes the bundle to control, unless a set already uses it, and then the set.
 func (s *Server) push(ctx context.Context, p *pushed) *rpc.ControlResult {
-	by := actor(ctx)
+	by := call.Actor(ctx)
 	used := false
-	s.viewControl(func(c *control.Control) { _, _, used = c.Bundle(p.put.Stage.Digest) })
+	s.shards.ViewControl(func(c *control.Control) { _, _, used = c.Bundle(p.put.Stage.Digest) })
 	for at := 0; at < len(p.data) && !used; at += control.MaxChunk {
 		res := s.proposeUntilKnown(ctx, &rpc.ControlCommand{Actor: by, Op: &rpc.ControlCommand_PutChunk{PutChunk: &rpc.PutChunk{
 			Digest: p.put.Stage.Digest, Offset: uint32(at), Size: p.put.Stage.Size, Data: p.data[at:min(at+control.MaxChunk, len(p.data))],
@@ -122,16 +124,16 @@ func (s *Server) push(ctx context.Context, p *pushed) *rpc.ControlResult {
 // proposeUntilKnown retries a command until its outcome is known. The command must be safe to apply twice.
 func (s *Server) proposeUntilKnown(ctx context.Context, cmd *rpc.ControlCommand) *rpc.ControlResult {
 	for {
-		res, err := s.Propose(ctx, cmd)
-		if outcomeKnown(err) {
+		res, err := s.control.Propose(ctx, cmd)
+		if peers.OutcomeKnown(err) {
 			return res
 		}
 		select {
-		case <-time.After(retryPause):
+		case <-time.After(call.RetryPause):
 		case <-ctx.Done():
-			return refusal(protocol.Unavailable, fmt.Sprintf("%v; it is safe to push again", err))
+			return call.Refusal(protocol.Unavailable, fmt.Sprintf("%v; it is safe to push again", err))
 		case <-s.ctx.Done():
-			return refusal(protocol.Unavailable, "this node is closing; push through another one")
+			return call.Refusal(protocol.Unavailable, "this node is closing; push through another one")
 		}
 	}
 }
@@ -145,13 +147,13 @@ func (o operatorService) DropFilter(ctx context.Context, req *rpc.RemoveFilter) 
 // complete bundle (yet).
 func (c coreService) FetchFilter(req *rpc.FetchFilterRequest, stream rpc.Core_FetchFilterServer) error {
 	s := c.s
-	if err := s.acquire(stream.Context(), s.fetches); err != nil {
+	if err := s.fetches.Acquire(stream.Context()); err != nil {
 		return err
 	}
-	defer func() { <-s.fetches }()
+	defer s.fetches.Release()
 	var size uint32
 	complete := false
-	s.viewControl(func(c *control.Control) { size, complete, _ = c.Bundle(req.GetDigest()) })
+	s.shards.ViewControl(func(c *control.Control) { size, complete, _ = c.Bundle(req.GetDigest()) })
 	if !complete {
 		return status.Errorf(codes.NotFound, "bundle %.8x is not on this node, or not complete yet", req.GetDigest())
 	}
@@ -170,7 +172,7 @@ func (c coreService) FetchFilter(req *rpc.FetchFilterRequest, stream rpc.Core_Fe
 
 // readChunk opens a snapshot of its own for each chunk, so that a slow edge blocks neither control nor the store.
 func (s *Server) readChunk(digest []byte, at uint32) ([]byte, error) {
-	reader, closer := s.node.Shard(ControlShard).Reader()
+	reader, closer := s.shards.Control().Reader()
 	data, ok, err := control.ReadChunk(reader, digest, at)
 	err = errors.Join(err, closer.Close())
 	switch {

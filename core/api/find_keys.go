@@ -27,7 +27,7 @@ func (c coreService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*r
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil || len(req.GetKeys()) > maxSoughtKeys {
 		return &rpc.FindKeysResponse{Code: uint32(protocol.BadArgument)}, nil
 	}
-	shard := s.shardOf(req.GetRoom())
+	shard := s.shards.OfRoom(req.GetRoom())
 	if shard == nil {
 		return &rpc.FindKeysResponse{Code: uint32(protocol.Unavailable)}, nil
 	}
@@ -38,7 +38,7 @@ func (c coreService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*r
 	if !ok || id == s.cfg.Self.GetId() {
 		return &rpc.FindKeysResponse{Code: uint32(protocol.NoLeader)}, nil
 	}
-	conn, err := s.peers.conn(address)
+	conn, err := s.peers.Conn(address)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
@@ -47,7 +47,7 @@ func (c coreService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*r
 
 // FindKeys answers only if this node leads the room's shard. It does not forward the request.
 func (p peerService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
-	shard := p.s.shardOf(req.GetRoom())
+	shard := p.s.shards.OfRoom(req.GetRoom())
 	if shard == nil {
 		return &rpc.FindKeysResponse{Code: uint32(protocol.Unavailable)}, nil
 	}
@@ -64,10 +64,10 @@ func (s *Server) findKeysHere(ctx context.Context, shard *replica.Shard, req *rp
 	if _, _, code := s.info(req.GetRoom()); code != protocol.OK {
 		return &rpc.FindKeysResponse{Code: uint32(code)}, nil
 	}
-	if err := s.acquire(ctx, s.historyReads); err != nil { // a search costs as much as a page of history, or more
+	if err := s.historyReads.Acquire(ctx); err != nil { // a search costs as much as a page of history, or more
 		return nil, err
 	}
-	defer func() { <-s.historyReads }()
+	defer s.historyReads.Release()
 	sought := make([]room.SoughtKey, len(req.GetKeys()))
 	for i, k := range req.GetKeys() {
 		sought[i] = room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs()}

@@ -9,9 +9,7 @@ import (
 
 func TestCountersStartAtZero(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	if _, err := newMetrics(registry); err != nil {
-		t.Fatal(err)
-	}
+	startAlone(t, registry)
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)

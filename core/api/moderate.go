@@ -3,24 +3,24 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // ModerateRoom handles the command only if this node leads the room's shard. It does not forward it.
 func (p peerService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Result, error) {
-	shard := p.s.shardOf(m.GetRoom())
+	shard := p.s.shards.OfRoom(m.GetRoom())
 	if shard == nil {
 		return &rpc.Result{Code: uint32(protocol.Unavailable)}, nil
 	}
@@ -38,14 +38,14 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 		return moderated(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
 	}
 	m := proto.CloneOf(req)
-	m.Rank, m.Actor, m.Name = uint32(rpc.Rank_OPERATOR), actorName(ctx), ""
+	m.Rank, m.Actor, m.Name = uint32(rpc.Rank_OPERATOR), call.ActorName(ctx), ""
 	if rpc.IsPattern(m.Room) {
 		return o.s.moderatePattern(ctx, m)
 	}
 	if res := o.s.stillSanctioned(m); res != nil {
 		return res, nil
 	}
-	shard := o.s.shardOf(m.GetRoom())
+	shard := o.s.shards.OfRoom(m.GetRoom())
 	if shard == nil {
 		return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node"), nil
 	}
@@ -68,7 +68,7 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 		}
 		select {
 		case <-moved:
-		case <-time.After(retryPause):
+		case <-time.After(call.RetryPause):
 		case <-ctx.Done():
 		}
 		if ctx.Err() != nil {
@@ -86,14 +86,6 @@ func moderated(res *rpc.Result, message string) *rpc.ModerateResponse {
 	return &rpc.ModerateResponse{Result: res, Message: message}
 }
 
-// actorName returns the caller's name without cluster and role, as members of the room may see it.
-func actorName(ctx context.Context) string {
-	// The format is spiffe://barrage/CLUSTER/ROLE/NAME. NAME may be followed by the name of a person, which may
-	// contain slashes.
-	parts := strings.SplitN(strings.TrimPrefix(actor(ctx), "spiffe://barrage/"), "/", 4)
-	return parts[len(parts)-1]
-}
-
 func (s *Server) moderateOnce(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
 	if shard.IsLeader() {
 		return moderateHere(ctx, shard, m)
@@ -102,7 +94,7 @@ func (s *Server) moderateOnce(ctx context.Context, shard *replica.Shard, m *rpc.
 	if !ok || id == s.cfg.Self.GetId() {
 		return &rpc.Result{Code: uint32(protocol.NoLeader)}, nil
 	}
-	conn, err := s.peers.conn(address)
+	conn, err := s.peers.Conn(address)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
@@ -112,36 +104,7 @@ func (s *Server) moderateOnce(ctx context.Context, shard *replica.Shard, m *rpc.
 // moderateHere submits a moderation on this node and waits until it is applied. After an error, the outcome is
 // unknown.
 func moderateHere(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
-	return submitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
-}
-
-// submitHere does the same for any command of the leader.
-func submitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*rpc.Result, error) {
-	type outcome struct {
-		res *rpc.Result
-		err error
-	}
-	done := make(chan outcome, 1)
-	shard.Submit(leaderSection(cmd), func(i int, effects any, err error) {
-		switch {
-		case errors.Is(err, replica.ErrNotLeader):
-			done <- outcome{res: &rpc.Result{Code: uint32(protocol.NotLeader)}}
-		case errors.Is(err, replica.ErrDiskFull):
-			done <- outcome{res: &rpc.Result{Code: uint32(protocol.DiskFull)}}
-		case errors.Is(err, replica.ErrOverloaded):
-			done <- outcome{res: &rpc.Result{Code: uint32(protocol.Overloaded)}}
-		case err != nil:
-			done <- outcome{err: status.Error(codes.Aborted, err.Error())}
-		default:
-			done <- outcome{res: effects.(*room.Effects).Sections[i].Results[0]}
-		}
-	})
-	select {
-	case o := <-done:
-		return o.res, o.err
-	case <-ctx.Done():
-		return nil, status.FromContextError(ctx.Err()).Err()
-	}
+	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
 }
 
 // explainRefusal returns the text for a room's refusal, for operators.
@@ -175,25 +138,25 @@ func explainRefusal(code protocol.Code, m *rpc.Moderate) string {
 // RoomModeration returns the moderation of a room's name, with the sanctions of patterns that cover it, from this node's
 // replica. For a pattern, it returns the sanctions of all patterns that it matches.
 func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest) (*rpc.Moderation, error) {
-	patterns := o.s.state.now().GetSanctions()
+	patterns := o.s.shards.State().GetSanctions()
 	if rpc.IsPattern(req.GetRoom()) {
 		return sanctionsOfPatterns(patterns, req.GetRoom()), nil
 	}
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	shard := o.s.shardOf(req.GetRoom())
+	shard := o.s.shards.OfRoom(req.GetRoom())
 	if shard == nil {
 		return nil, status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
 	}
 	var out *rpc.Moderation
-	viewRooms(shard, func(rooms *room.Shard) { out = rooms.Moderation(req.GetRoom()) })
+	shards.ViewRooms(shard, func(rooms *room.Shard) { out = rooms.Moderation(req.GetRoom()) })
 	return cmp.Or(patterns.In(req.GetRoom(), out), &rpc.Moderation{}), nil
 }
 
 // banned reports whether a reader is banned from a room. An empty user is never banned.
 func (s *Server) banned(shard *replica.Shard, info *room.Info, user string, rank uint32) bool {
-	if x := s.state.now().GetSanctions().Covering(info.Room, user, protocol.Ban); x != nil && rank < x.GetRank() {
+	if x := s.shards.State().GetSanctions().Covering(info.Room, user, protocol.Ban); x != nil && rank < x.GetRank() {
 		return true
 	}
 	now, _ := shard.Time()

@@ -11,7 +11,7 @@ import (
 
 // moderatePattern gives or lifts a sanction for all rooms of a pattern, through control.
 func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
-	if level := s.state.now().GetLevel(); level < rpc.LevelPattern { // older control nodes would stop
+	if level := s.shards.State().GetLevel(); level < rpc.LevelPattern { // older control nodes would stop
 		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a sanction for a pattern of rooms", rpc.LevelPattern, rpc.AsLevel(level))), nil
 	}
 	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
@@ -32,7 +32,7 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 // the operator would believe that the user may come back.
 func (s *Server) stillSanctioned(m *rpc.Moderate) *rpc.ModerateResponse {
 	action, lift := strings.CutPrefix(m.GetAction(), "un")
-	x := s.state.now().GetSanctions().Covering(m.GetRoom(), m.GetUser(), action)
+	x := s.shards.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), action)
 	if !lift || x == nil {
 		return nil
 	}

@@ -8,59 +8,28 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
-
-// viewRooms calls f with the state machine of a room shard: see replica.Shard.View.
-func viewRooms(shard *replica.Shard, f func(*room.Shard)) {
-	shard.View(func(m machine.Machine, _ machine.Reader) { f(m.(*room.Shard)) })
-}
 
 // info reads a room's info from this replica.
 func (s *Server) info(name string) (shard *replica.Shard, info room.Info, code protocol.Code) {
 	if _, err := protocol.CanonicalRoom(name); err != nil {
 		return nil, info, protocol.BadRoom
 	}
-	shard = s.shardOf(name)
+	shard = s.shards.OfRoom(name)
 	if shard == nil {
 		return nil, info, protocol.Unavailable
 	}
 	ok := false
-	viewRooms(shard, func(rooms *room.Shard) { info, ok = rooms.Info(name) })
+	shards.ViewRooms(shard, func(rooms *room.Shard) { info, ok = rooms.Info(name) })
 	if !ok {
 		return shard, info, protocol.NotFound
 	}
 	return shard, info, protocol.OK
-}
-
-// acquire waits until one of tokens is free. The caller releases it by receiving from tokens.
-func (s *Server) acquire(ctx context.Context, tokens chan<- struct{}) error {
-	select {
-	case tokens <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
-	case <-s.ctx.Done():
-		return errClosing
-	}
-}
-
-// readHistory reads a page from a snapshot of the store. It waits until one of tokens is free.
-func (s *Server) readHistory(ctx context.Context, tokens chan struct{}, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (room.Page, *protocol.Error, error) {
-	if err := s.acquire(ctx, tokens); err != nil {
-		return room.Page{}, nil, err
-	}
-	defer func() { <-tokens }()
-	reader, closer := shard.Reader()
-	page, perr := room.History(reader, info, from, limit, maxBytes, reverse)
-	if err := closer.Close(); err != nil {
-		return page, nil, status.Error(codes.Internal, err.Error())
-	}
-	return page, perr, nil
 }
 
 // ReadHistory reads a page from this node's own replica.
@@ -82,7 +51,7 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 	}
 	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxHistory)), defaultPage)
 	maxBytes := cmp.Or(int(min(req.GetMaxBytes(), maxPageBytes)), maxPageBytes)
-	page, perr, err := s.readHistory(ctx, s.historyReads, shard, info, req.GetFrom(), limit, maxBytes, req.GetReverse())
+	page, perr, err := shards.ReadHistory(ctx, s.historyReads, shard, info, req.GetFrom(), limit, maxBytes, req.GetReverse())
 	if err != nil {
 		return nil, err
 	}
@@ -96,10 +65,10 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 
 // ListMembers reads a page from this node's own replica.
 func (c coreService) ListMembers(_ context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error) {
-	return c.s.members(req), nil
+	return c.s.listMembers(req), nil
 }
 
-func (s *Server) members(req *rpc.MembersRequest) *rpc.MembersResponse {
+func (s *Server) listMembers(req *rpc.MembersRequest) *rpc.MembersResponse {
 	shard, info, code := s.info(req.GetRoom())
 	if code == protocol.OK && s.banned(shard, &info, req.GetUser(), req.GetRank()) {
 		return &rpc.MembersResponse{Code: uint32(protocol.Banned)}
@@ -110,7 +79,7 @@ func (s *Server) members(req *rpc.MembersRequest) *rpc.MembersResponse {
 	}
 	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxMembers)), defaultPage)
 	found := false
-	viewRooms(shard, func(rooms *room.Shard) {
+	shards.ViewRooms(shard, func(rooms *room.Shard) {
 		out.Users, out.Cursor, out.Total, out.CountsOnly, found = rooms.Members(req.GetRoom(), req.GetCursor(), limit)
 	})
 	if !found {
@@ -128,7 +97,7 @@ func (s *Server) head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadRespo
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
 		return &rpc.HeadResponse{Code: uint32(protocol.BadRoom)}, nil
 	}
-	shard := s.shardOf(req.GetRoom())
+	shard := s.shards.OfRoom(req.GetRoom())
 	if shard == nil {
 		return &rpc.HeadResponse{Code: uint32(protocol.Unavailable)}, nil
 	}
@@ -139,7 +108,7 @@ func (s *Server) head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadRespo
 	if !ok || id == s.cfg.Self.GetId() {
 		return &rpc.HeadResponse{Code: uint32(protocol.NoLeader)}, nil
 	}
-	conn, err := s.peers.conn(address)
+	conn, err := s.peers.Conn(address)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
@@ -160,9 +129,9 @@ func (s *Server) headHere(ctx context.Context, shard *replica.Shard, req *rpc.He
 // Head answers only if this node leads the room's shard. It does not forward the request.
 func (p peerService) Head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadResponse, error) {
 	if id := req.GetShard(); id != 0 {
-		return appliedHere(ctx, p.s.roomShard(id))
+		return appliedHere(ctx, p.s.shards.RoomShard(id))
 	}
-	shard := p.s.shardOf(req.GetRoom())
+	shard := p.s.shards.OfRoom(req.GetRoom())
 	if shard == nil {
 		return &rpc.HeadResponse{Code: uint32(protocol.Unavailable)}, nil
 	}

@@ -1,39 +1,44 @@
-// Package api serves a core node's port: the gRPC services for edges, for other core nodes, for operators and for
-// federation processes, and Raft's connections. It relays the edges' commands to the leaders and returns the results,
-// feeds edges from this node's replicas, and does a leader's duties.
-//
-// It has no durable state. If a node stops, the edges send their unanswered commands again.
+// Package api has the gRPC services of a core node, for edges, other core nodes, operators and federation processes,
+// and decides who may call them. It answers reads and operators' requests itself, and passes everything that has state
+// of its own to the packages beside it: see the package comment of core.
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/keepalive"
 
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/duty"
+	"github.com/barrage-im/barrage/core/events"
+	"github.com/barrage-im/barrage/core/feed"
+	"github.com/barrage-im/barrage/core/health"
+	"github.com/barrage-im/barrage/core/lane"
+	"github.com/barrage-im/barrage/core/members"
+	"github.com/barrage-im/barrage/core/networks"
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
-	"github.com/barrage-im/barrage/protocol/peer/alive"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/core/tracing"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// ControlShard is the shard that holds the cluster's own state.
-const ControlShard = 0
-
 // Config is what a Server needs.
 type Config struct {
 	Self        *rpc.Node
-	Cluster     Cluster
+	Cluster     port.Cluster
 	Shards      []uint32 // including control
 	Credentials *pki.Credentials
 	// Dial opens connections to other nodes; nil means TCP.
@@ -50,216 +55,177 @@ type Config struct {
 	Replaced func(error)
 }
 
-// A Server is the service of one core node. The replica uses Applied, Restored and DialRaft. It is opened after New
-// and then passed to Start.
+// A Server connects the parts of a core node, and serves them over gRPC. The replicas call it, so they are opened after
+// New, with the configuration from Replicas, and then passed to Start.
 type Server struct {
 	// Set by New and Start, never changed.
 	cfg     Config
 	log     *slog.Logger
 	metrics *metrics
 	started time.Time
-	tails   map[uint32]*tailCache
 	node    *replica.Node
-	dialer  *fallbackDialer
-	peers   *peers
-	grpc    *grpc.Server
 	ctx     context.Context //nolint:containedctx // the server's life; Close ends it
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	running chan struct{} // closed by Start
 
-	state        *state
-	controlMoved chan struct{} // capacity 1: control has applied an entry
-	historyReads chan struct{} // tokens
-	feedReads    chan struct{} // tokens
-	eventReads   chan struct{} // tokens
-	fetches      chan struct{} // tokens
-	pushes       chan struct{} // tokens
-	nodeChanges  sync.Mutex    // held while a node is added or removed: one change at a time
-	tablesAsked  sync.Map      // tableCopy → the version that is being written to the shard's log
-	disconnects  disconnectSignal
-	events       *eventReaders
-	levels       levels
-	frontiers    frontiers
-	networks     *networks
-	tracing      tracing
-	health       health
-	warnings     warnings
-	refusals     logLimit
+	shards   *shards.Set
+	port     *port.Port
+	peers    *peers.Pool
+	control  *peers.Control
+	tracing  *tracing.Recorder
+	lanes    *lane.Router
+	members  *members.Manager
+	health   *health.Monitor
+	feeds    *feed.Server
+	events   *events.Server
+	level    *duty.Level
+	clocks   *duty.Clocks
+	tables   *duty.Tables
+	networks *networks.Store
 
-	notJoined  atomic.Pointer[error]         // the result of the last Join
-	clockAhead atomic.Pointer[time.Duration] // see followClocks; nil: unknown
-
-	mu        sync.Mutex // guards the fields below
-	edges     map[uint64]*edge
-	relays    map[string]*relay // by address
-	listeners []*listener
+	historyReads, fetches, pushes call.Slots
 }
 
 // New makes a server. It serves only after Start and Serve.
-func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Server, error) {
-	m, err := newMetrics(reg)
-	if err != nil {
-		return nil, fmt.Errorf("register metrics: %w", err)
-	}
+func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, err error) {
 	if cfg.Dial == nil {
 		cfg.Dial = dialer.TCP
 	}
 	cfg.Clock = cfg.Clock.OrSystem()
-	state := newState()
-	dialer := &fallbackDialer{dial: cfg.Dial, state: state, seen: map[string]string{}}
 	s := &Server{
-		cfg: cfg, log: log, metrics: m, started: time.Now(), tails: map[uint32]*tailCache{},
-		dialer: dialer, state: state, running: make(chan struct{}),
-		disconnects:  disconnectSignal{moved: make(chan struct{})},
-		controlMoved: make(chan struct{}, 1), historyReads: make(chan struct{}, maxHistoryReads), feedReads: make(chan struct{}, maxHistoryReads),
-		eventReads: make(chan struct{}, maxHistoryReads), events: newEventReaders(), fetches: make(chan struct{}, maxFetches), pushes: make(chan struct{}, maxPushes),
-		edges: map[uint64]*edge{}, relays: map[string]*relay{},
-		levels: levels{after: cfg.LevelAfter}, frontiers: frontiers{by: map[uint32]frontier{}}, networks: newNetworks(),
+		cfg: cfg, log: log, metrics: newMetrics(reg), started: time.Now(), shards: shards.NewSet(cfg.Self), networks: networks.New(),
+		historyReads: make(call.Slots, maxHistoryReads), fetches: make(call.Slots, maxFetches), pushes: make(call.Slots, maxPushes),
 	}
-	s.peers = newPeers(cfg.Credentials, dialer.Dial, Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.checkStatus))
-	m.understood.Set(float64(rpc.AsLevel(cfg.Self.GetLevel())))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	for _, id := range cfg.Shards {
-		if id != ControlShard {
-			s.tails[id] = newTailCache()
-		}
-	}
-	s.grpc = grpc.NewServer(
-		grpc.Creds(alive.Credentials(verifiedCreds{}, silence)),
-		grpc.UnaryInterceptor(s.unary),
-		grpc.StreamInterceptor(s.stream),
-		grpc.MaxRecvMsgSize(maxMessage),
-		grpc.MaxSendMsgSize(maxMessage),
-		grpc.MaxConcurrentStreams(maxStreams),
-		grpc.MaxHeaderListSize(maxHeaders),
-		grpc.InitialWindowSize(rpcWindow),
-		grpc.InitialConnWindowSize(4*rpcWindow),
-		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: alive.Never}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
-		grpc.WaitForHandlers(true),
-	)
-	if err := s.startTracing(reg); err != nil {
+	self := cfg.Credentials.Identity().String()
+
+	s.port = port.New(s.ctx, port.Config{
+		Cluster: cfg.Cluster, Credentials: cfg.Credentials, Dial: cfg.Dial, Replaced: cfg.Replaced, Unary: s.unary, Stream: s.stream,
+	}, s.shards, log, reg)
+	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
+	s.peers = peers.NewPool(s.shards, cfg.Credentials, s.port.Dial, log, ownCluster...)
+	s.control = peers.NewControl(s.shards, s.peers)
+	if s.tracing, err = tracing.Start(s.shards, s.peers, log, reg); err != nil {
 		s.cancel()
 		return nil, err
 	}
-	rpc.RegisterCoreServer(s.grpc, coreService{s: s})
-	rpc.RegisterPeerServer(s.grpc, peerService{s: s})
-	rpc.RegisterOperatorServer(s.grpc, operatorService{s: s})
-	rpc.RegisterEventsServer(s.grpc, eventsService{s: s})
+	s.level = duty.NewLevel(duty.LevelConfig{
+		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.HoldsLevel, Statuses: s.askAll, Member: func() bool { return s.members.Member() },
+	}, s.shards, s.control, log, reg)
+	s.clocks = duty.NewClocks(cfg.Clock, s.shards, s.peers, reg)
+	s.tables = duty.NewTables(s.shards, log)
+	s.members = members.New(members.Config{
+		Actor: self, Record: s.level.Record, Statuses: s.askAll, OtherCluster: s.port.OtherCluster,
+		Dial: func(address string) (*grpc.ClientConn, error) {
+			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
+		},
+	}, s.shards, s.peers, s.control, log)
+	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.shards, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
+	s.health = health.NewMonitor(s.shards, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
+	s.feeds = feed.NewServer(s.ctx, feed.Config{
+		RoomShards: slices.DeleteFunc(slices.Clone(cfg.Shards), func(id uint32) bool { return id == shards.ControlID }),
+		Head:       s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
+	}, s.shards, reg)
+	s.events = events.NewServer(s.ctx, s.shards, reg)
+
+	rpc.RegisterCoreServer(s.port, coreService{s: s})
+	rpc.RegisterPeerServer(s.port, peerService{s: s})
+	rpc.RegisterOperatorServer(s.port, operatorService{s: s})
+	rpc.RegisterEventsServer(s.port, eventsService{s: s})
 	return s, nil
-}
-
-type coreService struct {
-	rpc.UnimplementedCoreServer
-	s *Server
-}
-
-type peerService struct {
-	rpc.UnimplementedPeerServer
-	s *Server
-}
-
-type operatorService struct {
-	rpc.UnimplementedOperatorServer
-	s *Server
-}
-
-// Applied is called by the replica for every applied entry. It wakes cursors and readers of the state.
-func (s *Server) Applied(shard uint32, _ uint64, effects any) {
-	if shard == ControlShard {
-		signal(s.controlMoved)
-		return
-	}
-	if e, ok := effects.(*room.Effects); ok {
-		s.metrics.reactCommands.Add(float64(e.ReactCommands))
-		s.tails[shard].applied(e)
-		s.traceApplied(shard, e)
-		s.eventsApplied(shard, e)
-	}
-}
-
-// Restored is called by the replica after it has installed a snapshot from a peer.
-func (s *Server) Restored(shard uint32) {
-	if shard == ControlShard {
-		signal(s.controlMoved)
-		return
-	}
-	s.tails[shard].restored()
-	s.events.notify(shard, 1<<rpc.EventQueues-1)
 }
 
 // Start begins the duties of this node, with the opened replicas.
 func (s *Server) Start(node *replica.Node) {
 	s.node = node
-	s.tracing.node.Store(node)
-	s.readControl()
-	close(s.running)
-	s.wg.Go(s.followControl)
-	s.wg.Go(s.followClocks)
-	s.wg.Go(s.spreadNetworks)
+	s.shards.Open(node)
+	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
+	s.wg.Go(func() { s.clocks.Run(s.ctx) })
+	s.wg.Go(func() { s.networks.Spread(s.ctx, s.peers) })
 	for _, shard := range node.Shards() {
-		s.wg.Go(func() { s.followShard(shard) })
+		s.wg.Go(func() { s.doDuties(s.ctx, shard) })
 	}
 }
 
-// Serve accepts connections until Close. It may be called once.
-func (s *Server) Serve(ln net.Listener) error {
-	d := newListener(s.ctx, ln, s.cfg.Credentials.ServerConfig(append(raftProtocols(s.cfg.Cluster.ID), alpnRPC)...), s.log)
-	d.raft, d.learn = s.acceptRaft, s.dialer.learn
-	d.refused = func(reason string) { s.metrics.refused.WithLabelValues(reason).Inc() }
-	s.mu.Lock()
-	closing := s.ctx.Err() != nil
-	if !closing {
-		s.listeners = append(s.listeners, d)
-	}
-	s.mu.Unlock()
-	if closing {
-		return ln.Close()
-	}
-	s.wg.Go(func() {
-		if err := s.grpc.Serve(d); err != nil && !errors.Is(err, grpc.ErrServerStopped) && s.ctx.Err() == nil {
-			s.log.Error("the gRPC server ended", "error", err)
+// doDuties does all recurring work for one shard, until ctx ends.
+func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
+	comparer := duty.NewComparer(shard, s.shards, s.peers, s.log)
+	defer comparer.Wait()
+	duty.Repeat(ctx, s.shards, shard, func() {
+		comparer.Check(ctx)
+		if shard.ID() == shards.ControlID {
+			s.health.Check(ctx)
+			s.feeds.Sweep(time.Now())
+		} else {
+			s.lanes.ResetStale(shard)
+			s.tables.Sync(shard)
+			s.events.LogDelivered(shard)
 		}
+		s.level.Check(ctx, shard)
 	})
-	if err := d.run(); err != nil {
-		return fmt.Errorf("accept on %s: %w", ln.Addr(), err)
-	}
-	return nil
 }
+
+// Serve accepts connections until Close. It may be called once.
+func (s *Server) Serve(ln net.Listener) error { return s.port.Serve(ln, s.node.Handoff) }
 
 // Close ends every call and connection, and waits for all goroutines. Close the replicas after it.
 func (s *Server) Close() {
 	s.cancel()
-	s.mu.Lock()
-	listeners := s.listeners
-	s.mu.Unlock()
-	for _, d := range listeners {
-		_ = d.Close() // always nil
-	}
-	s.grpc.Stop()
-	for _, d := range listeners {
-		<-d.ended
-	}
+	s.port.Close()
 	s.wg.Wait()
-	s.tracing.tracer.Close()
-	s.peers.close()
+	s.lanes.Wait()
+	s.feeds.Wait()
+	s.events.Wait()
+	s.health.Wait()
+	s.tracing.Close()
+	s.peers.Close()
 }
 
-// roomShard returns a shard that holds rooms, or nil if there is none with this number.
-func (s *Server) roomShard(id uint32) *replica.Shard {
-	if id == ControlShard {
-		return nil
-	}
-	return s.node.Shard(id)
+// Replicas returns cfg with the functions by which the replicas call this server.
+func (s *Server) Replicas(cfg replica.Config) replica.Config {
+	cfg.Machine, cfg.Codec, cfg.LeaderPriority = shards.NewMachine, shards.NewCodec, s.shards.LeaderPriority
+	cfg.Applied, cfg.Restored, cfg.Dial = s.applied, s.restored, s.port.DialRaft
+	return cfg
 }
 
-// shardOf returns the shard of a room, or nil if the placements are not known yet.
-func (s *Server) shardOf(name string) *replica.Shard {
-	id, ok := rpc.ShardOf(s.state.now(), name)
-	if !ok {
-		return nil
+// applied passes the effects of an entry to the parts that wait for them.
+func (s *Server) applied(shard uint32, _ uint64, effects any) {
+	if shard == shards.ControlID {
+		s.shards.ControlMoved()
+		return
 	}
-	return s.roomShard(id)
+	if e, ok := effects.(*room.Effects); ok {
+		s.metrics.reactCommands.Add(float64(e.ReactCommands))
+		s.feeds.Applied(shard, e)
+		s.tracing.Applied(shard, e)
+		s.events.Applied(shard, e)
+	}
+}
+
+// restored is called after a replica has installed a snapshot from a peer.
+func (s *Server) restored(shard uint32) {
+	if shard == shards.ControlID {
+		s.shards.ControlMoved()
+		return
+	}
+	s.feeds.Restored(shard)
+	s.events.Restored(shard)
+}
+
+// State returns the newest control state that this node has applied. It is shared and never changed. The channel is
+// closed when there is a newer state.
+func (s *Server) State() (*rpc.ControlState, <-chan struct{}) { return s.shards.Watch() }
+
+// Members returns the part that joins the cluster and gives up leadership.
+func (s *Server) Members() *members.Manager { return s.members }
+
+// Ready returns the reason why this node cannot serve edges yet, or nil if it can.
+func (s *Server) Ready() error {
+	if err := cmp.Or(s.health.Ready(), s.members.NotJoined()); err != nil {
+		return err
+	}
+	if s.level.Starting() {
+		return errors.New("the new cluster has not reached its first level yet")
+	}
+	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -100,7 +100,7 @@ func entriesBehind(s, newest *rpc.ShardStatus) string {
 }
 
 func shardName(shard uint32) string {
-	if shard == api.ControlShard {
+	if shard == shards.ControlID {
 		return "control"
 	}
 	return fmt.Sprint(shard)

@@ -55,7 +55,7 @@ type proposer struct {
 
 type section struct {
 	bytes  []byte
-	done   func(i int, effects any, err error)
+	done   Done
 	traced *Traced // nil: the section has no traced messages
 }
 
@@ -84,6 +84,10 @@ func (p *proposer) start() {
 	p.done.Go(p.finish)
 }
 
+// Done receives the outcome of a section: the effects of its entry, as the shard's machine has returned them, and the
+// section's position i in the entry.
+type Done func(i int, effects any, err error)
+
 // Submit puts a section into the leader's next log entry. It does not block. The caller must not change the section
 // until done is called.
 //
@@ -92,11 +96,11 @@ func (p *proposer) start() {
 // an error. ErrUnknown means that the entry may or may not be committed. Every other error means that nothing was
 // proposed; then done may be called before Submit returns, so the caller must not hold a lock that done needs. done
 // must not block.
-func (s *Shard) Submit(bytes []byte, done func(i int, effects any, err error)) {
+func (s *Shard) Submit(bytes []byte, done Done) {
 	s.SubmitTraced(nil, bytes, done)
 }
 
-func (s *Shard) refuse(err error, done func(int, any, error)) {
+func (s *Shard) refuse(err error, done Done) {
 	s.metrics.refused.WithLabelValues(reason(err)).Inc()
 	done(0, nil, err)
 }

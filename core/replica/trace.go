@@ -13,7 +13,7 @@ type Traced struct {
 }
 
 // SubmitTraced is Submit for a section with a traced message. The caller must not use t until done is called.
-func (s *Shard) SubmitTraced(t *Traced, bytes []byte, done func(i int, effects any, err error)) {
+func (s *Shard) SubmitTraced(t *Traced, bytes []byte, done Done) {
 	if err := s.proposer.submit(section{bytes: bytes, done: done, traced: t}); err != nil {
 		s.refuse(err, done)
 	}

@@ -238,7 +238,7 @@ func (b *ban) ends(t *testing.T, w wrongClock) {
 // silent peers. Only the link to an edge that hangs may end.
 func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
 	t.Helper()
-	const patience = 15 * time.Second // core/api: silence
+	const patience = 15 * time.Second // core/call: Silence
 	attached := func() (n float64) {
 		for _, p := range c.cores {
 			n += metric(t, p, "barrage_core_edges")

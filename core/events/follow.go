@@ -1,0 +1,262 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Follow reads one queue of a shard for one webhook. It ends without an error when this node no longer leads the shard,
+// after a replay, and when another reader has taken over: a service mesh would count an error against the node.
+func (s *Server) Follow(stream rpc.Events_FollowServer) error {
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	starts, acks, broken := make(chan *rpc.FollowStart, 1), make(chan uint64), make(chan error, 1)
+	s.wg.Go(func() { broken <- receiveAcks(ctx, stream.Recv, starts, acks) }) // ends at the latest when the handler has returned
+	timer := time.NewTimer(call.HelloTimeout)
+	defer timer.Stop()
+	var start *rpc.FollowStart
+	select {
+	case start = <-starts:
+	case err := <-broken:
+		return call.StreamStatus(err)
+	case <-timer.C:
+		return status.Error(codes.DeadlineExceeded, "send a start as the first frame")
+	case <-s.ctx.Done():
+		return call.ErrClosing
+	}
+	f := &eventStream{s: s, stream: stream, acks: acks, broken: broken, webhook: start.GetWebhook(), at: eventQueue{start.GetShard(), start.GetQueue()}}
+	if f.shard = s.shards.RoomShard(start.GetShard()); f.shard == nil || start.GetQueue() >= rpc.EventQueues {
+		return status.Errorf(codes.InvalidArgument, "there is no queue %d of a shard %d with rooms; a shard has queues 0 to %d", start.GetQueue(), start.GetShard(), rpc.EventQueues-1)
+	}
+	stop := context.AfterFunc(s.ctx, cancel)
+	defer stop()
+	return f.run(ctx)
+}
+
+// receiveAcks owns the receiving side of the stream.
+func receiveAcks(ctx context.Context, recv func() (*rpc.FollowRequest, error), starts chan<- *rpc.FollowStart, acks chan<- uint64) error {
+	for started := false; ; {
+		m, err := recv()
+		if err != nil {
+			return err
+		}
+		switch r := m.GetFrame().(type) {
+		case *rpc.FollowRequest_Start:
+			if started {
+				return status.Error(codes.InvalidArgument, "send only one start")
+			}
+			started = true
+			starts <- r.Start
+		case *rpc.FollowRequest_Ack:
+			if !started {
+				return status.Error(codes.FailedPrecondition, "the first frame must be a start")
+			}
+			select {
+			case acks <- r.Ack.GetCursor():
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		default:
+			return status.Error(codes.InvalidArgument, "this version does not support the frame")
+		}
+	}
+}
+
+// An eventStream is one call of Follow.
+type eventStream struct {
+	s       *Server
+	stream  rpc.Events_FollowServer
+	shard   *replica.Shard
+	webhook string
+	at      eventQueue
+	acks    <-chan uint64
+	broken  <-chan error
+	reader  *eventReader
+	round   round
+
+	read    uint64            // the number up to which references were read
+	pending []*rpc.RoomEvents // read, but not sent yet
+	sent    []uint64          // cursors that were sent and are not acknowledged
+	last    uint64            // the highest cursor that was sent
+}
+
+func (f *eventStream) run(ctx context.Context) error {
+	moved := f.shard.LeaderChanges()
+	switch err := f.shard.Verify(ctx); {
+	case errors.Is(err, replica.ErrNotLeader):
+		leader, _, _ := f.shard.Leader()
+		return status.Errorf(codes.Unavailable, "%s does not lead shard %d: ask the leader, %q", f.s.shards.Self().GetId(), f.at.shard, leader)
+	case err != nil:
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	if err := f.awaitWebhook(ctx); err != nil {
+		return err
+	}
+	reader, err := f.s.readers.admit(ctx, f.at, f.webhook, moved)
+	if err != nil {
+		return status.FromContextError(err).Err()
+	}
+	if reader == nil {
+		return nil // the leader has changed
+	}
+	f.reader = reader
+	defer f.s.readers.leave(f.at, f.webhook, reader)
+	_, cursor, replays := f.hook()
+	f.round = round{f.webhook, replays}
+	f.read = max(cursor, f.s.readers.cursor(f.at, f.round))
+	f.last = f.read
+	if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Admitted{Admitted: &rpc.FollowAdmitted{Cursor: f.read, Replays: replays}}}); err != nil {
+		return err
+	}
+	if err := f.follow(ctx, moved); !errors.Is(err, errReplayed) {
+		return err
+	}
+	return nil
+}
+
+// errReplayed ends a stream, so that the next one begins at the earlier cursor.
+var errReplayed = errors.New("the webhook's cursors were moved back")
+
+// hook returns the webhook as the shard has it; nil: it is off, or was removed.
+func (f *eventStream) hook() (w *rpc.Webhook, cursor, replays uint64) {
+	shards.ViewRooms(f.shard, func(rooms *room.Shard) {
+		w, cursor = rooms.Webhook(f.webhook, f.at.queue)
+		replays = rooms.Replays(f.webhook)
+	})
+	return w, cursor, replays
+}
+
+// awaitWebhook waits until the shard has the webhook, which may be a moment after control has it.
+func (f *eventStream) awaitWebhook(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, call.HelloTimeout)
+	defer cancel()
+	for {
+		if w, _, _ := f.hook(); w != nil {
+			return nil
+		}
+		known := slices.ContainsFunc(f.s.shards.State().GetWebhooks().GetWebhooks(), func(w *rpc.Webhook) bool { return w.GetName() == f.webhook && w.GetOff() == "" })
+		if !known {
+			return f.gone()
+		}
+		select {
+		case <-time.After(call.RetryPause):
+		case <-ctx.Done():
+			return status.Errorf(codes.Unavailable, "shard %d does not have webhook %.80q yet: try again", f.at.shard, f.webhook)
+		}
+	}
+}
+
+func (f *eventStream) gone() error {
+	return status.Errorf(codes.NotFound, "there is no webhook %.80q, or it is off", f.webhook)
+}
+
+// follow sends events until the stream ends.
+func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
+	more := true // whether there may be unread references
+	for {
+		for {
+			if err := f.send(); err != nil {
+				return err
+			}
+			if !more || len(f.sent) >= maxOpenEvents {
+				break
+			}
+			var err error
+			if more, err = f.readMore(ctx); err != nil {
+				return err
+			}
+			f.settle()
+		}
+		select {
+		case cursor := <-f.acks:
+			if cursor > f.last {
+				return status.Errorf(codes.InvalidArgument, "cursor %d was acknowledged, but the last one that was sent is %d", cursor, f.last)
+			}
+			f.acknowledge(cursor)
+		case <-f.reader.wake:
+			more = true
+		case <-f.reader.evicted:
+			return nil
+		case <-moved:
+			if moved = f.shard.LeaderChanges(); !f.shard.IsLeader() {
+				return nil
+			}
+		case err := <-f.broken:
+			return call.StreamStatus(err)
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
+		}
+	}
+}
+
+// readMore reads the next references. more is false if there were none.
+func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
+	w, _, replays := f.hook()
+	if w == nil {
+		return false, f.gone()
+	}
+	if replays != f.round.replays {
+		return false, errReplayed
+	}
+	if err := f.s.reads.Acquire(ctx); err != nil {
+		return false, err
+	}
+	defer f.s.reads.Release()
+	store, closer := f.shard.Reader()
+	batches, passed, bad := room.Events(store, f.at.shard, w, f.at.queue, f.read)
+	if err := closer.Close(); err != nil {
+		return false, status.Error(codes.Internal, err.Error())
+	}
+	switch {
+	case bad != nil && bad.Code == protocol.Corrupt:
+		return false, status.Error(codes.DataLoss, bad.Message)
+	case bad != nil:
+		return false, status.Error(codes.Unavailable, bad.Message)
+	}
+	more = passed != f.read
+	f.read, f.pending = passed, batches
+	return more, nil
+}
+
+// send sends the events that were read, up to the limit of unacknowledged ones.
+func (f *eventStream) send() error {
+	for len(f.pending) > 0 && len(f.sent) < maxOpenEvents {
+		b := f.pending[0]
+		if len(f.sent) == 0 {
+			f.s.readers.setUnanswered(f.reader, true)
+		}
+		f.pending, f.sent, f.last = f.pending[1:], append(f.sent, b.GetCursor()), b.GetCursor()
+		if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Events{Events: b}}); err != nil {
+			return err
+		}
+		f.s.metrics.events.Add(float64(len(b.GetEvents())))
+	}
+	return nil
+}
+
+func (f *eventStream) acknowledge(cursor uint64) {
+	f.sent = slices.DeleteFunc(f.sent, func(c uint64) bool { return c <= cursor })
+	f.s.readers.receive(f.at, f.round, cursor)
+	f.s.readers.setUnanswered(f.reader, len(f.sent) > 0)
+	f.settle()
+}
+
+// settle records that the webhook has received everything that was read, if all of it is acknowledged. That moves the
+// cursor past references that the webhook does not want.
+func (f *eventStream) settle() {
+	if len(f.pending) == 0 && len(f.sent) == 0 {
+		f.s.readers.receive(f.at, f.round, f.read)
+	}
+}

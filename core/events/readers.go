@@ -1,0 +1,173 @@
+package events
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// eventQueue is one queue of a shard.
+type eventQueue struct{ shard, queue uint32 }
+
+// A round is the deliveries to a webhook between two replays. Within it, cursors only move forward.
+type round struct {
+	webhook string
+	replays uint64
+}
+
+// eventReaders holds the streams that read events on this node, one for each webhook and queue, and how far webhooks
+// have received their queues.
+type eventReaders struct {
+	mu       sync.Mutex // guards the fields below, and unanswered of every reader
+	active   map[eventQueue]map[string]*eventReader
+	received map[eventQueue]map[round]uint64 // removed when the shard's log has it
+	logged   map[uint32]time.Time            // by shard: when cursors were last written to its log
+}
+
+// An eventReader is one admitted stream.
+type eventReader struct {
+	wake    chan struct{} // capacity 1: there may be new events
+	evicted chan struct{} // closed when another stream replaces this one
+	ended   chan struct{} // closed when this one has ended
+
+	unanswered time.Time // since when events are sent and nothing is acknowledged; zero: all are acknowledged
+}
+
+func newEventReaders() *eventReaders {
+	return &eventReaders{
+		active: map[eventQueue]map[string]*eventReader{}, received: map[eventQueue]map[round]uint64{}, logged: map[uint32]time.Time{},
+	}
+}
+
+// admit waits until no other stream reads the queue for this webhook, or until that one has acknowledged nothing for
+// takeOverAfter although it has events. It returns no reader and no error when leaderChanged is closed.
+func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string, leaderChanged <-chan struct{}) (*eventReader, error) {
+	for {
+		r, other, wait := e.tryAdmit(at, webhook, time.Now())
+		if r != nil {
+			return r, nil
+		}
+		select {
+		case <-other.ended:
+		case <-time.After(wait):
+		case <-leaderChanged:
+			return nil, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// tryAdmit returns a new reader, or the current one and when to try again.
+func (e *eventReaders) tryAdmit(at eventQueue, webhook string, now time.Time) (r, other *eventReader, wait time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if other = e.active[at][webhook]; other != nil {
+		wait = takeOverAfter
+		if !other.unanswered.IsZero() {
+			wait -= now.Sub(other.unanswered)
+		}
+		if wait > 0 {
+			return nil, other, wait
+		}
+		close(other.evicted)
+	}
+	r = &eventReader{wake: make(chan struct{}, 1), evicted: make(chan struct{}), ended: make(chan struct{})}
+	if e.active[at] == nil {
+		e.active[at] = map[string]*eventReader{}
+	}
+	e.active[at][webhook] = r
+	return r, nil, 0
+}
+
+// leave removes a reader. It may have been replaced before.
+func (e *eventReaders) leave(at eventQueue, webhook string, r *eventReader) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.active[at][webhook] == r {
+		delete(e.active[at], webhook)
+	}
+	close(r.ended)
+}
+
+// setUnanswered records whether a reader has sent events that are not acknowledged. Every call restarts the timeout.
+func (e *eventReaders) setUnanswered(r *eventReader, unanswered bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r.unanswered = time.Time{}
+	if unanswered {
+		r.unanswered = time.Now()
+	}
+}
+
+// notify wakes the readers of some queues: bit i of queues is queue i. It is called by the shard's apply goroutine.
+func (e *eventReaders) notify(shard uint32, queues uint16) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for q := range uint32(rpc.EventQueues) {
+		if queues&(1<<q) == 0 {
+			continue
+		}
+		for _, r := range e.active[eventQueue{shard, q}] {
+			signal(r.wake)
+		}
+	}
+}
+
+// receive notes that a webhook has received a queue up to a cursor.
+func (e *eventReaders) receive(at eventQueue, r round, cursor uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.received[at] == nil {
+		e.received[at] = map[round]uint64{}
+	}
+	e.received[at][r] = max(e.received[at][r], cursor)
+}
+
+func (e *eventReaders) cursor(at eventQueue, r round) uint64 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.received[at][r]
+}
+
+// unlogged returns the cursors of a shard that its log does not have yet, at most once in cursorsEvery.
+func (e *eventReaders) unlogged(shard uint32, stored func(r round, queue uint32) uint64) (cursors []*rpc.EventsCursor) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if now := time.Now(); now.Sub(e.logged[shard]) < cursorsEvery {
+		return nil
+	}
+	for q := range uint32(rpc.EventQueues) {
+		received := e.received[eventQueue{shard, q}]
+		for r, cursor := range received {
+			if cursor <= stored(r, q) {
+				delete(received, r)
+				continue
+			}
+			cursors = append(cursors, &rpc.EventsCursor{Webhook: r.webhook, Queue: q, Cursor: cursor, Replays: r.replays})
+		}
+	}
+	if len(cursors) > 0 {
+		e.logged[shard] = time.Now()
+	}
+	return cursors
+}
+
+// forget forgets the cursors of a shard that this node no longer leads. Some events are sent again by the next leader.
+func (e *eventReaders) forget(shard uint32) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for q := range uint32(rpc.EventQueues) {
+		delete(e.received, eventQueue{shard, q})
+	}
+}
+
+// signal wakes the goroutine that waits on c, which has capacity 1. It never blocks.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,111 @@
+// Package events reads the event queues of a shard for the federation processes that deliver webhooks. It admits one
+// reader for each webhook and queue, and writes the acknowledged cursors to the shard's log. Delivery is at least once.
+package events
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// maxOpenEvents bounds the messages with events that a reader has not acknowledged. So delivery does not wait for a
+	// round trip between regions after every message.
+	maxOpenEvents = 4
+	// takeOverAfter is how long a reader of events may acknowledge nothing before another one replaces it.
+	takeOverAfter = 10 * time.Second
+	// cursorsEvery is the shortest time between two log entries with the cursors of webhooks.
+	cursorsEvery = time.Second
+	// maxStoreReads bounds the concurrent reads of events, so that they do not slow down live messages on the disk.
+	maxStoreReads = 4
+)
+
+// A Server serves the readers of the shards that this node leads.
+type Server struct {
+	ctx     context.Context //nolint:containedctx // the life of the node
+	shards  *shards.Set
+	readers *eventReaders
+	reads   call.Slots
+	metrics *metrics
+	wg      sync.WaitGroup
+}
+
+// NewServer returns a server whose streams end with ctx.
+func NewServer(ctx context.Context, set *shards.Set, reg prometheus.Registerer) *Server {
+	return &Server{ctx: ctx, shards: set, readers: newEventReaders(), reads: make(call.Slots, maxStoreReads), metrics: newMetrics(reg)}
+}
+
+// Wait waits for the server's goroutines, after its context and all streams have ended.
+func (s *Server) Wait() { s.wg.Wait() }
+
+// Restored wakes all readers of a shard whose state a snapshot has replaced.
+func (s *Server) Restored(shard uint32) { s.readers.notify(shard, 1<<rpc.EventQueues-1) }
+
+// Applied wakes readers, and counts what was lost.
+func (s *Server) Applied(shard uint32, e *room.Effects) {
+	if e.Events != 0 {
+		s.readers.notify(shard, e.Events)
+	}
+	if e.EventsExpired > 0 {
+		s.metrics.eventsLost.WithLabelValues("age").Add(float64(e.EventsExpired))
+	}
+	if e.EventsOverflowed > 0 {
+		s.metrics.eventsLost.WithLabelValues("bytes").Add(float64(e.EventsOverflowed))
+	}
+}
+
+// LogDelivered logs how far webhooks have received a shard's events, if this node leads the shard.
+func (s *Server) LogDelivered(shard *replica.Shard) {
+	if !shard.IsLeader() {
+		s.readers.forget(shard.ID())
+		return
+	}
+	var cursors []*rpc.EventsCursor
+	shards.ViewRooms(shard, func(rooms *room.Shard) {
+		cursors = s.readers.unlogged(shard.ID(), func(r round, queue uint32) uint64 {
+			w, cursor := rooms.Webhook(r.webhook, queue)
+			if w == nil || rooms.Replays(r.webhook) != r.replays {
+				return 1<<64 - 1 // it was removed, or the round is over
+			}
+			return cursor
+		})
+	})
+	if len(cursors) == 0 {
+		return
+	}
+	section := shards.LeaderSection(&rpc.Command{Op: &rpc.Command_EventsDelivered{EventsDelivered: &rpc.EventsDelivered{Cursors: cursors}}})
+	shard.Submit(section, func(int, any, error) {}) // repeated until the log has them
+}
+
+type metrics struct {
+	events     prometheus.Counter
+	eventsLost *prometheus.CounterVec
+}
+
+func newMetrics(reg prometheus.Registerer) *metrics {
+	with := promauto.With(reg)
+	m := &metrics{
+		events: with.NewCounter(prometheus.CounterOpts{
+			Name: "barrage_core_events_total",
+			Help: "Events of rooms that were sent to federation processes for webhooks, repeated ones included.",
+		}),
+		eventsLost: with.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_core_events_lost_total",
+			Help: "References to events that were deleted before all webhooks had received them. Every node counts them.",
+		}, []string{"reason"}),
+	}
+	// An alert on an increase misses the first event of a series that does not start at 0.
+	for _, reason := range []string{"age", "bytes"} {
+		m.eventsLost.WithLabelValues(reason)
+	}
+	return m
+}

@@ -1,0 +1,236 @@
+package feed
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A cursor is one subscription: it holds the position of one edge in one room.
+type cursor struct {
+	// Set when made, never changed.
+	feed  *feed
+	tails *tailCache
+	shard *replica.Shard
+	room  string
+
+	// Owned by the feed's sender.
+	ask         rpc.Subscribe // the edge's request
+	answered    bool          // whether Subscribed was sent for epoch
+	early       bool          // subscribed before the room existed: send all messages
+	origin      origin        // whether the epoch in ask belongs to this cluster
+	originAsked time.Time     // when origin was first needed
+	updated     time.Time     // when the last update was sent
+	heldUntil   time.Time     // do not send an update before this time
+	corrupt     int           // consecutive reads that found damaged records
+
+	// Guarded by tails.mu. The sender writes epoch and next, the tail cache writes update.
+	epoch  uint64
+	next   uint64 // the seq to be sent next
+	update update
+
+	// Guarded by feed.mu.
+	dirty bool
+	gone  bool // unsubscribed, or replaced by a newer subscription
+}
+
+// A feed is one edge's subscriptions. Serve owns it: one goroutine reads subscriptions, the handler sends. A
+// slow edge blocks only its own sender, and its cursors wait.
+type feed struct {
+	s    *Server
+	wake chan struct{} // capacity 1: dirty is not empty
+
+	// From the hello; set before the sender starts.
+	packs       bool
+	incarnation uint64
+
+	mu      sync.Mutex // guards the fields below, and dirty and gone of every cursor
+	cursors map[string]*cursor
+	dirty   []*cursor
+}
+
+// mark queues a cursor for the sender.
+func (f *feed) mark(c *cursor) {
+	f.mu.Lock()
+	fresh := !c.dirty && !c.gone
+	if fresh {
+		c.dirty = true
+		f.dirty = append(f.dirty, c)
+	}
+	f.mu.Unlock()
+	if fresh {
+		signal(f.wake)
+	}
+}
+
+// read owns the receiving side of the stream.
+func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct{}) error {
+	hello := false
+	for {
+		m, err := recv()
+		if err != nil {
+			return err
+		}
+		switch r := m.GetFrame().(type) {
+		case *rpc.FeedRequest_Hello:
+			if hello || r.Hello.GetIncarnation() == 0 {
+				return status.Error(codes.InvalidArgument, "send exactly one hello, with the edge's incarnation")
+			}
+			hello, f.packs, f.incarnation = true, r.Hello.GetPacks(), r.Hello.GetIncarnation()
+			close(greeted)
+		case *rpc.FeedRequest_Subscribe:
+			if !hello {
+				return status.Error(codes.FailedPrecondition, "the first frame must be a hello")
+			}
+			if err := f.subscribe(r.Subscribe); err != nil {
+				return err
+			}
+		case *rpc.FeedRequest_Unsubscribe:
+			f.unsubscribe(r.Unsubscribe.GetRoom())
+		default:
+			return status.Error(codes.InvalidArgument, "this version does not support the frame")
+		}
+	}
+}
+
+// subscribe adds a cursor. It replaces the room's previous one, if there is one.
+func (f *feed) subscribe(ask *rpc.Subscribe) error {
+	name := ask.GetRoom()
+	if _, err := protocol.CanonicalRoom(name); err != nil {
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	shard := f.s.shards.OfRoom(name)
+	if shard == nil {
+		return status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
+	}
+	c := &cursor{feed: f, shard: shard, tails: f.s.tails[shard.ID()], room: name}
+	c.ask.Epoch, c.ask.After, c.ask.Recent = ask.GetEpoch(), ask.GetAfter(), min(ask.GetRecent(), protocol.MaxRecent)
+	f.unsubscribe(name)
+	f.mu.Lock()
+	full := len(f.cursors) >= maxSubscriptions
+	if !full {
+		f.cursors[name] = c
+	}
+	f.mu.Unlock()
+	if full {
+		return status.Errorf(codes.ResourceExhausted, "a feed can have at most %d rooms", maxSubscriptions)
+	}
+	c.tails.watch(c)
+	f.s.metrics.subscriptions.Inc()
+	f.mark(c)
+	return nil
+}
+
+func (f *feed) unsubscribe(name string) {
+	f.mu.Lock()
+	c := f.cursors[name]
+	if c != nil {
+		delete(f.cursors, name)
+		c.gone = true
+	}
+	f.mu.Unlock()
+	if c != nil {
+		c.tails.unwatch(c)
+		f.s.metrics.subscriptions.Dec()
+	}
+}
+
+// close removes the remaining subscriptions after the reader has ended.
+func (f *feed) close() {
+	f.mu.Lock()
+	names := slices.Collect(maps.Keys(f.cursors))
+	f.mu.Unlock()
+	for _, name := range names {
+		f.unsubscribe(name)
+	}
+}
+
+// take returns the dirty cursors, in the order in which they were marked.
+func (f *feed) take(empty []*cursor) []*cursor {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	taken := f.dirty
+	f.dirty = empty[:0]
+	kept := taken[:0]
+	for _, c := range taken {
+		c.dirty = false
+		if !c.gone {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}
+
+// send owns the sending side of the stream. In each round it serves every dirty cursor once.
+func (f *feed) send(ctx context.Context, stream rpc.Core_FeedServer, broken <-chan error) error {
+	w := &feedWriter{s: f.s, stream: feedPacker{send: stream.Send, packs: f.packs}}
+	var round []*cursor
+	var later []*cursor // delayed cursors, in the order in which they were delayed; no delay is longer than updateEvery
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for {
+		now := time.Now()
+		for len(later) > 0 && !later[0].heldUntil.After(now) {
+			f.mark(later[0])
+			later = later[1:]
+		}
+		round = f.take(round)
+		for _, c := range round {
+			again, hold, err := w.serve(ctx, c)
+			if err != nil {
+				return err
+			}
+			if again {
+				f.mark(c)
+			}
+			if hold {
+				later = append(later, c)
+			}
+		}
+		if err := w.stream.flush(); err != nil {
+			return err
+		}
+		if len(round) > 0 {
+			clear(round)
+			select {
+			case err := <-broken:
+				return call.StreamStatus(err)
+			case <-f.s.ctx.Done():
+				return call.ErrClosing
+			default:
+			}
+			continue
+		}
+		wait := time.Hour
+		if len(later) > 0 {
+			wait = time.Until(later[0].heldUntil)
+		}
+		timer.Reset(wait)
+		select {
+		case <-f.wake:
+		case <-timer.C:
+		case err := <-broken:
+			return call.StreamStatus(err)
+		case <-f.s.ctx.Done():
+			return call.ErrClosing
+		}
+	}
+}
+
+// signal wakes the goroutine that waits on c, which has capacity 1. It never blocks.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

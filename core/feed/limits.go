@@ -1,0 +1,27 @@
+package feed
+
+import "time"
+
+const (
+	// maxSubscriptions bounds the rooms of one edge's feed.
+	maxSubscriptions = 100_000
+	// maxTailBytes and maxTailBlocks bound a room's tail. Cursors that are further behind read from the store.
+	maxTailBytes  = 256 << 10
+	maxTailBlocks = 512
+	// maxTailsBytes bounds the tails of all rooms of one shard together, in bytes. Above this limit, a tail keeps
+	// only its newest block.
+	maxTailsBytes = 16 << 20
+	// feedRound is the number of bytes that a feed sends for one room before it continues with the next room.
+	feedRound = 256 << 10
+	// maxBlock is the size up to which blocks are merged, in bytes.
+	maxBlock = 64 << 10
+	// updateEvery is the shortest time between two updates of a room on one feed.
+	updateEvery = 250 * time.Millisecond
+	// maxUpdateUsers bounds the user names in one update; above it, the update has only the counts.
+	maxUpdateUsers = 256
+	// maxStoreReads bounds the concurrent reads of cursors that are behind, so that they do not slow down live messages
+	// on the disk.
+	maxStoreReads = 4
+	// strayFeedLasts is how long a node with problems serves a feed whose edge is attached to another node.
+	strayFeedLasts = 3 * time.Second
+)

@@ -1,0 +1,78 @@
+package feed
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// An origin says which cluster an epoch is from. It is needed for an epoch that this replica has not reached yet.
+type origin int
+
+const (
+	originUnknown origin = iota
+	thisCluster          // this replica will reach it
+	otherCluster         // the edge has it from another cluster, which no longer exists
+)
+
+// maxLag is the largest number of entries that a replica can be behind: about one month of them.
+const maxLag = 1 << 32
+
+// frontiers hold the last log index of each shard, as its leader reported it. An epoch that an edge already had
+// when the leader was asked, and that is above this index, must be from another cluster.
+type frontiers struct {
+	mu sync.Mutex // guards the field below
+	by map[uint32]frontier
+}
+
+type frontier struct {
+	index  uint64    // 0: unknown
+	since  time.Time // when the leader that reported index was asked
+	asking time.Time // when a leader was last asked
+}
+
+// originOf reports whether the epoch that a cursor asks for belongs to this cluster. If only the shard's leader can
+// know, originOf asks it in the background and returns originUnknown, and the cursor must try again later. So other
+// cursors do not wait.
+func (s *Server) originOf(c *cursor) origin {
+	now, epoch := time.Now(), c.ask.GetEpoch()
+	if c.originAsked.IsZero() {
+		c.originAsked = now
+	}
+	s.frontiers.mu.Lock()
+	defer s.frontiers.mu.Unlock()
+	known := s.frontiers.by[c.shard.ID()]
+	switch {
+	case epoch > c.shard.AppliedIndex()+maxLag:
+		return otherCluster
+	case epoch <= known.index:
+		return thisCluster
+	case known.index > 0 && !known.since.Before(c.originAsked): // the leader was asked after the edge had the epoch
+		return otherCluster
+	case now.Sub(known.asking) >= updateEvery: // at most one request per updateEvery, however many cursors need it
+		known.asking = now
+		s.frontiers.by[c.shard.ID()] = known
+		s.wg.Go(func() { s.askFrontier(c.shard, c.room, now) })
+	}
+	return originUnknown
+}
+
+func (s *Server) askFrontier(shard *replica.Shard, room string, now time.Time) {
+	ctx, cancel := context.WithTimeout(s.ctx, call.StatusTimeout)
+	defer cancel()
+	head, err := s.cfg.Head(ctx, &rpc.HeadRequest{Room: room})
+	if err != nil || head.GetIndex() == 0 {
+		return // there is no leader, or its version is older
+	}
+	s.frontiers.mu.Lock()
+	defer s.frontiers.mu.Unlock()
+	known := s.frontiers.by[shard.ID()]
+	if known.since.Before(now) {
+		known.index, known.since = max(known.index, head.GetIndex()), now
+		s.frontiers.by[shard.ID()] = known
+	}
+}

@@ -1,0 +1,40 @@
+package feed
+
+import (
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestFramesArePackedInOrderAndOnlyForEdgesThatAsk(t *testing.T) {
+	var frames []*rpc.FeedResponse
+	for range 100 {
+		frames = append(frames,
+			&rpc.FeedResponse{Frame: &rpc.FeedResponse_Block{Block: &rpc.Block{Room: "a", Records: make([]byte, 1000)}}},
+			&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: "a"}}})
+	}
+	for packs, want := range map[bool]int{false: len(frames), true: 2} {
+		var got []*rpc.FeedResponse
+		messages := 0
+		p := feedPacker{packs: packs, send: func(m *rpc.FeedResponse) error {
+			if messages++; proto.Size(m) > maxBlock {
+				t.Errorf("a message has %d bytes", proto.Size(m))
+			}
+			if got = append(got, m.GetPack()...); m.GetFrame() != nil {
+				got = append(got, m)
+			}
+			return nil
+		}}
+		for _, m := range frames {
+			if err := p.Send(m); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := p.flush(); err != nil || messages != want || !slices.Equal(got, frames) {
+			t.Errorf("packs %t: %d frames in %d messages, want all in order in %d; error: %v", packs, len(got), messages, want, err)
+		}
+	}
+}

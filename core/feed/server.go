@@ -1,0 +1,150 @@
+// Package feed sends the messages of rooms to edges, from this node's own replicas.
+//
+// A feed is one edge's stream, with a cursor for each room. A cursor near the head reads from the room's tail in
+// memory; one that is further behind reads from the store. Nothing is queued for a slow edge: its cursors fall behind.
+package feed
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Config is what a Server needs from the rest of the node.
+type Config struct {
+	RoomShards []uint32
+	// Head asks the leader of a room's shard.
+	Head func(context.Context, *rpc.HeadRequest) (*rpc.HeadResponse, error)
+	// SendAway returns an error if this node must not serve edges at all.
+	SendAway func() error
+	// Troubled reports whether this node may lack new messages.
+	Troubled func() bool
+	// Attached reports whether an edge is attached to this node.
+	Attached func(incarnation uint64) bool
+}
+
+// A Server serves the feeds of all edges of this node.
+type Server struct {
+	// Set by NewServer, never changed.
+	ctx     context.Context //nolint:containedctx // the life of the node
+	cfg     Config
+	shards  *shards.Set
+	tails   map[uint32]*tailCache // by shard
+	reads   call.Slots
+	metrics *metrics
+
+	wg        sync.WaitGroup
+	frontiers frontiers
+
+	mu    sync.Mutex // guards the field below
+	feeds map[*feed]*watchedFeed
+}
+
+// NewServer returns a server whose feeds end with ctx.
+func NewServer(ctx context.Context, cfg Config, set *shards.Set, reg prometheus.Registerer) *Server {
+	s := &Server{
+		ctx: ctx, cfg: cfg, shards: set, tails: map[uint32]*tailCache{}, reads: make(call.Slots, maxStoreReads), metrics: newMetrics(reg),
+		frontiers: frontiers{by: map[uint32]frontier{}}, feeds: map[*feed]*watchedFeed{},
+	}
+	for _, id := range cfg.RoomShards {
+		s.tails[id] = newTailCache()
+	}
+	return s
+}
+
+// Wait waits for the server's goroutines, after its context and all streams have ended.
+func (s *Server) Wait() { s.wg.Wait() }
+
+// Applied wakes the cursors of the rooms that an entry has changed. The shard's apply goroutine calls it.
+func (s *Server) Applied(shard uint32, e *room.Effects) { s.tails[shard].applied(e) }
+
+// Restored wakes all cursors of a shard whose state a snapshot has replaced.
+func (s *Server) Restored(shard uint32) { s.tails[shard].restored() }
+
+// Serve serves one edge's subscriptions until the stream ends.
+func (s *Server) Serve(stream rpc.Core_FeedServer) error {
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	f := &feed{s: s, wake: make(chan struct{}, 1), cursors: map[string]*cursor{}}
+	greeted := make(chan struct{})
+	broken := make(chan error, 2) // for the reader and for Sweep
+	s.wg.Go(func() {              // ends at the latest when the handler has returned
+		broken <- f.read(stream.Recv, greeted)
+		f.close()
+	})
+	select {
+	case <-greeted:
+	case err := <-broken:
+		return call.StreamStatus(err)
+	case <-time.After(call.HelloTimeout):
+		return status.Error(codes.DeadlineExceeded, "no hello")
+	case <-s.ctx.Done():
+		return call.ErrClosing
+	}
+	if err := s.cfg.SendAway(); err != nil {
+		return err
+	}
+	s.watch(f, broken)
+	defer s.forget(f)
+	// An edge that connects through a mesh cannot know which node it has reached. The header confirms that this node
+	// serves the feed.
+	if err := stream.SendHeader(nil); err != nil {
+		return err
+	}
+	s.metrics.feeds.Inc()
+	defer s.metrics.feeds.Dec()
+	return f.send(ctx, stream, broken)
+}
+
+// A watchedFeed is an open feed that Sweep may end.
+type watchedFeed struct {
+	end   chan<- error // has room for one error
+	stray time.Time    // since when it has been a stray feed on a node with problems; zero: it is not
+}
+
+// Sweep ends all feeds of a node that is unfit, and the stray feeds of a node with problems. A feed is stray if a
+// mesh has sent its edge's attach to another node. That edge is not told this node's health, so it would never leave.
+func (s *Server) Sweep(now time.Time) {
+	away := s.cfg.SendAway()
+	troubled := s.cfg.Troubled()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for f, w := range s.feeds {
+		err := away
+		switch {
+		case err != nil:
+		case !troubled || s.cfg.Attached(f.incarnation):
+			w.stray = time.Time{}
+		case w.stray.IsZero():
+			w.stray = now
+		case now.Sub(w.stray) >= strayFeedLasts:
+			err = status.Errorf(codes.Unavailable, "core node %s may lack new messages; subscribe at another one", s.shards.Self().GetId())
+		}
+		if err != nil {
+			w.end <- err
+			delete(s.feeds, f)
+		}
+	}
+}
+
+// watch lets Sweep end a feed, until forget is called. Sweep sends at most one error to end.
+func (s *Server) watch(f *feed, end chan<- error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.feeds[f] = &watchedFeed{end: end}
+}
+
+func (s *Server) forget(f *feed) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.feeds, f)
+}

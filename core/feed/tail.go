@@ -1,0 +1,303 @@
+package feed
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A tailCache follows the entries that one shard applies, for the feeds of this node. It keeps a tail for every room
+// that has a cursor, and drops the blocks that all cursors have passed.
+//
+// Lock order: tailCache.mu, then feed.mu.
+type tailCache struct {
+	mu    sync.Mutex // guards the fields below, and the epoch, next and update of every cursor
+	rooms map[string]*tail
+	bytes int // size of all tails
+}
+
+// A tail holds the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.
+type tail struct {
+	epoch  uint64
+	blocks []room.Block
+	bytes  int
+	head   uint64 // newest known seq of epoch; the blocks may end before it
+	subs   map[*cursor]struct{}
+}
+
+func newTailCache() *tailCache { return &tailCache{rooms: map[string]*tail{}} }
+
+// watch adds a cursor.
+func (tc *tailCache) watch(c *cursor) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	t := tc.rooms[c.room]
+	if t == nil {
+		t = &tail{subs: map[*cursor]struct{}{}}
+		tc.rooms[c.room] = t
+	}
+	t.subs[c] = struct{}{}
+}
+
+// unwatch removes a cursor. The tail is removed with its last cursor.
+func (tc *tailCache) unwatch(c *cursor) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	t := tc.rooms[c.room]
+	if t == nil {
+		return
+	}
+	delete(t.subs, c)
+	if len(t.subs) == 0 {
+		tc.bytes -= t.bytes
+		delete(tc.rooms, c.room)
+	}
+}
+
+// applied stores the effects of an entry. It is called by the shard's apply goroutine.
+func (tc *tailCache) applied(e *room.Effects) {
+	if len(e.Blocks) == 0 && len(e.Updates) == 0 && len(e.Gone) == 0 {
+		return
+	}
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	if len(tc.rooms) == 0 {
+		return
+	}
+	for _, g := range e.Gone {
+		if t := tc.rooms[g.Room]; t != nil {
+			tc.beginLocked(t, 0)
+			t.wakeLocked()
+		}
+	}
+	for i := range e.Blocks {
+		b := &e.Blocks[i]
+		if t := tc.rooms[b.Room]; t != nil {
+			tc.appendLocked(t, b)
+			t.wakeLocked()
+		}
+	}
+	for i := range e.Updates {
+		u := &e.Updates[i]
+		if t := tc.rooms[u.Room]; t != nil {
+			for c := range t.subs {
+				c.update.add(u)
+			}
+			t.wakeLocked()
+		}
+	}
+}
+
+// restored is called after a snapshot has replaced the state. The tails are emptied because they do not continue.
+// Every cursor gets a full update because the changes are unknown.
+func (tc *tailCache) restored() {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	for _, t := range tc.rooms {
+		tc.beginLocked(t, 0)
+		for c := range t.subs {
+			c.update = update{pending: true, all: true}
+		}
+		t.wakeLocked()
+	}
+}
+
+// beginLocked empties a tail and sets its epoch; 0: unknown.
+func (tc *tailCache) beginLocked(t *tail, epoch uint64) {
+	tc.bytes -= t.bytes
+	clear(t.blocks)
+	t.blocks, t.bytes, t.head, t.epoch = t.blocks[:0], 0, 0, epoch
+}
+
+func (tc *tailCache) appendLocked(t *tail, b *room.Block) {
+	if n := len(t.blocks); b.Epoch != t.epoch || n > 0 && end(&t.blocks[n-1]) != b.First {
+		tc.beginLocked(t, b.Epoch)
+	}
+	t.blocks = append(t.blocks, *b)
+	t.bytes += len(b.Records)
+	tc.bytes += len(b.Records)
+	t.head = max(t.head, end(b)-1)
+	n := 0
+	for n < len(t.blocks)-1 && (len(t.blocks)-n > maxTailBlocks || t.bytes > maxTailBytes || tc.bytes > maxTailsBytes) {
+		t.bytes -= len(t.blocks[n].Records)
+		tc.bytes -= len(t.blocks[n].Records)
+		n++
+	}
+	t.blocks = slices.Delete(t.blocks, 0, n)
+}
+
+func (t *tail) wakeLocked() {
+	for c := range t.subs {
+		c.feed.mark(c)
+	}
+}
+
+// end returns the seq after a block's last one.
+func end(b *room.Block) uint64 { return b.First + uint64(b.Count) }
+
+// tailPosition is where a cursor is relative to a tail.
+type tailPosition int
+
+const (
+	atHead     tailPosition = iota // the cursor is at the head
+	inTail                         // the tail has the cursor's next message
+	belowTail                      // the cursor's next message is only in the store
+	otherEpoch                     // the tail is of another epoch or of none, so check the room itself
+)
+
+// read appends the blocks from the cursor's position on, about feedRound bytes. The first block may begin before the
+// cursor.
+func (tc *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPosition) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	t := tc.rooms[c.room]
+	switch {
+	case t == nil || t.epoch != c.epoch:
+		return to, otherEpoch
+	case c.next > t.head:
+		tc.passLocked(t)
+		return to, atHead
+	case len(t.blocks) == 0 || c.next < t.blocks[0].First || c.next >= end(&t.blocks[len(t.blocks)-1]):
+		return to, belowTail
+	}
+	left := feedRound
+	for i := range t.blocks {
+		b := &t.blocks[i]
+		if end(b) <= c.next {
+			continue
+		}
+		if left <= 0 {
+			break
+		}
+		to = append(to, *b)
+		left -= len(b.Records)
+	}
+	return to, inTail
+}
+
+// passLocked removes the blocks that all cursors have passed.
+func (tc *tailCache) passLocked(t *tail) {
+	least := t.head + 1
+	for c := range t.subs {
+		if c.epoch == t.epoch {
+			least = min(least, c.next)
+		}
+	}
+	n := 0
+	for n < len(t.blocks) && end(&t.blocks[n]) <= least {
+		t.bytes -= len(t.blocks[n].Records)
+		tc.bytes -= len(t.blocks[n].Records)
+		n++
+	}
+	t.blocks = slices.Delete(t.blocks, 0, n)
+}
+
+// place sets the position of a cursor, and stores the room's head in the tail.
+func (tc *tailCache) place(c *cursor, epoch, next, head uint64) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	c.epoch, c.next = epoch, next
+	t := tc.rooms[c.room]
+	if t == nil || epoch == 0 {
+		return
+	}
+	if t.epoch < epoch { // if the tail's epoch is newer, it is from a block that the cursor will reach
+		tc.beginLocked(t, epoch)
+	}
+	if t.epoch == epoch {
+		t.head = max(t.head, head)
+	}
+}
+
+// advance moves a cursor forward to next.
+func (tc *tailCache) advance(c *cursor, next uint64) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	c.next = next
+}
+
+// update holds the changes of a room, apart from messages, that were not sent to a cursor yet.
+type update struct {
+	pending      bool
+	epoch        uint64
+	members      uint64
+	joined, left []*rpc.UserPresence
+	policy       *rpc.Policy
+	moderation   *rpc.Moderation
+	reactions    []*rpc.ReactionCount
+	all          bool // the changes are unknown: send the room's current values
+}
+
+// add merges a newer update into u. Joined and left users accumulate.
+func (u *update) add(n *room.Update) {
+	if u.epoch != n.Epoch {
+		*u = update{all: u.all}
+	}
+	u.pending, u.epoch, u.members = true, n.Epoch, n.Members
+	if n.Policy != nil {
+		u.policy = n.Policy
+	}
+	if n.Moderation != nil {
+		u.moderation = n.Moderation
+	}
+	if n.Reactions != nil {
+		u.reactions = n.Reactions
+	}
+	for _, p := range n.Joined {
+		u.left = without(u.left, p.GetUser())
+		u.joined = append(without(u.joined, p.GetUser()), p)
+	}
+	for _, p := range n.Left {
+		u.joined = without(u.joined, p.GetUser())
+		u.left = append(without(u.left, p.GetUser()), p)
+	}
+	if len(u.joined)+len(u.left) > maxUpdateUsers {
+		u.joined, u.left = nil, nil // the update has only the counts then
+	}
+}
+
+func without(users []*rpc.UserPresence, user string) []*rpc.UserPresence {
+	for i, p := range users {
+		if p.GetUser() == user {
+			return append(users[:i:i], users[i+1:]...)
+		}
+	}
+	return users
+}
+
+// takeUpdate returns a cursor's pending update and clears it.
+func (tc *tailCache) takeUpdate(c *cursor) (update, bool) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	u := c.update
+	c.update = update{}
+	return u, u.pending && (u.all || u.epoch == c.epoch)
+}
+
+func (tc *tailCache) hasUpdate(c *cursor) bool {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	return c.update.pending
+}
+
+// message encodes a block for a feed, without the messages before a seq.
+func message(b *room.Block, from uint64) (*rpc.Block, error) {
+	m := &rpc.Block{Room: b.Room, Epoch: b.Epoch, First: b.First, Count: b.Count, Records: b.Records, Crc: b.CRC}
+	if from > b.First {
+		_, rest, err := protocol.SplitAtSeq(b.Records, from)
+		if err != nil {
+			return nil, err
+		}
+		m.First, m.Count, m.Records = from, uint32(end(b)-from), rest
+		m.Crc = protocol.CRC(rest)
+	}
+	for _, t := range b.Traces {
+		if t.GetSeq() >= m.GetFirst() {
+			m.Traces = append(m.Traces, t)
+		}
+	}
+	return m, nil
+}

@@ -1,0 +1,223 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// feedWriter sends the data of one cursor at a time.
+type feedWriter struct {
+	s      *Server
+	stream feedPacker
+	blocks []room.Block
+}
+
+// serve sends the next part of one cursor's data. again: there is more to send. hold: an update has to wait until
+// heldUntil.
+func (w *feedWriter) serve(ctx context.Context, c *cursor) (again, hold bool, err error) {
+	blocks, r := c.tails.read(c, w.blocks[:0])
+	w.blocks = blocks
+	if c.answered && (r == inTail || r == atHead) {
+		if err := w.sendBlocks(c, blocks); err != nil {
+			return false, false, err
+		}
+		clear(blocks)
+		if r == atHead {
+			hold, err = w.sendUpdate(c)
+		}
+		return r == inTail, hold, err
+	}
+	if !c.answered {
+		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
+	}
+	info, exists, index := w.roomInfo(c)
+	if !c.answered && c.ask.Epoch > index && c.origin == originUnknown {
+		if c.origin = w.s.originOf(c); c.origin == originUnknown { //nolint:contextcheck // the request is for all feeds, so it must not end with this one
+			c.heldUntil = time.Now().Add(updateEvery)
+			return false, true, nil
+		}
+	}
+	other := c.origin == otherCluster
+	switch {
+	case c.answered && (!exists || info.Epoch != c.epoch):
+		// The room was dropped. If it was created again, it is a new room, and all of its messages are new.
+		c.answered, c.early, c.ask.Epoch, c.ask.After = false, true, 0, 0
+		old := c.epoch
+		c.tails.place(c, 0, 0, 0)
+		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
+	case !c.answered && exists && (info.Epoch >= c.ask.Epoch || other):
+		return true, false, w.answer(c, info)
+	case !c.answered && c.ask.Epoch != 0 && (index >= c.ask.Epoch || other):
+		// This replica has applied the entry that created the edge's room, and the room no longer exists. Or the
+		// epoch is of another cluster, so this replica will never reach it.
+		old := c.ask.Epoch
+		c.early, c.ask.Epoch, c.ask.After = true, 0, 0
+		return false, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
+	case !c.answered:
+		c.early = c.early || !exists && c.ask.Epoch == 0
+		return false, false, nil // the tail cache marks the cursor when the room is created
+	}
+	c.tails.place(c, c.epoch, c.next, info.Head)
+	if c.next > info.Head {
+		return c.tails.hasUpdate(c), false, nil
+	}
+	return true, false, w.sendHistory(ctx, c, info)
+}
+
+// roomInfo reads the room's info from this replica.
+func (w *feedWriter) roomInfo(c *cursor) (info room.Info, exists bool, index uint64) {
+	shards.ViewRooms(c.shard, func(rooms *room.Shard) { info, exists = rooms.Info(c.room) })
+	return info, exists, c.shard.AppliedIndex()
+}
+
+// answer sends Subscribed, and a gap if the edge has missed messages that are no longer available.
+func (w *feedWriter) answer(c *cursor, info room.Info) error {
+	ask := &c.ask
+	start := ask.GetAfter()
+	switch {
+	case c.early:
+		start = info.First - 1
+	case ask.GetEpoch() == 0:
+		start = max(info.Head-min(info.Head, uint64(ask.GetRecent())), info.First-1)
+	case ask.GetEpoch() != info.Epoch, start < info.First-1:
+		start = info.First - 1
+	}
+	c.answered, c.updated = true, time.Time{}
+	c.tails.place(c, info.Epoch, start+1, info.Head)
+	err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: &rpc.Subscribed{
+		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members,
+		Policy: info.Policy, Survive: w.s.shards.Survives(c.shard), Start: start, Moderation: info.Moderation, Reactions: info.Reactions,
+	}}})
+	if err != nil || ask.GetEpoch() == 0 {
+		return err
+	}
+	switch {
+	case ask.GetEpoch() != info.Epoch:
+		return w.sendGap(c, ask.GetEpoch(), ask.GetAfter()+1, 0, "epoch")
+	case ask.GetAfter() < start:
+		return w.sendGap(c, info.Epoch, ask.GetAfter()+1, start, "trimmed")
+	}
+	return nil
+}
+
+func (w *feedWriter) sendGap(c *cursor, epoch, first, last uint64, reason string) error {
+	w.s.metrics.gaps.WithLabelValues(reason).Inc()
+	return w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gap{Gap: &rpc.FeedGap{
+		Room: c.room, Epoch: epoch, First: first, Last: last, Reason: reason,
+	}}})
+}
+
+// sendBlocks sends blocks from the tail, and merges small ones.
+func (w *feedWriter) sendBlocks(c *cursor, blocks []room.Block) error {
+	for len(blocks) > 0 {
+		m, err := message(&blocks[0], c.next)
+		if err != nil {
+			return status.Error(codes.DataLoss, err.Error())
+		}
+		n, size := 1, len(m.GetRecords())
+		for n < len(blocks) && size+len(blocks[n].Records) <= maxBlock {
+			size += len(blocks[n].Records)
+			n++
+		}
+		if n > 1 {
+			joined := make([]byte, 0, size)
+			joined = append(joined, m.GetRecords()...)
+			for i := range blocks[1:n] {
+				joined = append(joined, blocks[1+i].Records...)
+				m.Count += blocks[1+i].Count
+				m.Traces = append(m.Traces, blocks[1+i].Traces...)
+			}
+			m.Records, m.Crc = joined, protocol.CRC(joined)
+		}
+		if err := w.sendBlock(c, m); err != nil {
+			return err
+		}
+		blocks = blocks[n:]
+	}
+	return nil
+}
+
+func (w *feedWriter) sendBlock(c *cursor, m *rpc.Block) error {
+	if err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Block{Block: m}}); err != nil {
+		return err
+	}
+	w.s.metrics.fed.Add(float64(m.GetCount()))
+	c.tails.advance(c, m.GetFirst()+uint64(m.GetCount()))
+	return nil
+}
+
+// maxCorruptReads is the number of consecutive reads that may find damaged records. Then the feed ends, so that the
+// edge connects to another replica.
+const maxCorruptReads = 3
+
+// sendHistory sends messages that are older than the tail, from the store.
+func (w *feedWriter) sendHistory(ctx context.Context, c *cursor, info room.Info) error {
+	if c.next < info.First {
+		first := c.next
+		c.tails.advance(c, info.First)
+		return w.sendGap(c, info.Epoch, first, info.First-1, "trimmed")
+	}
+	if err := w.stream.flush(); err != nil { // other rooms do not wait for the disk
+		return err
+	}
+	page, perr, err := shards.ReadHistory(ctx, w.s.reads, c.shard, info, c.next, protocol.MaxHistory, feedRound, false)
+	switch {
+	case err != nil:
+		return err
+	case perr != nil && perr.Code == protocol.Trimmed:
+		return nil // trimmed meanwhile; the next round sends the gap
+	case perr != nil:
+		if c.corrupt++; c.corrupt >= maxCorruptReads {
+			return status.Errorf(codes.DataLoss, "feed of a room from %d: %v", c.next, perr)
+		}
+		return nil
+	case page.Count == 0:
+		return nil
+	}
+	c.corrupt = 0
+	w.s.metrics.fedFromStore.Add(float64(page.Count))
+	return w.sendBlock(c, &rpc.Block{
+		Room: c.room, Epoch: info.Epoch, First: page.Start, Count: page.Count, Records: page.Records, Crc: page.CRC,
+	})
+}
+
+// sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery.
+func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
+	if !c.tails.hasUpdate(c) {
+		return false, nil
+	}
+	now := time.Now()
+	if due := c.updated.Add(updateEvery); due.After(now) {
+		hold = c.heldUntil.Before(now) // otherwise the cursor is already in the list of delayed ones
+		if hold {
+			c.heldUntil = due
+		}
+		return hold, nil
+	}
+	u, ok := c.tails.takeUpdate(c)
+	if !ok {
+		return false, nil
+	}
+	if u.all {
+		info, exists, _ := w.roomInfo(c)
+		if !exists || info.Epoch != c.epoch {
+			return false, nil // the room was dropped meanwhile; the tail cache has marked the cursor
+		}
+		u.epoch, u.members, u.policy, u.reactions = info.Epoch, info.Members, info.Policy, info.Reactions
+		u.moderation = cmp.Or(info.Moderation, &rpc.Moderation{})
+	}
+	c.updated = now
+	return false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: &rpc.RoomUpdate{
+		Room: c.room, Epoch: u.epoch, Members: u.members, Joined: u.joined, Left: u.left, Policy: u.policy,
+		Survive: w.s.shards.Survives(c.shard), Moderation: u.moderation, Reactions: u.reactions,
+	}}})
+}

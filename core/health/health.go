@@ -1,0 +1,153 @@
+// Package health decides whether a core node can serve edges. A node with problems says so, and its edges look for a
+// better one. A node that is unfit, because it was removed or its replica differs from the others, sends them away.
+package health
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Monitor knows whether this node is of use to edges.
+type Monitor struct {
+	shards     *shards.Set
+	peers      *peers.Pool
+	relayFails func(address string) bool
+	notJoined  func() error
+	log        *slog.Logger
+
+	wg      sync.WaitGroup
+	removed atomic.Bool // the other nodes have removed this one from the cluster
+	asking  atomic.Bool // askIfRemoved is running
+}
+
+// NewMonitor returns a monitor. relayFails reports whether commands cannot be sent to the node at an address.
+// notJoined returns the reason why this node is not a member of its cluster, or nil.
+func NewMonitor(set *shards.Set, pool *peers.Pool, relayFails func(address string) bool, notJoined func() error, log *slog.Logger) *Monitor {
+	return &Monitor{shards: set, peers: pool, relayFails: relayFails, notJoined: notJoined, log: log}
+}
+
+// Wait waits for the calls that Check has started.
+func (m *Monitor) Wait() { m.wg.Wait() }
+
+// Troubled reports whether a replica has a problem, so that this node may lack new messages.
+func (m *Monitor) Troubled() bool {
+	return slices.ContainsFunc(m.shards.All(), func(shard *replica.Shard) bool { return shard.Problem() != nil })
+}
+
+var (
+	errRemoved = errors.New("this node was removed from the cluster: stop it, or start it with an empty data directory to add it again")
+	errNoRelay = errors.New("this node cannot connect to the shard's leader")
+)
+
+// Ready returns the reason why this node cannot serve edges, or nil if it can.
+func (m *Monitor) Ready() error {
+	if err := m.unfit(); err != nil {
+		return err
+	}
+	if m.shards.State().GetCluster() == "" {
+		return cmp.Or(m.notJoined(), errors.New("this node is not a member of a cluster yet"))
+	}
+	for _, shard := range m.shards.All() {
+		if err := m.problem(shard); err != nil {
+			return fmt.Errorf("shard %d: %w", shard.ID(), err)
+		}
+	}
+	return nil
+}
+
+// unfit returns the reason why edges must not use this node even if they have no other one, or nil.
+func (m *Monitor) unfit() error {
+	if m.removed.Load() {
+		return errRemoved
+	}
+	for _, shard := range m.shards.All() {
+		if err := shard.Problem(); errors.Is(err, replica.ErrDiffers) {
+			return fmt.Errorf("shard %d: %w", shard.ID(), err)
+		}
+	}
+	return nil
+}
+
+// SendAway returns the status that ends or refuses an edge's stream, or nil if the stream may go on.
+func (m *Monitor) SendAway() error {
+	if err := m.unfit(); err != nil {
+		return status.Errorf(codes.Unavailable, "core node %s serves no edges: %v", m.shards.Self().GetId(), err)
+	}
+	return nil
+}
+
+// problem returns the reason why this node cannot serve a shard well, or nil if it can.
+func (m *Monitor) problem(shard *replica.Shard) error {
+	if err := shard.Problem(); err != nil {
+		return err
+	}
+	_, address, _ := shard.Leader()
+	if m.relayFails(address) {
+		return errNoRelay
+	}
+	return nil
+}
+
+// Problems lists the shards that this node cannot serve well.
+func (m *Monitor) Problems() *rpc.Health {
+	h := &rpc.Health{}
+	for _, shard := range m.shards.All() {
+		if err := m.problem(shard); err != nil {
+			h.Problems = append(h.Problems, &rpc.ShardProblem{Shard: shard.ID(), Problem: err.Error()})
+		}
+	}
+	return h
+}
+
+// Check finds out whether this node was removed from the cluster. It does not block; its calls end with ctx.
+func (m *Monitor) Check(ctx context.Context) {
+	var leaderless []uint32
+	for _, shard := range m.shards.All() {
+		if _, _, led := shard.Leader(); !led {
+			leaderless = append(leaderless, shard.ID())
+		}
+	}
+	if len(leaderless) == 0 {
+		m.removed.Store(false)
+	} else if !m.removed.Load() && m.asking.CompareAndSwap(false, true) {
+		m.wg.Go(func() {
+			defer m.asking.Store(false)
+			m.askIfRemoved(ctx, leaderless)
+		})
+	}
+}
+
+// askIfRemoved asks the other nodes, because a leader stops sending its log to a node that it removes. So the node's
+// own replica may never say it. A removal or replacement that was interrupted counts too: the control state still
+// has the node then, but the leaders of some shards do not.
+func (m *Monitor) askIfRemoved(ctx context.Context, leaderless []uint32) {
+	self, state := m.shards.Self().GetId(), m.shards.State()
+	// A node that is still joining has no members in its replica.
+	joined := slices.DeleteFunc(leaderless, func(id uint32) bool { return len(m.shards.Get(id).Peers()) == 0 })
+	answers, _ := m.peers.Statuses(ctx)
+	for _, other := range answers {
+		dropped := slices.ContainsFunc(other.GetShards(), func(sh *rpc.ShardStatus) bool {
+			return sh.GetLeader() == other.GetNode().GetId() && slices.Contains(joined, sh.GetShard()) &&
+				!slices.Contains(sh.GetVoters(), self) && !slices.Contains(sh.GetNonvoters(), self)
+		})
+		if other.GetCluster() == state.GetCluster() && (dropped || slices.Contains(other.GetRemoved(), self)) {
+			m.removed.Store(true)
+			m.log.Error("this node was removed from the cluster, and sends its edges away; stop it", "told_by", other.GetNode().GetId())
+			return
+		}
+	}
+}

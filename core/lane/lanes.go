@@ -1,0 +1,320 @@
+package lane
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+var errLevel = status.Error(codes.FailedPrecondition, "a command needs a higher level than this replica has reached")
+
+// laneKey identifies a lane: one edge incarnation's commands to one shard.
+type laneKey struct {
+	edge  uint64
+	shard uint32
+}
+
+// pendingProposal is a proposal that has no answer yet.
+type pendingProposal struct {
+	generation, first uint64
+	count             int
+	cost              int
+	via               *relay // nil: submitted on this node
+}
+
+// lane is the state of a lane in one stream.
+type lane struct {
+	pending          []pendingProposal // oldest first, without gaps
+	closedGeneration uint64            // the highest generation that was reset or replaced; its answers no longer count
+}
+
+// lanes are all lanes of one stream: of an edge's attach, or of another node's relay. Only the stream's reader may
+// call propose; anything may call the other methods.
+type lanes struct {
+	router  *Router
+	forward bool // whether to relay proposals to the leader's node
+	limit   int
+	out     *outbox
+
+	mu    sync.Mutex // guards the fields below
+	byKey map[laneKey]*lane
+	bytes int           // cost of pending proposals and of answers in out; <= limit, unless it is a single proposal
+	freed chan struct{} // capacity 1: bytes has decreased
+}
+
+func newLanes(r *Router, forward bool, limit int) *lanes {
+	return &lanes{router: r, forward: forward, limit: limit, out: newOutbox(), byKey: map[laneKey]*lane{}, freed: make(chan struct{}, 1)}
+}
+
+// propose submits a proposal, or relays it to the leader's node. It blocks while the lanes' budget is used up. An
+// error ends the stream.
+func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error {
+	shard := l.router.cfg.Shards.RoomShard(p.GetShard())
+	key := laneKey{edge, p.GetShard()}
+	n, cost, err := checkProposal(edge, p, shard)
+	switch {
+	case err == nil:
+	case errors.Is(err, errLevel):
+		// The edge may have learned the level from another node, and this replica is still catching up.
+		l.refuse(key, p.GetGeneration(), protocol.Unavailable)
+		return nil
+	case l.forward:
+		return err
+	default: // a relay also carries other edges' lanes, so reset only this lane
+		l.router.log.Warn("proposal from another node refused", "error", err)
+		l.refuse(key, p.GetGeneration(), protocol.BadCommand)
+		return nil
+	}
+	if err := l.wait(ctx, cost); err != nil {
+		return err
+	}
+
+	leader := shard.IsLeader()
+	var via *relay
+	if !leader && l.forward {
+		via = l.router.relayTo(shard)
+	}
+	l.mu.Lock()
+	ln := l.laneLocked(key)
+	if p.GetGeneration() <= ln.closedGeneration {
+		l.mu.Unlock()
+		return nil
+	}
+	if k := len(ln.pending); k > 0 && ln.pending[k-1].generation < p.GetGeneration() {
+		l.leaveLocked(ln, p.GetGeneration()-1) // the edge has started a new generation by itself
+	}
+	k := len(ln.pending)
+	if !leader && via == nil || k > 0 && ln.pending[k-1].via != via {
+		l.resetLocked(key, ln, p.GetGeneration(), protocol.NoLeader, resetWait())
+		l.mu.Unlock()
+		return nil
+	}
+	ln.pending = append(ln.pending, pendingProposal{p.GetGeneration(), p.GetFirst(), n, cost, via})
+	l.bytes += cost
+	l.mu.Unlock()
+
+	if via != nil {
+		if !via.send(ctx, relayed{edge, p, n, cost}) {
+			l.reset(key, p.GetGeneration(), protocol.NoLeader, resetWait())
+		}
+		return nil
+	}
+	if !p.GetShardTime() {
+		removeDeadlines(p.GetCommands())
+	}
+	generation, first := p.GetGeneration(), p.GetFirst()
+	done := func(i int, effects any, err error) { l.applied(key, generation, first, n, i, effects, err) }
+	if len(p.GetTraces()) > 0 {
+		l.router.cfg.SubmitTraced(shard, edge, p, done)
+		return nil
+	}
+	shard.Submit(room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
+	return nil
+}
+
+// removeDeadlines removes deadlines that are given by a time of day. That clock may have been wrong, and a publish
+// must not be refused because of a wrong clock.
+func removeDeadlines(commands []byte) {
+	for command, rest, ok := rpc.NextCommand(commands); ok; command, rest, ok = rpc.NextCommand(rest) {
+		rpc.SetDeadline(command, 0)
+	}
+}
+
+// checkProposal returns the number of commands in a proposal, and their cost in bytes.
+func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost int, err error) {
+	switch {
+	case edge == 0 || p.GetGeneration() == 0 || p.GetFirst() == 0 || len(p.GetCommands()) == 0:
+		return 0, 0, status.Error(codes.InvalidArgument, "a proposal needs an edge, a generation, a first ordinal and commands")
+	case shard == nil:
+		return 0, 0, status.Errorf(codes.InvalidArgument, "no room shard %d on this node", p.GetShard())
+	}
+	rest := p.GetCommands()
+	for ; len(rest) > 0; n++ {
+		command, after, ok := rpc.NextCommand(rest)
+		if !ok {
+			return 0, 0, status.Error(codes.InvalidArgument, "the commands of a proposal are malformed")
+		}
+		if rest = after; !room.Known(command) {
+			return 0, 0, status.Error(codes.InvalidArgument, "this version does not support a command: upgrade the core nodes before the edges")
+		}
+		if !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) { // older replicas would stop
+			return 0, 0, errLevel
+		}
+	}
+	if n > maxProposalCommands {
+		return 0, 0, status.Errorf(codes.InvalidArgument, "a proposal has %d commands; at most %d are allowed", n, maxProposalCommands)
+	}
+	return n, len(p.GetCommands()) + n*commandOverhead, nil
+}
+
+// wait blocks until cost fits into the budget. A single proposal always fits.
+func (l *lanes) wait(ctx context.Context, cost int) error {
+	for {
+		l.mu.Lock()
+		fits := l.bytes == 0 || l.bytes+cost <= l.limit
+		l.mu.Unlock()
+		if fits {
+			return nil
+		}
+		l.router.metrics.pressure.Inc()
+		select {
+		case <-l.freed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// release returns the cost of answers that were sent.
+func (l *lanes) release(cost int) {
+	l.mu.Lock()
+	l.bytes -= cost
+	l.mu.Unlock()
+	signal(l.freed)
+}
+
+func (l *lanes) laneLocked(key laneKey) *lane {
+	ln := l.byKey[key]
+	if ln == nil {
+		if len(l.byKey) >= maxLanes {
+			for k, idle := range l.byKey {
+				if len(idle.pending) == 0 {
+					delete(l.byKey, k)
+				}
+			}
+		}
+		ln = &lane{}
+		l.byKey[key] = ln
+	}
+	return ln
+}
+
+// applied is called by the shard's apply goroutine when a section that was submitted on this node has been applied,
+// or has failed.
+func (l *lanes) applied(key laneKey, generation, first uint64, count, i int, effects any, err error) {
+	if err != nil {
+		code, wait := protocol.NoLeader, resetWait()
+		switch {
+		case errors.Is(err, replica.ErrDiskFull):
+			code, wait = protocol.DiskFull, fullWait
+		case errors.Is(err, replica.ErrOverloaded):
+			code = protocol.Overloaded
+		case errors.Is(err, replica.ErrNotLeader):
+			code = protocol.NotLeader
+		}
+		l.reset(key, generation, code, wait)
+		return
+	}
+	did := effects.(*room.Effects)
+	sections := did.Sections
+	if i >= len(sections) {
+		panic("lane: an entry's effects have fewer sections than the entry")
+	}
+	r := &sections[i]
+	if r.Reset != protocol.OK || len(r.Results) != count {
+		l.reset(key, generation, r.Reset, resetWait())
+		return
+	}
+	l.answer(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: r.Results, TimeMs: did.Time})
+}
+
+// answer queues results for the stream if they are for the oldest pending proposal. Results may cover several
+// proposals.
+func (l *lanes) answer(key laneKey, r *rpc.ProposalResults) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ln := l.byKey[key]
+	if ln == nil || len(ln.pending) == 0 || ln.pending[0].generation != r.GetGeneration() || ln.pending[0].first != r.GetFirst() {
+		return // of a generation that was reset
+	}
+	left, cost, n := len(r.GetResults()), 0, 0
+	for left > 0 && n < len(ln.pending) && ln.pending[n].count <= left {
+		left -= ln.pending[n].count
+		cost += ln.pending[n].cost
+		n++
+	}
+	if left != 0 {
+		l.resetLocked(key, ln, r.GetGeneration(), protocol.Fenced, resetWait()) // the results do not match the proposals
+		return
+	}
+	ln.pending = slices.Delete(ln.pending, 0, n)
+	l.out.put(answer{edge: key.edge, results: r, cost: cost})
+}
+
+// reset ends a generation, once. The edge then sends all unanswered commands again in the next generation.
+func (l *lanes) reset(key laneKey, generation uint64, code protocol.Code, wait time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if ln := l.byKey[key]; ln != nil && generation > ln.closedGeneration {
+		l.resetLocked(key, ln, generation, code, wait)
+	}
+}
+
+// refuse resets the lane of a proposal that was not submitted. The lane may not exist yet.
+func (l *lanes) refuse(key laneKey, generation uint64, code protocol.Code) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if ln := l.laneLocked(key); generation > ln.closedGeneration {
+		l.resetLocked(key, ln, generation, code, resetWaitMax)
+	}
+}
+
+func (l *lanes) resetLocked(key laneKey, ln *lane, generation uint64, code protocol.Code, wait time.Duration) {
+	l.leaveLocked(ln, generation)
+	l.bytes += resetCost
+	l.router.metrics.resets.WithLabelValues(code.Name()).Inc()
+	l.out.put(answer{edge: key.edge, cost: resetCost, reset: &rpc.LaneReset{
+		Shard: key.shard, Generation: generation, Code: uint32(code), RetryAfterMs: uint64(wait.Milliseconds()),
+	}})
+}
+
+// leaveLocked forgets the pending proposals of generations up to the given one.
+func (l *lanes) leaveLocked(ln *lane, generation uint64) {
+	n := 0
+	for n < len(ln.pending) && ln.pending[n].generation <= generation {
+		l.bytes -= ln.pending[n].cost
+		n++
+	}
+	ln.pending = slices.Delete(ln.pending, 0, n)
+	ln.closedGeneration = generation
+	signal(l.freed)
+}
+
+// resetVia resets every lane whose pending proposals went over a lost relay. shard, if not 0, restricts it to one
+// shard.
+func (l *lanes) resetVia(lost func(via *relay) bool, shard uint32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, ln := range l.byKey {
+		if n := len(ln.pending); n > 0 && (shard == 0 || key.shard == shard) && lost(ln.pending[n-1].via) {
+			l.resetLocked(key, ln, ln.pending[n-1].generation, protocol.NoLeader, resetWait())
+		}
+	}
+}
+
+// resetWait is random, so that the edges do not all retry at the same moment after a leader is lost.
+func resetWait() time.Duration {
+	return resetWaitMin + rand.N(resetWaitMax-resetWaitMin)
+}
+
+// relayReset applies a reset that the leader's node has sent over a relay.
+func (l *lanes) relayReset(key laneKey, r *rpc.LaneReset) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ln := l.byKey[key]
+	if ln == nil || len(ln.pending) == 0 || ln.pending[0].via == nil || ln.pending[0].generation > r.GetGeneration() {
+		return // the reset is from an older stream
+	}
+	l.resetLocked(key, ln, r.GetGeneration(), protocol.Code(r.GetCode()), time.Duration(r.GetRetryAfterMs())*time.Millisecond)
+}

@@ -1,0 +1,198 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Add makes the caller a member of every shard. Control's leader puts the node into the control state and forwards
+// the request to the leaders of the other shards. The caller repeats the request until it succeeds; repeating it
+// later is harmless.
+func (m *Manager) Add(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinResponse, error) {
+	node := req.GetNode()
+	from, _ := call.Caller(ctx)
+	isForwarded := call.Forwarded(ctx)
+	if !isForwarded && from.Name != shards.BaseName(node.GetId()) && from.Name != node.GetId() {
+		return nil, status.Errorf(codes.PermissionDenied, "%s may not join as node %q", from, node.GetId())
+	}
+	if isForwarded {
+		return m.joinResponse(m.addHere(ctx, node)), nil
+	}
+	controlShard := m.shards.Control()
+	if !controlShard.IsLeader() {
+		_, leader, _ := controlShard.Leader()
+		return &rpc.JoinResponse{Code: uint32(protocol.NotLeader), Message: "this node does not lead control", Leader: leader, State: m.shards.State()}, nil
+	}
+	err := m.join(ctx, node, from.String())
+	if err != nil {
+		m.log.Warn("a node could not join yet; it will retry", "node", node.GetId(), "error", err)
+	}
+	return m.joinResponse(err), nil
+}
+
+func (m *Manager) joinResponse(err error) *rpc.JoinResponse {
+	out := &rpc.JoinResponse{State: m.shards.State()}
+	if refused, ok := errors.AsType[*protocol.Error](err); ok {
+		out.Code, out.Message = uint32(refused.Code), refused.Message
+	} else if err != nil {
+		out.Code, out.Message = uint32(protocol.Unavailable), err.Error()
+	}
+	return out
+}
+
+// join adds a node to the control state and to every shard. It runs on control's leader, for one node at a time.
+func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error {
+	if !m.changing.TryLock() {
+		return errors.New("another node is being added or removed; try again")
+	}
+	defer m.changing.Unlock()
+	if err := m.reach(ctx, node); err != nil {
+		return err
+	}
+	res, err := m.control.ProposeHere(ctx, PutNode(actor, node))
+	if err != nil {
+		return err
+	}
+	if code := protocol.Code(res.GetCode()); code != protocol.OK {
+		return &protocol.Error{Code: code, Message: res.GetMessage()}
+	}
+	if err := m.onEveryNode(ctx, node.GetId(), func(ctx context.Context, peer rpc.PeerClient, _ rpc.OperatorClient) error {
+		res, err := peer.Join(call.Forwarding(ctx, actor), &rpc.JoinRequest{Node: node})
+		if err == nil && res.GetCode() != 0 {
+			err = errors.New(res.GetMessage())
+		}
+		return err
+	}, func() error { return m.addHere(ctx, node) }); err != nil {
+		return err
+	}
+	for _, shard := range m.shards.All() {
+		if !slices.Contains(shard.Peers(), peerOf(node)) {
+			return fmt.Errorf("shard %d has no leader that could add the node, or this node has not received the change yet; try again", shard.ID())
+		}
+	}
+	for _, old := range m.predecessors(node) {
+		res, err := m.control.ProposeHere(ctx, &rpc.ControlCommand{
+			Actor: actor, Op: &rpc.ControlCommand_RemoveNode{RemoveNode: &rpc.RemoveNode{Id: old}},
+		})
+		if err != nil || res.GetCode() != 0 {
+			m.log.Warn("could not remove the node's previous ID", "node", old, "message", res.GetMessage(), "error", err)
+		}
+	}
+	return nil
+}
+
+// reach returns an error unless a node answers at its address. With a wrong address, a voter that restarts would
+// take itself out of the majority, and perhaps leave too few voters to correct that.
+func (m *Manager) reach(ctx context.Context, node *rpc.Node) error {
+	if node.GetId() == m.shards.Self().GetId() || shards.NodeOf(m.shards.State(), node.GetId()).GetAddress() == node.GetAddress() {
+		return nil
+	}
+	conn, err := m.cfg.Dial(node.GetAddress())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
+	defer cancel()
+	st, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
+	switch {
+	case err != nil:
+		return fmt.Errorf("the cluster cannot reach %s at %s; check its --advertise and the firewall: %s", node.GetId(), node.GetAddress(), rpc.Detail(err))
+	case st.GetNode().GetId() != node.GetId():
+		return fmt.Errorf("%s is the address of %s, not of %s; check --advertise", node.GetAddress(), st.GetNode().GetId(), node.GetId())
+	}
+	return nil
+}
+
+func peerOf(node *rpc.Node) replica.Peer {
+	return replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}
+}
+
+// predecessors returns the earlier IDs of the same node, whose data is lost.
+func (m *Manager) predecessors(node *rpc.Node) (ids []string) {
+	for _, n := range m.shards.State().GetNodes() {
+		if !n.GetRemoved() && n.GetId() != node.GetId() && shards.BaseName(n.GetId()) == shards.BaseName(node.GetId()) {
+			ids = append(ids, n.GetId())
+		}
+	}
+	return ids
+}
+
+// addHere adds a node to the shards that this node leads.
+func (m *Manager) addHere(ctx context.Context, node *rpc.Node) error {
+	old := m.predecessors(node)
+	for _, shard := range m.shards.All() {
+		if !shard.IsLeader() {
+			continue
+		}
+		if err := m.addTo(ctx, shard, node, old); err != nil {
+			return fmt.Errorf("add %s to shard %d: %w", node.GetId(), shard.ID(), err)
+		}
+	}
+	return nil
+}
+
+func (m *Manager) addTo(ctx context.Context, shard *replica.Shard, node *rpc.Node, old []string) error {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	peers := shard.Peers()
+	for _, p := range peers {
+		if slices.Contains(old, p.ID) {
+			if err := shard.RemovePeer(ctx, p.ID); err != nil {
+				return err
+			}
+		}
+	}
+	if slices.Contains(peers, peerOf(node)) {
+		return nil
+	}
+	return shard.AddPeer(ctx, peerOf(node))
+}
+
+// onEveryNode calls there for every other node except one, and then here for this node.
+func (m *Manager) onEveryNode(ctx context.Context, except string, there func(context.Context, rpc.PeerClient, rpc.OperatorClient) error, here func() error) error {
+	for _, n := range m.shards.State().GetNodes() {
+		if n.GetRemoved() || n.GetId() == except || n.GetId() == m.shards.Self().GetId() {
+			continue
+		}
+		conn, err := m.peers.Conn(n.GetAddress())
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+		err = there(ctx, rpc.NewPeerClient(conn), rpc.NewOperatorClient(conn))
+		cancel()
+		if status.Code(err) == codes.Unavailable {
+			continue // the node is down, so it leads no shard
+		}
+		if err != nil {
+			return fmt.Errorf("node %s: %w", n.GetId(), err)
+		}
+	}
+	return here()
+}
+
+// NextID returns the ID for a node that has no data yet: its name, or the name with the next free number if the
+// cluster has had a node of that name.
+func NextID(state *rpc.ControlState, name string) string {
+	used := map[string]bool{}
+	for _, n := range state.GetNodes() {
+		used[n.GetId()] = true
+	}
+	id := name
+	for i := 2; used[id]; i++ {
+		id = fmt.Sprintf("%s.%d", name, i)
+	}
+	return id
+}

@@ -1,0 +1,153 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Drop removes a node from every shard and from the control state. It refuses if a shard would lose its majority.
+func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlResult, error) {
+	id := req.GetId()
+	if call.Forwarded(ctx) {
+		if err := m.dropHere(ctx, id); err != nil {
+			return call.Refusal(protocol.Unavailable, err.Error()), nil
+		}
+		return &rpc.ControlResult{}, nil
+	}
+	if shards.NodeOf(m.shards.State(), id) == nil {
+		return call.Refusal(protocol.NotFound, "unknown node "+id+"; use an id from barrage core status"), nil
+	}
+	if !m.changing.TryLock() {
+		return call.Refusal(protocol.Unavailable, "another node is being added or removed; try again"), nil
+	}
+	defer m.changing.Unlock()
+	nodes, _ := m.cfg.Statuses(ctx)
+	if err := safeToDrop(nodes, id); err != nil {
+		return call.Refusal(protocol.Forbidden, err.Error()), nil
+	}
+	by := call.Actor(ctx)
+	if id == m.shards.Self().GetId() {
+		return m.dropSelf(ctx, nodes, req)
+	}
+	drop := func(ctx context.Context, _ rpc.PeerClient, op rpc.OperatorClient) error {
+		res, err := op.DropNode(call.Forwarding(ctx, by), req)
+		if err == nil && res.GetCode() != 0 {
+			err = errors.New(res.GetMessage())
+		}
+		return err
+	}
+	// The node itself first transfers the leadership of its shards, and then the leaders remove it. Leadership may
+	// change again meanwhile, so there are up to three rounds.
+	for round := range 3 {
+		err := m.onEveryNode(ctx, "", drop, func() error { return m.dropHere(ctx, id) })
+		if err != nil {
+			return call.Refusal(protocol.Unavailable, err.Error()), nil
+		}
+		if m.isGone(id) {
+			break
+		}
+		if round == 2 {
+			return call.Refusal(protocol.Unavailable, "the node is still a member of some shards; try again"), nil
+		}
+		select {
+		case <-time.After(call.StatusTimeout / 2):
+		case <-ctx.Done():
+			return nil, status.FromContextError(ctx.Err()).Err()
+		}
+	}
+	return m.control.Change(ctx, &rpc.ControlCommand{Actor: by, Op: &rpc.ControlCommand_RemoveNode{RemoveNode: &rpc.RemoveNode{Id: id}}}), nil
+}
+
+// dropSelf asks another node to remove this one. A removed node receives no more entries of its shards, so it could
+// not see that the removal has succeeded.
+func (m *Manager) dropSelf(ctx context.Context, nodes []*rpc.NodeStatus, req *rpc.RemoveNode) (*rpc.ControlResult, error) {
+	m.StepDown(ctx, memberTimeout/2)
+	for _, n := range nodes {
+		if n.GetNode().GetId() == req.GetId() {
+			continue
+		}
+		conn, err := m.peers.Conn(n.GetNode().GetAddress())
+		if err != nil {
+			return call.Refusal(protocol.Unavailable, err.Error()), nil
+		}
+		return rpc.NewOperatorClient(conn).DropNode(call.Delegating(ctx, call.Actor(ctx)), req)
+	}
+	return call.Refusal(protocol.Unavailable, "no other node responds"), nil
+}
+
+// dropHere removes a node from the shards that this node leads. If it is this node, it only transfers their
+// leadership.
+func (m *Manager) dropHere(ctx context.Context, id string) error {
+	if id == m.shards.Self().GetId() {
+		m.StepDown(ctx, memberTimeout/2)
+		return nil
+	}
+	for _, shard := range m.shards.All() {
+		if !shard.IsLeader() || !slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.ID == id }) {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+		err := shard.RemovePeer(ctx, id)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("remove %s from shard %d: %w", id, shard.ID(), err)
+		}
+	}
+	return nil
+}
+
+// isGone reports whether the node is in none of the shards, as far as this node knows.
+func (m *Manager) isGone(id string) bool {
+	for _, shard := range m.shards.All() {
+		if slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.ID == id }) {
+			return false
+		}
+	}
+	return true
+}
+
+// safeToDrop returns an error if a node cannot be removed safely. A majority of the remaining voters of each shard
+// must have answered.
+func safeToDrop(answered []*rpc.NodeStatus, id string) error {
+	alive := map[string]bool{}
+	voters := map[uint32][]string{}
+	newest := map[uint32]uint64{}
+	for _, n := range answered {
+		alive[n.GetNode().GetId()] = true
+		for _, sh := range n.GetShards() { // use the member list of the node that has applied most
+			if _, ok := voters[sh.GetShard()]; !ok || sh.GetAppliedIndex() > newest[sh.GetShard()] {
+				voters[sh.GetShard()], newest[sh.GetShard()] = sh.GetVoters(), sh.GetAppliedIndex()
+			}
+		}
+	}
+	for shard, all := range voters {
+		left, up := 0, 0
+		for _, v := range all {
+			if v == id {
+				continue
+			}
+			left++
+			if alive[v] {
+				up++
+			}
+		}
+		switch {
+		case left == 0:
+			return fmt.Errorf("%s is the last voter of shard %d: add another node first", id, shard)
+		case up < left/2+1:
+			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, up, left, shard)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,164 @@
+// Package members changes which nodes belong to the cluster. A node searches for its cluster and joins it; control's
+// leader adds it to every shard; an operator removes it or moves its leadership.
+package members
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// transferPause is the wait between two attempts to transfer a shard's leadership.
+	transferPause = 50 * time.Millisecond
+	// memberTimeout bounds one change of a shard's members.
+	memberTimeout = 10 * time.Second
+	// maxSeeds bounds the addresses that one attempt to join tries.
+	maxSeeds = 16
+)
+
+// Config is what a Manager needs from the rest of the node.
+type Config struct {
+	Actor string // this node, in the audit log
+	// Record returns this node's record as it should be.
+	Record func() *rpc.Node
+	// Statuses asks all nodes for their status, this one included.
+	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
+	// Dial connects to exactly this address, without a fallback. The caller closes the connection.
+	Dial func(address string) (*grpc.ClientConn, error)
+	// OtherCluster reports that a process belongs to another cluster, and returns the refusal.
+	OtherCluster func(who, cluster string) error
+}
+
+// A Manager makes this node a member of its cluster, and adds and removes other nodes. It starts no goroutine that
+// outlives a call.
+type Manager struct {
+	cfg     Config
+	shards  *shards.Set
+	peers   *peers.Pool
+	control *peers.Control
+	log     *slog.Logger
+
+	changing  sync.Mutex            // held while a node is added or removed: one change at a time
+	notJoined atomic.Pointer[error] // the result of the last Join
+}
+
+// New returns a Manager.
+func New(cfg Config, set *shards.Set, pool *peers.Pool, control *peers.Control, log *slog.Logger) *Manager {
+	return &Manager{cfg: cfg, shards: set, peers: pool, control: control, log: log}
+}
+
+// Member reports whether this node is in the control state and in every shard with its current record.
+func (m *Manager) Member() bool {
+	self := m.shards.Self()
+	have := proto.CloneOf(shards.NodeOf(m.shards.State(), self.GetId()))
+	if have != nil {
+		have.Decision = nil // another node may have a newer one: see duty.Level
+	}
+	if !proto.Equal(have, self) {
+		return false
+	}
+	for _, shard := range m.shards.All() {
+		if !slices.Contains(shard.Peers(), peerOf(self)) {
+			return false
+		}
+	}
+	return true
+}
+
+// NotJoined returns the reason why this node is not a member with its current record, or nil if it is.
+func (m *Manager) NotJoined() error {
+	if m.Member() {
+		return nil
+	}
+	text := "this node is not a member of all shards yet"
+	if why := m.notJoined.Load(); why != nil && *why != nil {
+		text += ": " + strings.ReplaceAll((*why).Error(), "\n", "; ")
+	}
+	return errors.New(text)
+}
+
+// Join makes this node a member of its cluster. It asks control's leader, and finds it through the seeds if this node
+// does not know it. cluster is the cluster to which this node's data belongs, or "" if it has none yet.
+func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err error) {
+	defer func() { m.notJoined.Store(&err) }()
+	shard := m.shards.Control()
+	if shard.IsLeader() {
+		return m.join(ctx, m.cfg.Record(), m.cfg.Actor)
+	}
+	ask := slices.Clone(seeds)
+	if _, leader, ok := shard.Leader(); ok && leader != m.shards.Self().GetAddress() {
+		ask = slices.Insert(ask, 0, leader)
+	}
+	var errs []error
+	for i := 0; i < len(ask) && i < maxSeeds; i++ {
+		leader, err := m.joinAt(ctx, ask[i], cluster)
+		if err == nil && leader == "" {
+			return nil
+		}
+		if leader != "" && !slices.Contains(ask, leader) {
+			ask = slices.Insert(ask, i+1, leader)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// joinAt asks the node at address to add this node to the cluster. If that node does not lead control, joinAt may
+// return the address of the leader.
+func (m *Manager) joinAt(ctx context.Context, address, cluster string) (leader string, err error) {
+	conn, err := m.peers.Conn(address)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, call.JoinTimeout)
+	defer cancel()
+	st, err := rpc.NewOperatorClient(conn).GetNode(ctx, &rpc.StatusRequest{})
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("ask %s to join: %w", address, err)
+	case st.GetCluster() == "":
+		return "", fmt.Errorf("%s is not yet a member of a cluster", address)
+	case cluster != "" && st.GetCluster() != cluster:
+		return "", fmt.Errorf("%w: %w", replica.ErrOtherCluster, m.cfg.OtherCluster("the node at "+address, st.GetCluster()))
+	}
+	res, err := rpc.NewPeerClient(conn).Join(ctx, &rpc.JoinRequest{Node: m.cfg.Record()})
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("join at %s: %w", address, err)
+	case protocol.Code(res.GetCode()) == protocol.NotLeader:
+		return res.GetLeader(), fmt.Errorf("join at %s: %s", address, res.GetMessage())
+	case res.GetCode() != 0:
+		return "", fmt.Errorf("join at %s: %w", address, &protocol.Error{Code: protocol.Code(res.GetCode()), Message: res.GetMessage()})
+	}
+	return "", nil
+}
+
+// Init creates the cluster. Only the first node calls it, once it leads control.
+func (m *Manager) Init(ctx context.Context, init *rpc.Init) error {
+	_, err := m.control.Propose(ctx, &rpc.ControlCommand{
+		Actor: m.cfg.Actor, Op: &rpc.ControlCommand_Init{Init: init},
+	})
+	return err
+}
+
+// PutNode returns the command that writes a node's record.
+func PutNode(actor string, n *rpc.Node) *rpc.ControlCommand {
+	return &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_PutNode{PutNode: &rpc.PutNode{Node: n}}}
+}

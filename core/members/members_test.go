@@ -1,0 +1,35 @@
+package members
+
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestNodesAreOnlyDroppedWhileAMajorityRemains(t *testing.T) {
+	status := func(id string, applied uint64, voters ...string) *rpc.NodeStatus {
+		return &rpc.NodeStatus{Node: &rpc.Node{Id: id}, Shards: []*rpc.ShardStatus{{Shard: 1, AppliedIndex: applied, Voters: voters}}}
+	}
+	for _, c := range []struct {
+		answered []*rpc.NodeStatus
+		drop     string
+		safe     bool
+	}{
+		{[]*rpc.NodeStatus{status("a", 1, "a", "b", "c"), status("b", 1, "a", "b", "c"), status("c", 1, "a", "b", "c")}, "a", true},
+		{[]*rpc.NodeStatus{status("a", 1, "a", "b", "c"), status("b", 1, "a", "b", "c")}, "c", true},
+		{[]*rpc.NodeStatus{status("a", 1, "a", "b", "c"), status("b", 1, "a", "b", "c")}, "a", false},
+		{[]*rpc.NodeStatus{status("a", 1, "a")}, "a", false},
+		{[]*rpc.NodeStatus{status("a", 9, "a", "b"), status("b", 1, "a", "b", "c")}, "a", true}, // b has not received the change yet
+	} {
+		if err := safeToDrop(c.answered, c.drop); (err == nil) != c.safe {
+			t.Errorf("drop %s of %v: %v", c.drop, c.answered, err)
+		}
+	}
+}
+
+func TestIdsAreNeverUsedAgain(t *testing.T) {
+	state := &rpc.ControlState{Nodes: []*rpc.Node{{Id: "core-1", Removed: true}, {Id: "core-1.2"}}}
+	if got := NextID(state, "core-0") + " " + NextID(state, "core-1"); got != "core-0 core-1.3" {
+		t.Fatal(got)
+	}
+}

@@ -1,0 +1,136 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Control proposes commands to the control shard.
+type Control struct {
+	shards *shards.Set
+	peers  *Pool
+
+	// registering is read-locked while a node's record is being proposed, and locked while a higher level is. So when
+	// the level rises, no node record is pending that the new level would not allow.
+	registering sync.RWMutex
+}
+
+// NewControl returns a Control that reaches the leader through pool.
+func NewControl(set *shards.Set, pool *Pool) *Control { return &Control{shards: set, peers: pool} }
+
+// Change is Propose for a gRPC handler: every failure is a refusal.
+func (c *Control) Change(ctx context.Context, cmd *rpc.ControlCommand) *rpc.ControlResult {
+	res, err := c.Propose(ctx, cmd)
+	if !OutcomeKnown(err) {
+		return call.Refusal(protocol.Unavailable, err.Error())
+	}
+	return res
+}
+
+// Propose sends a command to the leader of control, on whichever node it is, and waits until the command is
+// committed. While there is no leader it retries until ctx ends. After an error that is not a *protocol.Error, the
+// outcome is unknown.
+func (c *Control) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+	shard := c.shards.Control()
+	for {
+		moved := shard.LeaderChanges()
+		res, err := c.proposeOnce(ctx, shard, cmd)
+		code := protocol.Code(res.GetCode())
+		switch {
+		case err == nil && code == protocol.OK:
+			return res, nil
+		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader:
+			return res, &protocol.Error{Code: code, Message: res.GetMessage()}
+		}
+		select {
+		case <-moved:
+		case <-time.After(call.RetryPause):
+		case <-ctx.Done():
+			if err == nil {
+				err = errors.New("control has no leader")
+			}
+			return nil, fmt.Errorf("propose to control: %w", err)
+		}
+		if err != nil && status.Code(err) != codes.Unavailable {
+			return nil, fmt.Errorf("propose to control: %w", err)
+		}
+	}
+}
+
+// OutcomeKnown reports whether the error of Propose is nil or a refusal.
+func OutcomeKnown(err error) bool {
+	_, refused := errors.AsType[*protocol.Error](err)
+	return err == nil || refused
+}
+
+func (c *Control) proposeOnce(ctx context.Context, shard *replica.Shard, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+	id, address, ok := shard.Leader()
+	switch {
+	case shard.IsLeader():
+		return c.ProposeHere(ctx, cmd)
+	case !ok || id == c.shards.Self().GetId():
+		return &rpc.ControlResult{Code: uint32(protocol.NoLeader)}, nil
+	}
+	conn, err := c.peers.Conn(address)
+	if err != nil {
+		return nil, err
+	}
+	return rpc.NewPeerClient(conn).Propose(ctx, cmd)
+}
+
+// ProposeHere submits a command on this node.
+func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+	type outcome struct {
+		res *rpc.ControlResult
+		err error
+	}
+	done := make(chan outcome, 1)
+	answered := func() {}
+	if cmd.GetPutNode() != nil {
+		if !c.registering.TryRLock() {
+			return &rpc.ControlResult{Code: uint32(protocol.NoLeader), Message: "the level of the cluster is being raised; try again"}, nil
+		}
+		answered = c.registering.RUnlock
+	}
+	c.shards.Control().Submit(shards.ControlSection(cmd), func(i int, effects any, err error) {
+		answered()
+		switch {
+		case errors.Is(err, replica.ErrNotLeader):
+			done <- outcome{res: &rpc.ControlResult{Code: uint32(protocol.NotLeader)}}
+		case errors.Is(err, replica.ErrDiskFull):
+			done <- outcome{res: &rpc.ControlResult{Code: uint32(protocol.DiskFull), Message: "the leader's disk is nearly full"}}
+		case err != nil:
+			done <- outcome{err: err}
+		default:
+			done <- outcome{res: effects.(*control.Effects).Results[i]}
+		}
+	})
+	select {
+	case o := <-done:
+		return o.res, o.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// PauseRegistration makes ProposeHere refuse node records until resume is called. It returns false if one is pending.
+// resume may be called more than once.
+func (c *Control) PauseRegistration() (resume func(), ok bool) {
+	if !c.registering.TryLock() {
+		return nil, false
+	}
+	return sync.OnceFunc(c.registering.Unlock), true
+}

@@ -1,0 +1,138 @@
+// Package peers is how a core node calls the other nodes: it keeps one gRPC connection to each, asks all of them at
+// once, and sends commands to control's leader.
+package peers
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/peer/alive"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
+	"github.com/barrage-im/barrage/protocol/peer/dialer"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Pool holds the gRPC connections to other nodes. They are made when they are first needed.
+type Pool struct {
+	shards *shards.Set
+	creds  *pki.Credentials
+	dial   dialer.Dial
+	opts   []grpc.DialOption
+	log    *slog.Logger
+
+	mu    sync.Mutex // guards the field below
+	conns map[string]*grpc.ClientConn
+}
+
+// NewPool returns a pool without connections.
+func NewPool(set *shards.Set, creds *pki.Credentials, dial dialer.Dial, log *slog.Logger, opts ...grpc.DialOption) *Pool {
+	return &Pool{shards: set, creds: creds, dial: dial, opts: opts, log: log, conns: map[string]*grpc.ClientConn{}}
+}
+
+// Conn returns the connection to the node at an address. The pool closes it.
+func (p *Pool) Conn(address string) (*grpc.ClientConn, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c := p.conns[address]; c != nil {
+		return c, nil
+	}
+	c, err := Dial(address, p.creds, p.dial, p.opts...)
+	if err != nil {
+		return nil, fmt.Errorf("connect to node at %s: %w", address, err)
+	}
+	p.conns[address] = c
+	return c, nil
+}
+
+// Prune closes the connections to nodes that are not in the control state.
+func (p *Pool) Prune(state *rpc.ControlState) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for address, c := range p.conns {
+		if !slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return !n.GetRemoved() && n.GetAddress() == address }) {
+			_ = c.Close()
+			delete(p.conns, address)
+		}
+	}
+}
+
+// Close closes all connections.
+func (p *Pool) Close() { p.Prune(nil) }
+
+// Statuses asks all other nodes for their status: see AskOthers.
+func (p *Pool) Statuses(ctx context.Context) (nodes []*rpc.NodeStatus, unreachable []string) {
+	return AskOthers(ctx, p, func(ctx context.Context, peer rpc.PeerClient) (*rpc.NodeStatus, error) {
+		return peer.Status(ctx, &rpc.StatusRequest{})
+	})
+}
+
+// AskOthers calls ask for all other nodes at the same time, and waits at most call.StatusTimeout. It returns the answers,
+// and the sorted ids of the nodes that gave none.
+func AskOthers[T any](ctx context.Context, p *Pool, ask func(context.Context, rpc.PeerClient) (T, error)) (answers []T, unreachable []string) {
+	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards the results
+	var wg sync.WaitGroup
+	for _, n := range p.shards.State().GetNodes() {
+		if n.GetRemoved() || n.GetId() == p.shards.Self().GetId() {
+			continue
+		}
+		wg.Go(func() {
+			var answer T
+			conn, err := p.Conn(n.GetAddress())
+			if err == nil {
+				answer, err = ask(ctx, rpc.NewPeerClient(conn))
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				p.log.Debug("a call to another node failed", "node", n.GetId(), "error", err)
+				unreachable = append(unreachable, n.GetId())
+				return
+			}
+			answers = append(answers, answer)
+		})
+	}
+	wg.Wait()
+	slices.Sort(unreachable)
+	return answers, unreachable
+}
+
+// Dial makes a gRPC connection to a core node, which reconnects by itself. A nil dial means TCP.
+func Dial(address string, creds *pki.Credentials, dial func(context.Context, string) (net.Conn, error), more ...grpc.DialOption) (*grpc.ClientConn, error) {
+	opts := []grpc.DialOption{
+		grpc.WithTransportCredentials(alive.Credentials(credentials.NewTLS(creds.ClientConfig(pki.Core, call.ALPN)), call.Silence)),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
+			MinConnectTimeout: call.HandshakeTimeout,
+		}),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(call.MaxMessage), grpc.MaxCallSendMsgSize(call.MaxMessage)),
+		grpc.WithInitialWindowSize(call.Window),
+		grpc.WithInitialConnWindowSize(4 * call.Window),
+		grpc.WithDisableServiceConfig(),
+		grpc.WithNoProxy(),
+	}
+	if dial != nil {
+		opts = append(opts, grpc.WithContextDialer(dial))
+	}
+	return grpc.NewClient("passthrough:///"+address, append(opts, more...)...)
+}
+
+// Naming makes every call of a connection name a cluster, or clusterid.None.
+func Naming(cluster string) grpc.DialOption {
+	var pin clusterid.Pin
+	_ = pin.Accept(cluster, nil) // a new pin accepts any cluster
+	return pin.DialOption()
+}

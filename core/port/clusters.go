@@ -1,0 +1,235 @@
+package port
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/peer/clusterid"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Cluster is what a node knows of its cluster before it has any control state. It decides with whom the node talks:
+// see docs/adr/0040-connections-name-their-cluster.md.
+type Cluster struct {
+	ID          string
+	RenewedFrom []string // the clusters whose data this one was made from
+	Level       uint32   // when this node joined; 0: unknown
+	Members     []string // the names of the members when this node joined; nil: unknown
+}
+
+// Reasons of refusals, in the metric.
+const (
+	reasonOther   = "other_cluster"
+	reasonUnnamed = "unnamed_cluster"
+)
+
+const (
+	// refusalLogEvery is the least time between two log lines about refusals with the same reason.
+	refusalLogEvery = 10 * time.Second
+	// maxClusterID bounds an id that a peer sends, in bytes.
+	maxClusterID = 256
+	// maxPredecessors bounds the earlier clusters that a peer names.
+	maxPredecessors = 8
+)
+
+// ErrUnnamed is wrapped by every refusal of a process of an older release.
+var ErrUnnamed = errors.New("does not name its cluster")
+
+// errReplaced is wrapped when this node's cluster has a successor.
+var errReplaced = errors.New("replaced by")
+
+// CheckCall refuses a call from a process that belongs to another cluster, or may do so.
+func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) error {
+	if from.Role == pki.Operator {
+		return nil // an operator's command keeps nothing from one call to the next
+	}
+	named := metadata.ValueFromIncomingContext(ctx, clusterid.Key)
+	if len(named) == 0 {
+		// The level does not wait for federation processes, so those of an older release must keep working. A
+		// command may be run with a core node's certificate; a node that forwards a command names an actor.
+		command := strings.HasPrefix(method, "/"+rpc.Operator_ServiceDesc.ServiceName+"/") && len(metadata.ValueFromIncomingContext(ctx, rpc.MetaActor)) == 0
+		if from.Role == pki.Federation || command {
+			return nil
+		}
+		return p.checkUnnamed(from)
+	}
+	switch id := named[0]; {
+	case id == p.cfg.Cluster.ID:
+		return nil
+	case from.Role != pki.Core && (id == clusterid.None || slices.Contains(p.cfg.Cluster.RenewedFrom, id)):
+		return nil
+	case id == clusterid.None && method == rpc.Operator_ClusterStatus_FullMethodName:
+		return nil // a node without data is looking for its cluster
+	default:
+		err := p.OtherCluster(describe(from), id)
+		if from.Role == pki.Core && method == rpc.Operator_GetNode_FullMethodName {
+			return nil // the answer tells a node that wants to join that this is another cluster
+		}
+		return err
+	}
+}
+
+// checkUnnamed decides about a core node or an edge of a release that does not name its cluster.
+func (p *Port) checkUnnamed(peer pki.Identity) error {
+	var why string
+	switch level := max(p.cfg.Cluster.Level, p.shards.State().GetLevel()); {
+	case len(p.cfg.Cluster.RenewedFrom) > 0:
+		why = "was renewed: start a newer version there, and never a core node with a data directory of the old cluster"
+	case level >= rpc.LevelClusterID:
+		why = fmt.Sprintf("uses level %d: start a newer version", level)
+	case peer.Role == pki.Core && !p.knows(peer.Name):
+		why = "has no member of that name: start a newer version there"
+	default:
+		return nil
+	}
+	err := fmt.Errorf("%s runs an older release that %w, and cluster %s %s", describe(peer), ErrUnnamed, p.cfg.Cluster.ID, why)
+	p.refuse(reasonUnnamed, err)
+	return err
+}
+
+// knows reports whether the cluster has a member with this name. The control state alone does not suffice: it is
+// empty or old until this node has heard from a leader.
+func (p *Port) knows(name string) bool {
+	removed := false
+	for _, n := range p.shards.State().GetNodes() {
+		if shards.BaseName(n.GetId()) == name {
+			if !n.GetRemoved() {
+				return true
+			}
+			removed = true
+		}
+	}
+	peers := p.shards.Control().Peers()
+	for _, peer := range peers {
+		if shards.BaseName(peer.ID) == name {
+			return true
+		}
+	}
+	if p.cfg.Cluster.Members == nil {
+		return len(peers) == 0 // an older release has created the directory, and was stopped before it had joined
+	}
+	return !removed && slices.Contains(p.cfg.Cluster.Members, name)
+}
+
+// OtherCluster reports that a process belongs to another cluster, and returns the refusal.
+func (p *Port) OtherCluster(who, id string) error {
+	advice := "stop the process that is in the wrong one"
+	if slices.Contains(p.cfg.Cluster.RenewedFrom, id) {
+		advice = "that cluster was replaced by this one, so stop the node and start it with an empty data directory"
+	}
+	err := fmt.Errorf("%w: %s belongs to cluster %.64q, and core node %s to %q: %s",
+		clusterid.ErrOther, who, id, p.shards.Self().GetId(), p.cfg.Cluster.ID, advice)
+	p.refuse(reasonOther, err)
+	return err
+}
+
+func describe(id pki.Identity) string { return fmt.Sprintf("%s %s", id.Role, id.Name) }
+
+// refuse shows a refusal that needs an operator in the metric, the status and the log.
+func (p *Port) refuse(reason string, err error) {
+	now := time.Now()
+	p.metrics.refused.WithLabelValues(reason).Inc()
+	p.warnings.add(reason, err.Error(), now)
+	if p.refusals.due(reason, now) {
+		p.log.Warn("refused a process that is not known to belong to this cluster", "reason", reason, "error", err)
+	}
+}
+
+// A logLimit limits the log lines of each reason. Refused peers try again many times a second.
+type logLimit struct {
+	mu   sync.Mutex // guards the field below
+	last map[string]time.Time
+}
+
+// due reports whether a line may be logged now.
+func (l *logLimit) due(reason string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if last, ok := l.last[reason]; ok && now.Sub(last) < refusalLogEvery {
+		return false
+	}
+	if l.last == nil {
+		l.last = map[string]time.Time{}
+	}
+	l.last[reason] = now
+	return true
+}
+
+// raftProtocols returns what both ends of a Raft connection offer by ALPN, best first. Two nodes of one cluster agree on
+// the first, nodes of different clusters on the second. Older releases know only the third.
+func raftProtocols(cluster string) []string {
+	return []string{alpnRaftOf + cluster, alpnOther, ALPNRaft}
+}
+
+// checkRaft decides whether a connection may be used for Raft. Both ends call it after the handshake.
+func (p *Port) checkRaft(ctx context.Context, conn *tls.Conn) error {
+	state := conn.ConnectionState()
+	peer, err := pki.PeerIdentity(state)
+	if err != nil {
+		return err
+	}
+	switch state.NegotiatedProtocol {
+	case alpnRaftOf + p.cfg.Cluster.ID:
+		return nil
+	case alpnOther:
+		own := p.cfg.Cluster
+		ids := exchangeIDs(conn, own)
+		if slices.Contains(ids[1:], own.ID) {
+			err := fmt.Errorf("cluster %s was %w cluster %.64q, which %s has made with barrage core renew: "+
+				"move this node's data directory away and start it again, so that it joins; to go back to the old cluster instead, stop the new one first",
+				own.ID, errReplaced, ids[0], describe(peer))
+			p.refuse(reasonOther, err)
+			return err
+		}
+		return p.OtherCluster(describe(peer), ids[0])
+	case ALPNRaft:
+		select {
+		case <-p.shards.Opened(): // Raft dials while the replicas are still being opened
+			return p.checkUnnamed(peer)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	default:
+		return fmt.Errorf("%s does not support %s", describe(peer), ALPNRaft)
+	}
+}
+
+// exchangeIDs sends the ids of this node's cluster and of its latest predecessors, and returns those of the peer. There
+// is at least one.
+func exchangeIDs(conn *tls.Conn, own Cluster) []string {
+	ids := append([]string{own.ID}, own.RenewedFrom[max(len(own.RenewedFrom)-maxPredecessors, 0):]...)
+	_ = conn.SetDeadline(time.Now().Add(call.StatusTimeout))
+	_, _ = io.WriteString(conn, strings.Join(ids, " ")+"\n") // if this fails, reading fails too
+	line, err := bufio.NewReader(io.LimitReader(conn, (1+maxPredecessors)*(maxClusterID+1))).ReadString('\n')
+	if err != nil {
+		return []string{"unknown"}
+	}
+	return strings.Split(strings.TrimSuffix(line, "\n"), " ")
+}
+
+// CheckStatus drops the status of a node of another cluster. Older releases answer whatever cluster the caller names.
+func (p *Port) CheckStatus(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if err := invoke(ctx, method, req, reply, conn, opts...); err != nil || method != rpc.Peer_Status_FullMethodName {
+		return err
+	}
+	if st, ok := reply.(*rpc.NodeStatus); ok && st.GetCluster() != "" && st.GetCluster() != p.cfg.Cluster.ID {
+		return status.Error(codes.Unavailable, p.OtherCluster("core "+st.GetNode().GetId(), st.GetCluster()).Error())
+	}
+	return nil
+}

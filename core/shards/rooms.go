@@ -1,0 +1,65 @@
+package shards
+
+import (
+	"context"
+	"errors"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// ViewRooms calls f with the state machine of a room shard: see replica.Shard.View.
+func ViewRooms(shard *replica.Shard, f func(*room.Shard)) {
+	shard.View(func(m machine.Machine, _ machine.Reader) { f(m.(*room.Shard)) })
+}
+
+// ReadHistory reads a page from a snapshot of the store. It waits for one of slots.
+func ReadHistory(ctx context.Context, slots call.Slots, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (room.Page, *protocol.Error, error) {
+	if err := slots.Acquire(ctx); err != nil {
+		return room.Page{}, nil, err
+	}
+	defer slots.Release()
+	reader, closer := shard.Reader()
+	page, perr := room.History(reader, info, from, limit, maxBytes, reverse)
+	if err := closer.Close(); err != nil {
+		return page, nil, status.Error(codes.Internal, err.Error())
+	}
+	return page, perr, nil
+}
+
+// SubmitHere submits a command of the shard's leader on this node, and waits until it is applied. After an error, the
+// outcome is unknown.
+func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*rpc.Result, error) {
+	type outcome struct {
+		res *rpc.Result
+		err error
+	}
+	done := make(chan outcome, 1)
+	shard.Submit(LeaderSection(cmd), func(i int, effects any, err error) {
+		switch {
+		case errors.Is(err, replica.ErrNotLeader):
+			done <- outcome{res: &rpc.Result{Code: uint32(protocol.NotLeader)}}
+		case errors.Is(err, replica.ErrDiskFull):
+			done <- outcome{res: &rpc.Result{Code: uint32(protocol.DiskFull)}}
+		case errors.Is(err, replica.ErrOverloaded):
+			done <- outcome{res: &rpc.Result{Code: uint32(protocol.Overloaded)}}
+		case err != nil:
+			done <- outcome{err: status.Error(codes.Aborted, err.Error())}
+		default:
+			done <- outcome{res: effects.(*room.Effects).Sections[i].Results[0]}
+		}
+	})
+	select {
+	case o := <-done:
+		return o.res, o.err
+	case <-ctx.Done():
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+}

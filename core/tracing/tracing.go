@@ -1,0 +1,148 @@
+// Package tracing records what a core node does with traced messages, and finds the spans of a message on all nodes.
+// The edges choose which messages are traced.
+package tracing
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Recorder records the spans of this node, and keeps the newest ones of its edges too.
+type Recorder struct {
+	tracer *trace.Tracer
+	kept   spans
+	shards *shards.Set
+	peers  *peers.Pool
+	log    *slog.Logger
+}
+
+// Start returns a recorder. Close ends it.
+func Start(set *shards.Set, pool *peers.Pool, log *slog.Logger, reg prometheus.Registerer) (r *Recorder, err error) {
+	self := set.Self()
+	r = &Recorder{shards: set, peers: pool, log: log}
+	r.tracer, err = trace.Start(trace.Options{
+		Service: "barrage-core", Instance: self.GetId(), Region: self.GetRegion(), Version: self.GetVersion(), Keep: r.Keep,
+	}, log, reg)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// Close exports the remaining spans, and waits for the exporter.
+func (r *Recorder) Close() { r.tracer.Close() }
+
+// Submit proposes a section with traced messages, and records a span with the outcome of each of them.
+func (r *Recorder) Submit(shard *replica.Shard, edge uint64, p *rpc.Proposal, done replica.Done) {
+	commands, traces := p.GetCommands(), p.GetTraces()[:min(len(p.GetTraces()), maxTraces)]
+	if shard.Allows(rpc.LevelTraces) {
+		commands = room.AppendTraces(commands, traces)
+	}
+	first, received := p.GetFirst(), time.Now()
+	about := &replica.Traced{}
+	if of, ok := trace.Read(traces[0].GetContext()); ok {
+		about.ID = of.ID()
+	}
+	shard.SubmitTraced(about, room.AppendSection(nil, edge, p.GetGeneration(), first, commands), func(i int, effects any, err error) {
+		now := time.Now()
+		for _, t := range traces {
+			if of, ok := trace.Read(t.GetContext()); ok {
+				c := commit{shard: shard.ID(), about: about, received: received, ended: now}
+				r.committed(&c, of, int(t.GetOrdinal()-first), i, effects, err)
+			}
+		}
+		done(i, effects, err)
+	})
+}
+
+// A commit covers an entry from its arrival at this node, the shard's leader, until its outcome.
+type commit struct {
+	shard           uint32
+	about           *replica.Traced
+	received, ended time.Time
+}
+
+// committed records a span for one traced command of a section.
+func (r *Recorder) committed(c *commit, of trace.Context, command, section int, effects any, err error) {
+	span := trace.Begin(of, trace.SpanCommit, trace.Internal, c.received)
+	span.Set(trace.AttrShard, uint64(c.shard))
+	if !c.about.Proposed.IsZero() {
+		span.Event(trace.EventProposed, c.about.Proposed)
+		span.Set(trace.AttrEntry, c.about.Index)
+	}
+	if err != nil {
+		span.Fail(err.Error())
+		r.log.Info("a traced message was not committed by this node", "trace_id", span.ID(), "shard", c.shard, "error", err)
+	} else if why := outcomeOf(span, effects.(*room.Effects), section, command); why != "" {
+		span.Fail(why)
+	}
+	span.End(c.ended)
+	r.tracer.Record(span)
+}
+
+// outcomeOf adds an entry's result for one command to the span. It returns the reason if the command did not succeed.
+func outcomeOf(span *trace.Span, did *room.Effects, section, command int) (why string) {
+	together := 0
+	for i := range did.Sections {
+		together += len(did.Sections[i].Results)
+	}
+	span.Set(trace.AttrTogether, together)
+	r := did.Sections[section]
+	if r.Reset != protocol.OK || command < 0 || command >= len(r.Results) {
+		return r.Reset.Name()
+	}
+	res := r.Results[command]
+	span.Seq = res.GetSeq()
+	if res.GetDuplicate() {
+		span.Set(trace.AttrDuplicate, true)
+	}
+	if code := protocol.Code(res.GetCode()); code != protocol.OK {
+		return code.Name()
+	}
+	return ""
+}
+
+// Applied records a span for traced messages that this node has applied as a follower.
+func (r *Recorder) Applied(shard uint32, e *room.Effects) {
+	for i := range e.Blocks {
+		b := &e.Blocks[i]
+		if len(b.Traces) == 0 {
+			continue
+		}
+		select {
+		case <-r.shards.Opened():
+		default:
+			return // the replicas are replaying their logs
+		}
+		if r.shards.Get(shard).IsLeader() {
+			continue // the leader has recorded a commit span
+		}
+		// The delay is measured by the shard's own time, so that a wrong clock has no effect. It is relative to the
+		// fastest entries, whose delay is the network latency between the nodes.
+		now, late := time.Now(), time.Duration(0)
+		if ms, sure := r.shards.Get(shard).Time(); sure {
+			late = max(0, time.Duration(ms-e.Time)*time.Millisecond)
+		}
+		for _, t := range b.Traces {
+			of, ok := trace.Read(t.GetContext())
+			if !ok {
+				continue
+			}
+			span := trace.Begin(of, trace.SpanApply, trace.Internal, now.Add(-late))
+			span.Room, span.Seq = b.Room, t.GetSeq()
+			span.Set(trace.AttrShard, uint64(shard))
+			span.End(now)
+			r.tracer.Record(span)
+		}
+	}
+}
