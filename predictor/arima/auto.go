@@ -8,40 +8,28 @@ import (
 
 // Auto chooses the order of a model and fits it.
 //
-// D is 1 if SeasonalStrength is above 0.64, and d is the result of Differences for the
-// rest, as in Hyndman and Khandakar (2008). The other orders and the constant minimise
-// AICc. The search goes from the best models to their neighbours, until all neighbours of
+// d is the result of Differences, as in Hyndman and Khandakar (2008). The other orders
+// and the constant minimise AICc.
+// The search goes from the best models to their neighbours, until all neighbours of
 // the best ones have been tried. Every candidate is fitted by exact likelihood, the best
 // ones from several starts. Candidates with a root closer to the unit circle than 1.001
 // are refused.
 //
 // If the series can be explained exactly (constant, linear, one sample), the model has no
-// ARMA terms, Sigma2 = 0 and LogLik = +Inf. The errors are those of Fit; a Season above
-// MaxLag is ErrSeason.
+// ARMA terms, Sigma2 = 0 and LogLik = +Inf. The errors are those of Fit.
 func Auto(y []float64, o Options) (*Model, error) {
-	first, last, err := check(y, o.XReg)
+	first, last, err := check(y)
 	if err != nil {
 		return nil, err
 	}
-	m := o.Season
-	if m < 0 || m > MaxLag {
-		return nil, fmt.Errorf("%w: season %d, at most %d", ErrSeason, m, MaxLag)
-	}
-	n := last - first + 1
-	if m < 2 || n < m+2 {
-		m = 0
-	}
-	d, sd, err := differences(y[first:last+1], o, first, m)
+	d := Differences(y[first : last+1])
+	s, err := newSeries(y, d, !o.NoConstant)
 	if err != nil {
 		return nil, err
 	}
-	s, err := newSeries(y, o.XReg, d, sd, m, !o.NoConstant)
-	if err != nil {
-		return nil, err
-	}
-	a := &auto{s: s, base: Order{D: d, SD: sd, Season: m}, seen: map[candidateKey]*candidate{}}
+	a := &auto{s: s, base: Order{D: d}, seen: map[candidateKey]*candidate{}}
 	if s.exact(s.nconst > 0) {
-		return exactModel(y, s, a.with(0, 0, 0, 0), o, s.nconst > 0), nil
+		return exactModel(y, s, a.with(0, 0), s.nconst > 0), nil
 	}
 	a.limits(o)
 	best := a.search()
@@ -51,36 +39,7 @@ func Auto(y []float64, o Options) (*Model, error) {
 	if best.fit.cheap != nil {
 		best.fit.polish(best.fit.u)
 	}
-	return best.fit.model(y, o), nil
-}
-
-// differences returns d and D, computed from the residuals of the regression.
-func differences(y []float64, o Options, first, m int) (d, sd int, err error) {
-	x := y
-	if len(o.XReg) > 0 {
-		s, err := newSeries(y, o.XReg[first:first+len(y)], 0, 0, 0, true)
-		if err != nil {
-			return 0, 0, err
-		}
-		x = slices.Clone(s.detrended(true))
-		for t, v := range y {
-			if math.IsNaN(v) {
-				x[t] = v
-			}
-		}
-	}
-	if m > 1 && len(x) > 2*m && !o.NoSeasonalDiff && SeasonalStrength(x, m) > seasonalDiff {
-		sd = 1
-		diff := make([]float64, len(x)-m)
-		for t := range diff {
-			diff[t] = x[t+m] - x[t]
-		}
-		if len(present(diff)) == 0 {
-			return Differences(x), 0, nil
-		}
-		x = diff
-	}
-	return Differences(x), sd, nil
+	return best.fit.model(y), nil
 }
 
 type candidateKey struct {
@@ -99,19 +58,18 @@ type candidate struct {
 type auto struct {
 	s      *series
 	base   Order
-	limit  Order // of p, q, P, Q
+	limit  Order // of p and q
 	seen   map[candidateKey]*candidate
 	ranked []*candidate // the candidates that can be fitted, sorted by AICc
 }
 
-func (a *auto) with(p, q, sp, sq int) Order {
+func (a *auto) with(p, q int) Order {
 	o := a.base
-	o.P, o.Q, o.SP, o.SQ = p, q, sp, sq
+	o.P, o.Q = p, q
 	return o
 }
 
-// limits computes the maximum orders from the options, the number of samples and, for
-// long seasons, MaxLag.
+// limits computes the maximum orders from the options and the number of samples.
 func (a *auto) limits(o Options) {
 	or := func(v, otherwise int) int {
 		if v <= 0 {
@@ -122,18 +80,11 @@ func (a *auto) limits(o Options) {
 	n := a.s.nobs + len(a.s.delta) // the number of samples as R counts them
 	l := &a.limit
 	l.P, l.Q = min(or(o.MaxP, 5), n/3), min(or(o.MaxQ, 5), n/3)
-	if m := a.base.Season; m > 1 {
-		l.SP, l.SQ = min(or(o.MaxSP, 2), n/3/m), min(or(o.MaxSQ, 2), n/3/m)
-		if l.SP+l.SQ > 0 { // each lag may have only one parameter
-			l.P, l.Q = min(l.P, m-1), min(l.Q, m-1)
-		}
-		l.SP, l.SQ = min(l.SP, (MaxLag-l.P)/m), min(l.SQ, (MaxLag-l.Q)/m)
-	}
 }
 
 func (a *auto) allowed(o Order) bool {
 	l := a.limit
-	return o.P >= 0 && o.Q >= 0 && o.SP >= 0 && o.SQ >= 0 && o.P <= l.P && o.Q <= l.Q && o.SP <= l.SP && o.SQ <= l.SQ
+	return o.P >= 0 && o.Q >= 0 && o.P <= l.P && o.Q <= l.Q
 }
 
 // Limits of the search.
@@ -154,10 +105,10 @@ func (a *auto) search() *candidate {
 	}
 	l := a.limit
 	for _, c := range constants {
-		a.try(a.with(min(2, l.P), min(2, l.Q), min(1, l.SP), min(1, l.SQ)), c, nil)
-		a.try(a.with(0, 0, 0, 0), c, nil)
-		a.try(a.with(min(1, l.P), 0, min(1, l.SP), 0), c, nil)
-		a.try(a.with(0, min(1, l.Q), 0, min(1, l.SQ)), c, nil)
+		a.try(a.with(min(2, l.P), min(2, l.Q)), c, nil)
+		a.try(a.with(0, 0), c, nil)
+		a.try(a.with(min(1, l.P), 0), c, nil)
+		a.try(a.with(0, min(1, l.Q)), c, nil)
 	}
 	a.sweep(constants)
 	for {
@@ -179,18 +130,14 @@ func (a *auto) search() *candidate {
 func (a *auto) sweep(constants []bool) {
 	const most = 5
 	l := a.limit
-	largest := a.with(min(l.P, most), min(l.Q, most), l.SP, l.SQ).states()
-	if a.s.nobs*largest > cheapSweep || a.s.nreg-a.s.nconst > 2 {
+	largest := a.with(min(l.P, most), min(l.Q, most)).states()
+	if a.s.nobs*largest > cheapSweep {
 		return
 	}
 	for p := range min(l.P, most) + 1 {
 		for q := range min(l.Q, most-p) + 1 {
-			for sp := range min(l.SP, most-p-q) + 1 {
-				for sq := range min(l.SQ, most-p-q-sp) + 1 {
-					for _, c := range constants {
-						a.try(a.with(p, q, sp, sq), c, nil)
-					}
-				}
+			for _, c := range constants {
+				a.try(a.with(p, q), c, nil)
 			}
 		}
 	}
@@ -243,10 +190,6 @@ func (a *auto) expand(c *candidate) {
 		o.P += step[0]
 		o.Q += step[1]
 		a.try(o, c.constant, c)
-		o = c.order
-		o.SP += step[0]
-		o.SQ += step[1]
-		a.try(o, c.constant, c)
 	}
 }
 
@@ -260,7 +203,7 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 	c := &candidate{candidateKey: key, aicc: math.Inf(1)}
 	a.seen[key] = c
 	s := a.s
-	k := o.params() + s.nreg
+	k := o.params() + s.nconst
 	if !constant {
 		k -= s.nconst
 	}
@@ -292,12 +235,10 @@ func (a *auto) try(o Order, constant bool, parent *candidate) {
 // partial autocorrelations.
 func adapt(u []float64, from, to Order) []float64 {
 	out := make([]float64, to.params())
-	a, b, c, d := from.parts(u)
-	e, f, g, h := to.parts(out)
+	a, b := from.parts(u)
+	e, f := to.parts(out)
 	copy(e, a)
 	copy(f, b)
-	copy(g, c)
-	copy(h, d)
 	return out
 }
 
@@ -322,19 +263,15 @@ func (f *fitting) aicc() float64 {
 		return f.value
 	}
 	f.lik.set(f.u)
-	ar, ma, sar, sma := f.ord.parts(f.lik.coef)
-	for i, c := range [][]float64{ar, ma, sar, sma} {
+	ar, ma := f.ord.parts(f.lik.coef)
+	for i, c := range [][]float64{ar, ma} {
 		c = slices.Clone(c)
-		if i%2 == 1 {
+		if i == 1 {
 			for j := range c {
 				c[j] = -c[j]
 			}
 		}
-		root := minRoot(c)
-		if i > 1 {
-			root = math.Pow(root, 1/float64(f.ord.Season))
-		}
-		if root < nearCircle {
+		if minRoot(c) < nearCircle {
 			return math.Inf(1)
 		}
 	}

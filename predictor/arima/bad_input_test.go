@@ -35,17 +35,9 @@ func TestBadInputIsRefused(t *testing.T) {
 		{"infinite", append([]float64{1, 2, inf}, y...), arima.Order{P: 1}, arima.Options{}, arima.ErrInfinite},
 		{"overflowing", []float64{1, -math.MaxFloat64, math.MaxFloat64, nan, 4, 5, 6, 7}, arima.Order{D: 1}, arima.Options{}, arima.ErrInfinite},
 		{"too few", y[:3], arima.Order{P: 2, D: 1, Q: 2}, arima.Options{}, arima.ErrShort},
-		{"differenced away", y[:10], arima.Order{SD: 1, Season: 12}, arima.Options{}, arima.ErrShort},
+		{"differenced away", y[:2], arima.Order{D: 2}, arima.Options{}, arima.ErrShort},
 		{"negative order", y, arima.Order{P: -1}, arima.Options{}, arima.ErrOrder},
 		{"huge order", y, arima.Order{Q: 1 << 40}, arima.Options{}, arima.ErrOrder},
-		{"season of one", y, arima.Order{SP: 1, Season: 1}, arima.Options{}, arima.ErrOrder},
-		{"a day of minutes", y, arima.Order{SP: 1, Season: 1440}, arima.Options{}, arima.ErrSeason},
-		{"long lags", y, arima.Order{SP: 2, Season: 300}, arima.Options{}, arima.ErrSeason},
-		{"rows that lack", y, arima.Order{}, arima.Options{XReg: make([][]float64, 39)}, arima.ErrRegressors},
-		{"ragged rows", y, arima.Order{}, arima.Options{XReg: append([][]float64{{1}}, make([][]float64, 39)...)}, arima.ErrRegressors},
-		{"regressors of zero", y, arima.Order{}, arima.Options{XReg: rows(40, 0)}, arima.ErrRegressors},
-		{"a second constant", y, arima.Order{}, arima.Options{Constant: true, XReg: rows(40, 5)}, arima.ErrRegressors},
-		{"missing regressor", y, arima.Order{}, arima.Options{XReg: rows(40, nan)}, arima.ErrInfinite},
 	} {
 		if m, err := arima.Fit(c.y, c.order, c.o); !errors.Is(err, c.want) || m != nil {
 			t.Errorf("%s: %v, %v", c.name, m, err)
@@ -59,20 +51,11 @@ func TestBadInputIsRefused(t *testing.T) {
 	if _, err := arima.Auto(append(y, inf), arima.Options{}); !errors.Is(err, arima.ErrInfinite) {
 		t.Errorf("Auto of an infinite sample: %v", err)
 	}
-	if _, err := arima.Auto(y, arima.Options{Season: 1440}); !errors.Is(err, arima.ErrSeason) {
-		t.Errorf("Auto of a long season: %v", err)
-	}
 }
-
-func rows(n int, v float64) [][]float64 { return slices.Repeat([][]float64{{v}}, n) }
 
 func TestSeriesWithoutNoiseAreContinuedExactly(t *testing.T) {
 	gappy := line(60)
 	gappy[0], gappy[1], gappy[30], gappy[59] = nan, nan, nan, nan
-	season := make([]float64, 96)
-	for i := range season {
-		season[i] = float64(i % 12)
-	}
 	for _, c := range []struct {
 		name string
 		y    []float64
@@ -85,14 +68,13 @@ func TestSeriesWithoutNoiseAreContinuedExactly(t *testing.T) {
 		{"linear with gaps", gappy, arima.Options{}, 3 + 0.7*60},
 		{"one sample", []float64{7}, arima.Options{}, 7},
 		{"one sample among missing", []float64{nan, 7, nan}, arima.Options{}, 7},
-		{"a season and nothing else", season, arima.Options{Season: 12}, 0},
 	} {
 		m, err := arima.Auto(c.y, c.o)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
-		mean, sd := m.Forecast(1, nil)
+		mean, sd := m.Forecast(1)
 		if m.Sigma2 != 0 || !math.IsInf(m.LogLik, 1) || !close2(mean[0], c.next, 1e-9) || sd[0] != 0 {
 			t.Errorf("%s: %v, sigma2 %g, loglik %g, %g ± %g", c.name, m.Order, m.Sigma2, m.LogLik, mean[0], sd[0])
 		}
@@ -106,14 +88,14 @@ func TestSeriesWithoutNoiseAreContinuedExactly(t *testing.T) {
 func TestFewSamples(t *testing.T) {
 	y := []float64{3, 1, 4, 1, 5, 9, 2, 6}
 	for n := 1; n <= len(y); n++ {
-		m, err := arima.Auto(y[:n], arima.Options{Season: 4})
+		m, err := arima.Auto(y[:n], arima.Options{})
 		if err != nil {
 			if !errors.Is(err, arima.ErrShort) {
 				t.Errorf("%d samples: %v", n, err)
 			}
 			continue
 		}
-		mean, sd := m.Forecast(5, nil)
+		mean, sd := m.Forecast(5)
 		for k := range mean {
 			if math.IsNaN(mean[k]) || math.IsNaN(sd[k]) || math.Abs(mean[k]) > 1000 {
 				t.Errorf("%d samples, %v: %v ± %v", n, m.Order, mean, sd)
@@ -139,61 +121,51 @@ func TestScaleDoesNotMatter(t *testing.T) {
 			t.Errorf("times %g: %+v, %v; plain %v %v", f, m, err, plain.Order, plain.Coef())
 			continue
 		}
-		a, _ := m.Forecast(3, nil)
-		b, _ := plain.Forecast(3, nil)
+		a, _ := m.Forecast(3)
+		b, _ := plain.Forecast(3)
 		if !close2(a[2]/f, b[2], 1e-9) {
 			t.Errorf("times %g: forecast %g, plain %g", f, a[2]/f, b[2])
 		}
 	}
 }
 
-func TestForecastWithoutItsRegressors(t *testing.T) {
-	c := oracleCases[3]
-	y, xreg := c.sample(4)
-	m, err := arima.Fit(y, c.order, arima.Options{Constant: true, XReg: xreg})
+func TestUpdateAndForecastWithBadInput(t *testing.T) {
+	m, err := arima.Fit(simulated(60, 4), arima.Order{P: 1, D: 1}, arima.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	mean, sd := m.Forecast(3, [][]float64{{1, 2}, {nan, 1}})
-	if math.IsNaN(mean[0]) || !math.IsNaN(mean[1]) || !math.IsNaN(mean[2]) || !math.IsNaN(sd[2]) {
-		t.Errorf("%v ± %v", mean, sd)
-	}
-	if mean, _ := m.Forecast(-1, nil); len(mean) != 0 {
+	if mean, _ := m.Forecast(-1); len(mean) != 0 {
 		t.Errorf("%d steps for h = -1", len(mean))
 	}
-	if v, sd := m.Update(4, []float64{1}); !math.IsNaN(v) || !(sd > 0) {
-		t.Errorf("a sample without its regressors: %f ± %f", v, sd)
-	}
-	if v, _ := m.Update(math.Inf(1), []float64{1, 2}); !math.IsNaN(v) {
-		t.Errorf("an infinite sample: %f", v)
+	if v, sd := m.Update(math.Inf(1)); !math.IsNaN(v) || !(sd > 0) {
+		t.Errorf("an infinite sample: %f ± %f", v, sd)
 	}
 }
 
 // For any numbers, the result is an error or a usable model.
 func FuzzFit(f *testing.F) {
-	add := func(y []float64, p, d, q, sp, sd, sq, m uint8) {
+	add := func(y []float64, p, d, q uint8) {
 		var b []byte
 		for _, v := range y {
 			b = binary.LittleEndian.AppendUint64(b, math.Float64bits(v))
 		}
-		f.Add(b, p, d, q, sp, sd, sq, m, true)
+		f.Add(b, p, d, q, true)
 	}
-	add(simulated(40, 1), 2, 1, 2, 0, 0, 0, 0)
-	add(daily(60, 1), 1, 0, 1, 0, 1, 1, 24)
-	add(line(20), 1, 1, 0, 0, 0, 0, 0)
-	add([]float64{1, nan, 3, 1e300, -1e300, 5, 5, 5, 5}, 1, 0, 1, 0, 0, 0, 0)
-	add(repeat(nan, 9), 1, 0, 0, 1, 0, 0, 4)
-	f.Fuzz(func(t *testing.T, data []byte, p, d, q, sp, sd, sq, season uint8, constant bool) {
+	add(simulated(40, 1), 2, 1, 2)
+	add(line(20), 1, 1, 0)
+	add([]float64{1, nan, 3, 1e300, -1e300, 5, 5, 5, 5}, 1, 0, 1)
+	add(repeat(nan, 9), 1, 0, 0)
+	f.Fuzz(func(t *testing.T, data []byte, p, d, q uint8, constant bool) {
 		const longest = 30 // large states are slow under the fuzzer
 		var y []float64
 		for len(data) >= 8 && len(y) < longest {
 			y = append(y, math.Float64frombits(binary.LittleEndian.Uint64(data)))
 			data = data[8:]
 		}
-		o := arima.Order{P: int(p % 4), D: int(d % 3), Q: int(q % 4), SP: int(sp % 2), SD: int(sd % 2), SQ: int(sq % 2), Season: int(season % 7)}
+		o := arima.Order{P: int(p % 4), D: int(d % 3), Q: int(q % 4)}
 		m, err := arima.Fit(y, o, arima.Options{Constant: constant})
 		use(t, m, err)
-		m, err = arima.Auto(y, arima.Options{Season: int(season % 7), MaxP: 1, MaxQ: 1, MaxSP: 1, MaxSQ: 1})
+		m, err = arima.Auto(y, arima.Options{MaxP: 1, MaxQ: 1})
 		use(t, m, err)
 	})
 }
@@ -210,9 +182,9 @@ func use(t *testing.T, m *arima.Model, err error) {
 			t.Fatalf("%v: coefficients %v", m.Order, m.Coef())
 		}
 	}
-	m.Update(nan, nil)
-	m.Update(1, nil)
-	mean, sd := m.Forecast(4, nil)
+	m.Update(nan)
+	m.Update(1)
+	mean, sd := m.Forecast(4)
 	for k := range mean {
 		if math.IsNaN(mean[k]) || math.IsNaN(sd[k]) {
 			t.Fatalf("%v %v: %v ± %v", m.Order, m.Coef(), mean, sd)

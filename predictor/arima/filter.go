@@ -3,7 +3,7 @@ package arima
 import "math"
 
 // A filter is the Kalman filter of the undifferenced series. Its state has the r elements
-// of the ARMA state and the last d+mD levels, the newest first. The levels are known
+// of the ARMA state and the last d levels, the newest first. The levels are known
 // exactly, unless samples were missing.
 //
 // If no sample is missing, the covariance of the state converges to R R'. The filter

@@ -12,37 +12,33 @@ import (
 //
 // Missing samples (NaN) are left out of the likelihood. If the model explains the series
 // exactly (constant, or linear with a drift), Sigma2 is 0, LogLik is +Inf and the
-// coefficients are 0. Errors: ErrEmpty, ErrShort, ErrInfinite, ErrOrder, ErrSeason,
-// ErrRegressors.
+// coefficients are 0. Errors: ErrEmpty, ErrShort, ErrInfinite, ErrOrder.
 func Fit(y []float64, order Order, o Options) (*Model, error) {
 	if err := order.check(); err != nil {
 		return nil, err
 	}
-	if !order.seasonal() {
-		order.Season = 0
-	}
-	s, err := newSeries(y, o.XReg, order.D, order.SD, order.Season, o.Constant)
+	s, err := newSeries(y, order.D, o.Constant)
 	if err != nil {
 		return nil, err
 	}
 	constant := s.nconst > 0
-	if need := order.params() + s.nreg + 1; s.nobs < need {
+	if need := order.params() + s.nconst + 1; s.nobs < need {
 		return nil, fmt.Errorf("%w %v: %d after differencing, at least %d", ErrShort, order, s.nobs, need)
 	}
 	if s.exact(constant) {
-		return exactModel(y, s, order, o, constant), nil
+		return exactModel(y, s, order, constant), nil
 	}
 	f := newFit(s, order, constant)
 	if !f.best(nil) {
 		return nil, fmt.Errorf("%w %v: the likelihood cannot be computed", ErrShort, order)
 	}
-	return f.model(y, o), nil
+	return f.model(y), nil
 }
 
 // exact says whether the series is 0 after differencing and regression, except for
 // rounding errors.
 func (s *series) exact(constant bool) bool {
-	limit := 1e-13 * math.Ldexp(1, 2*(s.d+s.sd))
+	limit := 1e-13 * math.Ldexp(1, 2*s.d)
 	for _, v := range s.detrended(constant) {
 		if math.Abs(v) > limit {
 			return false
@@ -51,7 +47,7 @@ func (s *series) exact(constant bool) bool {
 	return true
 }
 
-func exactModel(y []float64, s *series, order Order, o Options, constant bool) *Model {
+func exactModel(y []float64, s *series, order Order, constant bool) *Model {
 	f := newFit(s, order, constant)
 	f.lik.set(f.u)
 	// least squares on the differenced data; all coefficients explain the samples equally
@@ -60,7 +56,7 @@ func exactModel(y []float64, s *series, order Order, o Options, constant bool) *
 	for c, col := range s.cols[1+s.nmiss : f.lik.ncol] {
 		beta[s.nmiss+c] = weighted(s.cols[0], col, nil)
 	}
-	m := f.assemble(y, o, beta, 0)
+	m := f.assemble(y, beta, 0)
 	m.LogLik = math.Inf(1)
 	m.StdErr = make([]float64, len(m.Coef()))
 	m.criteria()
@@ -238,7 +234,7 @@ func (f *fitting) starts(given [][]float64) [][]float64 {
 func (f *fitting) grid() []end {
 	var heads []int
 	at := 0
-	for _, n := range []int{f.ord.P, f.ord.Q, f.ord.SP, f.ord.SQ} {
+	for _, n := range []int{f.ord.P, f.ord.Q} {
 		if n > 0 {
 			heads = append(heads, at)
 		}
@@ -267,12 +263,12 @@ func (f *fitting) quick(u []float64) float64 {
 }
 
 // model returns the model with the best parameters.
-func (f *fitting) model(y []float64, o Options) *Model {
+func (f *fitting) model(y []float64) *Model {
 	l := f.lik
 	l.value(f.u)
 	s := f.s
 	beta, sigma2, loglik := slices.Clone(l.beta), l.sigma2, l.loglik
-	m := f.assemble(y, o, beta, sigma2*s.scale*s.scale)
+	m := f.assemble(y, beta, sigma2*s.scale*s.scale)
 	m.LogLik = loglik - float64(s.nobs)*math.Log(s.scale)
 	m.StdErr = f.errors()
 	m.criteria()
@@ -281,17 +277,16 @@ func (f *fitting) model(y []float64, o Options) *Model {
 
 // assemble makes a model from the coefficients that are set in the likelihood, and runs
 // its filter over the samples.
-func (f *fitting) assemble(y []float64, o Options, beta []float64, sigma2 float64) *Model {
+func (f *fitting) assemble(y []float64, beta []float64, sigma2 float64) *Model {
 	s, l := f.s, f.lik
 	m := &Model{Order: f.ord, HasConstant: f.constant, NObs: s.nobs, Sigma2: sigma2}
-	ar, ma, sar, sma := f.ord.parts(slices.Clone(l.coef))
-	m.AR, m.MA, m.SAR, m.SMA = slices.Clip(ar), slices.Clip(ma), slices.Clip(sar), sma
-	b := s.original(beta[s.nmiss:])
-	m.Beta = b
+	ar, ma := f.ord.parts(slices.Clone(l.coef))
+	m.AR, m.MA = slices.Clip(ar), ma
+	k := f.ord.params()
 	if f.constant {
-		m.Beta, m.Constant = b[:len(b)-1:len(b)-1], b[len(b)-1]
+		m.Constant = s.unit * beta[s.nmiss] * s.scale
+		k++
 	}
-	k := f.ord.params() + len(b)
 	m.Sigma2Unbiased = sigma2
 	if s.nobs > k {
 		m.Sigma2Unbiased = sigma2 * float64(s.nobs) / float64(s.nobs-k)
@@ -308,7 +303,7 @@ func (f *fitting) assemble(y []float64, o Options, beta []float64, sigma2 float6
 		}
 		first[t] *= s.scale
 	}
-	m.run(y, o.XReg, s.lead, l.polys, s.delta, first, open)
+	m.run(y, s.lead, l.polys, s.delta, first, open)
 	return m
 }
 
@@ -317,8 +312,13 @@ func (f *fitting) assemble(y []float64, o Options, beta []float64, sigma2 float6
 // and the delta method.
 func (f *fitting) errors() []float64 {
 	out := f.arma()
-	f.lik.value(f.u) // arma has left the likelihood at other parameters
-	return append(out, f.regression()...)
+	if !f.constant {
+		return out
+	}
+	l := f.lik
+	l.value(f.u)                   // arma has left the likelihood at other parameters
+	pivot := l.gram[len(l.gram)-1] // of the constant, in the triangular matrix that concentrate has computed
+	return append(out, f.s.unit/pivot*math.Sqrt(l.sigma2)*f.s.scale)
 }
 
 const maxErrors = 24 // maximum number of parameters; the Hessian needs twice its square in evaluations
@@ -376,39 +376,6 @@ func (f *fitting) arma() []float64 {
 			v += g * jac[i*k+j]
 		}
 		out[i] = math.Sqrt(v)
-	}
-	return out
-}
-
-// regression returns the standard errors of the constant, if there is one, and then of
-// the user's columns. It uses the triangular matrix that concentrate computed.
-func (f *fitting) regression() []float64 {
-	l, s := f.lik, f.s
-	first, n := 1+s.nmiss, l.ncol
-	k := n - first
-	out := make([]float64, k)
-	x := make([]float64, k)
-	for i := range k { // user's column i is row i of back
-		for j := range x {
-			x[j] = 0
-			if j >= i {
-				x[j] = s.back[i*s.nreg+j]
-			}
-		}
-		v := 0.0
-		for j := range k { // |L^-1 x|^2
-			for q := range j {
-				x[j] -= l.gram[(first+j)*n+first+q] * x[q]
-			}
-			x[j] /= l.gram[(first+j)*n+first+j]
-			v += x[j] * x[j]
-		}
-		out[i] = math.Sqrt(v*l.sigma2) * s.scale
-	}
-	if f.constant {
-		last := out[k-1]
-		copy(out[1:], out[:k-1])
-		out[0] = last
 	}
 	return out
 }

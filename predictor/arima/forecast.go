@@ -2,9 +2,17 @@ package arima
 
 import "math"
 
+// trend returns the contribution of the constant at step t.
+func (m *Model) trend(t int) float64 {
+	if m.Order.D > 0 {
+		return m.Constant * float64(t)
+	}
+	return m.Constant
+}
+
 // run runs the model's filter up to the end of y. The first lead samples of y are missing
 // and have no information. first has the first levels; open marks those that are missing.
-func (m *Model) run(y []float64, xreg [][]float64, lead int, p *polys, delta, first []float64, open []bool) {
+func (m *Model) run(y []float64, lead int, p *polys, delta, first []float64, open []bool) {
 	m.filter = *newFilter(p, delta)
 	f := &m.filter
 	p.moments()
@@ -13,56 +21,34 @@ func (m *Model) run(y []float64, xreg [][]float64, lead int, p *polys, delta, fi
 	m.row = make([]float64, f.r+len(delta)+1)
 	lost := len(delta)
 	for t := range lost {
-		m.mean.level[lost-1-t] = first[t] - m.regression(row(xreg, lead+t), t)
+		m.mean.level[lost-1-t] = first[t] - m.trend(t)
 		if open[t] {
 			f.markUnknown(lost - 1 - t)
 		}
 	}
 	m.now = lost
 	for t := lead + lost; t < len(y); t++ {
-		m.Update(y[t], row(xreg, t))
+		m.Update(y[t])
 	}
-}
-
-func row(x [][]float64, t int) []float64 {
-	if x == nil {
-		return nil
-	}
-	return x[t]
-}
-
-// regression returns the contribution of the constant and the regressors at step t.
-func (m *Model) regression(x []float64, t int) float64 {
-	v := 0.0
-	for i, b := range m.Beta {
-		v += b * x[i]
-	}
-	if m.HasConstant {
-		if m.Order.D+m.Order.SD > 0 {
-			v += m.Constant * float64(t)
-		} else {
-			v += m.Constant
-		}
-	}
-	return v
 }
 
 // Update adds the sample of the next step; the coefficients do not change. A sample
-// counts as missing if it is NaN, infinite or beyond 1e120, or if x is not as many finite
-// numbers as Beta has. Update returns the difference between the sample and its forecast,
+// counts as missing if it is NaN, infinite or beyond 1e120.
+//
+// Update returns the difference between the sample and its forecast,
 // and the standard deviation of this difference. The difference is NaN if the sample is
 // missing.
 //
-// It costs O(p+q+m(P+Q)+d+mD), and the square of this for some time after missing
+// It costs O(p+q+d), and the square of this for some time after missing
 // samples. It allocates nothing.
-func (m *Model) Update(y float64, x []float64) (surprise, sd float64) {
+func (m *Model) Update(y float64) (surprise, sd float64) {
 	f := &m.filter
-	known := math.Abs(y) <= maxSample && checkRow(x, len(m.Beta)) == nil
+	known := math.Abs(y) <= maxSample
 	f.predict()
 	sd = math.Sqrt(m.Sigma2Unbiased * f.f)
 	surprise = math.NaN()
 	if known {
-		y -= m.regression(x, m.now)
+		y -= m.trend(m.now)
 		surprise = y - m.mean.expect(f)
 	}
 	m.mean.step(f, y, surprise, known)
@@ -71,20 +57,19 @@ func (m *Model) Update(y float64, x []float64) (surprise, sd float64) {
 	return surprise, sd
 }
 
-// Forecast returns the mean and the standard deviation of the next h samples. xreg has
-// their rows of regressors, if the model has regressors. The results are NaN if a row is
-// missing or has the wrong length, and empty if h is not positive. The standard
+// Forecast returns the mean and the standard deviation of the next h samples. They are
+// empty if h is not positive. The standard
 // deviations do not include the uncertainty of the coefficients.
-func (m *Model) Forecast(h int, xreg [][]float64) (mean, sd []float64) {
+func (m *Model) Forecast(h int) (mean, sd []float64) {
 	h = max(h, 0)
 	mean, sd = make([]float64, h), make([]float64, h)
-	m.ForecastInto(mean, sd, xreg)
+	m.ForecastInto(mean, sd)
 	return mean, sd
 }
 
 // ForecastInto is Forecast for len(mean) steps. It writes to the caller's slices, which
 // have equal lengths, and allocates nothing.
-func (m *Model) ForecastInto(mean, sd []float64, xreg [][]float64) {
+func (m *Model) ForecastInto(mean, sd []float64) {
 	f := &m.filter
 	s := m.ahead
 	copy(s.a, m.mean.a)
@@ -92,22 +77,9 @@ func (m *Model) ForecastInto(mean, sd []float64, xreg [][]float64) {
 	for t := range mean {
 		v := s.expect(f)
 		s.step(f, v, 0, false)
-		switch {
-		case len(m.Beta) == 0:
-			v += m.regression(nil, m.now+t)
-		case t < len(xreg) && checkRow(xreg[t], len(m.Beta)) == nil:
-			v += m.regression(xreg[t], m.now+t)
-		default:
-			v = math.NaN()
-		}
-		mean[t] = v
+		mean[t] = v + m.trend(m.now+t)
 	}
 	m.spread(sd)
-	for t, v := range mean[:len(sd)] {
-		if math.IsNaN(v) {
-			sd[t] = v
-		}
-	}
 }
 
 // spread writes the standard deviations. They combine the future noise and the

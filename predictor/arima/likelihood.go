@@ -13,7 +13,7 @@ import "math"
 type likelihood struct {
 	*polys
 	s    *series
-	ncol int // number of columns in use: y, missing samples, regressors
+	ncol int // number of columns in use: y, missing samples, the constant
 
 	first0  []float64   // first column of the covariance of the state
 	k, w    []float64   // gain (times the variance), and its remaining change
@@ -32,7 +32,7 @@ type likelihood struct {
 }
 
 func newLikelihood(o Order, s *series, constant bool) *likelihood {
-	l := &likelihood{polys: newPolys(o), s: s, ncol: 1 + s.nmiss + s.nreg}
+	l := &likelihood{polys: newPolys(o), s: s, ncol: 1 + s.nmiss + s.nconst}
 	if !constant {
 		l.ncol -= s.nconst
 	}

@@ -31,31 +31,24 @@ func convolve(a, b []float64) []float64 {
 	return out
 }
 
-// spaced is 1 + sign*c_1 B^step + ...
-func spaced(c []float64, step int, sign float64) []float64 {
-	if len(c) == 0 {
-		return []float64{1}
-	}
-	out := make([]float64, len(c)*step+1)
+// lagged is 1 + sign*c_1 B + ...
+func lagged(c []float64, sign float64) []float64 {
+	out := make([]float64, len(c)+1)
 	out[0] = 1
 	for i, v := range c {
-		out[(i+1)*step] = sign * v
+		out[i+1] = sign * v
 	}
 	return out
 }
 
-// polynomials returns the expanded polynomials of a model, lag 0 first.
+// polynomials returns the polynomials of a model, lag 0 first.
 func polynomials(m *arima.Model) (ar, ma, diff []float64) {
 	o := m.Order
-	season := max(o.Season, 1)
-	ar = convolve(spaced(m.AR, 1, -1), spaced(m.SAR, season, -1))
-	ma = convolve(spaced(m.MA, 1, 1), spaced(m.SMA, season, 1))
+	ar = lagged(m.AR, -1)
+	ma = lagged(m.MA, 1)
 	diff = []float64{1}
 	for range o.D {
 		diff = convolve(diff, []float64{1, -1})
-	}
-	for range o.SD {
-		diff = convolve(diff, spaced([]float64{1}, season, -1))
 	}
 	return ar, ma, diff
 }
@@ -113,7 +106,7 @@ func whiten(l [][]float64, b []float64) []float64 {
 }
 
 // consult evaluates the coefficients of m on y and on the h steps after it.
-func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
+func consult(m *arima.Model, y []float64, h int) oracle {
 	o := m.Order
 	ar, ma, diff := polynomials(m)
 	n, ds := len(y), len(diff)-1
@@ -149,12 +142,9 @@ func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
 		v := 0.0
 		if m.HasConstant {
 			v = m.Constant
-			if o.D+o.SD > 0 {
+			if o.D > 0 {
 				v *= float64(t)
 			}
-		}
-		if xreg != nil {
-			v += floats.Dot(m.Beta, xreg[t])
 		}
 		return v
 	}
@@ -226,40 +216,32 @@ func consult(m *arima.Model, y []float64, xreg [][]float64, h int) oracle {
 type oracleCase struct {
 	order    arima.Order
 	constant bool
-	xreg     bool
 	missing  float64 // share
 	n        int
 }
 
 func (c oracleCase) String() string {
-	return fmt.Sprintf("%v constant=%v xreg=%v missing=%v n=%d", c.order, c.constant, c.xreg, c.missing, c.n)
+	return fmt.Sprintf("%v constant=%v missing=%v n=%d", c.order, c.constant, c.missing, c.n)
 }
 
 var oracleCases = []oracleCase{
-	{arima.Order{}, true, false, 0, 30},
-	{arima.Order{P: 1}, true, false, 0, 30},
-	{arima.Order{Q: 2}, false, false, 0, 40},
-	{arima.Order{P: 2, Q: 1}, true, true, 0, 60},
-	{arima.Order{P: 1, D: 1, Q: 1}, true, false, 0, 60},
-	{arima.Order{P: 3, D: 2, Q: 2}, false, false, 0, 70},
-	{arima.Order{P: 1, Q: 1, SP: 1, SD: 1, SQ: 1, Season: 4}, true, false, 0, 70},
-	{arima.Order{D: 1, Q: 1, SD: 1, SQ: 1, Season: 7}, false, true, 0, 80},
-	{arima.Order{P: 1, SP: 2, Season: 5}, true, false, 0, 80},
+	{arima.Order{}, true, 0, 30},
+	{arima.Order{P: 1}, true, 0, 30},
+	{arima.Order{Q: 2}, false, 0, 40},
+	{arima.Order{P: 2, Q: 1}, true, 0, 60},
+	{arima.Order{P: 1, D: 1, Q: 1}, true, 0, 60},
+	{arima.Order{P: 3, D: 2, Q: 2}, false, 0, 70},
 	// few missing samples: each has its own column
-	{arima.Order{P: 2, Q: 1}, true, false, 0.05, 50},
-	{arima.Order{P: 1, D: 1, Q: 1}, true, true, 0.04, 60},
-	{arima.Order{P: 1, D: 1, SD: 1, SQ: 1, Season: 6}, false, false, 0.15, 70},
-	{arima.Order{P: 1, SP: 1, SD: 1, Season: 12}, true, false, 0.2, 80},
+	{arima.Order{P: 2, Q: 1}, true, 0.05, 50},
+	{arima.Order{P: 1, D: 1, Q: 1}, true, 0.04, 60},
 	// many missing samples: the filter for gaps is used
-	{arima.Order{P: 2, Q: 2}, true, false, 0.4, 60},
-	{arima.Order{P: 1, D: 1, Q: 1}, false, true, 0.3, 80},
-	{arima.Order{P: 2, D: 2, Q: 1}, false, false, 0.3, 80},
-	{arima.Order{Q: 1, SD: 1, SQ: 1, Season: 3}, true, false, 0.4, 70},
-	{arima.Order{P: 1, D: 1, Q: 1, SP: 1, SD: 1, SQ: 1, Season: 4}, false, false, 0.45, 80},
+	{arima.Order{P: 2, Q: 2}, true, 0.4, 60},
+	{arima.Order{P: 1, D: 1, Q: 1}, false, 0.3, 80},
+	{arima.Order{P: 2, D: 2, Q: 1}, false, 0.3, 80},
 }
 
-// sample returns autocorrelated noise with a trend, regressors and gaps.
-func (c oracleCase) sample(seed uint64) (y []float64, xreg [][]float64) {
+// sample returns autocorrelated noise with a trend and gaps.
+func (c oracleCase) sample(seed uint64) (y []float64) {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	level, z, e1 := 50.0, 0.0, 0.0
 	for t := range c.n {
@@ -267,17 +249,9 @@ func (c oracleCase) sample(seed uint64) (y []float64, xreg [][]float64) {
 		z = 0.6*z + e + 0.4*e1
 		e1 = e
 		v := z
-		if c.order.D+c.order.SD > 0 {
+		if c.order.D > 0 {
 			level += 0.3 + 0.5*rng.NormFloat64()
 			v += level
-		}
-		if s := c.order.Season; s > 1 {
-			v += 3 * math.Sin(2*math.Pi*float64(t)/float64(s))
-		}
-		if c.xreg {
-			row := []float64{rng.NormFloat64(), float64(t*t) / 1000}
-			xreg = append(xreg, row)
-			v += 2*row[0] - row[1]
 		}
 		if rng.Float64() < c.missing && t > 0 {
 			v = nan
@@ -287,15 +261,15 @@ func (c oracleCase) sample(seed uint64) (y []float64, xreg [][]float64) {
 	if c.missing > 0 { // also among the first samples, which differencing uses
 		y[1] = nan
 	}
-	return y, xreg
+	return y
 }
 
 func close2(a, b, tol float64) bool { return math.Abs(a-b) <= tol*max(1, math.Abs(b)) }
 
 // checkForecast compares the forecast of m with that of the oracle.
-func (c oracleCase) checkForecast(t *testing.T, m *arima.Model, ahead [][]float64, want oracle) {
+func (c oracleCase) checkForecast(t *testing.T, m *arima.Model, want oracle) {
 	t.Helper()
-	mean, sd := m.Forecast(len(want.mean), ahead)
+	mean, sd := m.Forecast(len(want.mean))
 	for k := range mean {
 		// the filter assumes that levels before the first known sample are known
 		if !close2(mean[k], want.mean[k], 1e-4) || !close2(sd[k], want.sd[k], 1e-3) {
@@ -308,24 +282,18 @@ func (c oracleCase) checkForecast(t *testing.T, m *arima.Model, ahead [][]float6
 func TestLikelihoodAndForecastsAreThoseOfTheDefinition(t *testing.T) {
 	for i, c := range oracleCases {
 		for seed := range uint64(3) {
-			y, xreg := c.sample(100*uint64(i) + seed)
-			m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant, XReg: xreg})
+			y := c.sample(100*uint64(i) + seed)
+			m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant})
 			if err != nil {
 				t.Errorf("%v: %v", c, err)
 				continue
 			}
 			const h = 9
-			var ahead [][]float64
-			if c.xreg {
-				for k := range h {
-					ahead = append(ahead, []float64{float64(k), 1})
-				}
-			}
-			want := consult(m, y, append(xreg[:len(xreg):len(xreg)], ahead...), h)
+			want := consult(m, y, h)
 			if !close2(m.LogLik, want.loglik, 1e-7) || !close2(m.Sigma2, want.sigma2, 1e-6) {
 				t.Errorf("%v: log-likelihood %.9f, sigma2 %.9f; by definition %.9f, %.9f", c, m.LogLik, m.Sigma2, want.loglik, want.sigma2)
 			}
-			c.checkForecast(t, m, ahead, want)
+			c.checkForecast(t, m, want)
 		}
 	}
 }
@@ -336,23 +304,23 @@ func TestEstimatesAreAMaximum(t *testing.T) {
 		t.Skip("SKIPPED with -short: computes long")
 	}
 	for i, c := range oracleCases {
-		y, xreg := c.sample(100 * uint64(i))
-		m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant, XReg: xreg})
+		y := c.sample(100 * uint64(i))
+		m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant})
 		if err != nil {
 			t.Errorf("%v: %v", c, err)
 			continue
 		}
-		best := consult(m, y, xreg, 0).loglik
+		best := consult(m, y, 0).loglik
 		move := func(name string, at *float64, by float64) {
 			old := *at
 			*at += by
-			if moved := consult(m, y, xreg, 0).loglik; moved > best+1e-6 {
+			if moved := consult(m, y, 0).loglik; moved > best+1e-6 {
 				t.Errorf("%v: %s %f: log-likelihood %.8f, moved by %g %.8f", c, name, old, best, by, moved)
 			}
 			*at = old
 		}
 		for _, by := range []float64{-1e-3, 1e-3} {
-			for name, group := range map[string][]float64{"ar": m.AR, "ma": m.MA, "sar": m.SAR, "sma": m.SMA, "beta": m.Beta} {
+			for name, group := range map[string][]float64{"ar": m.AR, "ma": m.MA} {
 				for k := range group {
 					move(fmt.Sprint(name, k+1), &group[k], by)
 				}
@@ -367,45 +335,31 @@ func TestEstimatesAreAMaximum(t *testing.T) {
 // After adding samples one at a time, the model agrees with the definition.
 func TestUpdateContinues(t *testing.T) {
 	for i, c := range oracleCases {
-		y, xreg := c.sample(100*uint64(i) + 50)
+		y := c.sample(100*uint64(i) + 50)
 		c.n += 25
-		more, moreX := c.sample(100*uint64(i) + 50)
+		more := c.sample(100*uint64(i) + 50)
 		c.n -= 25
 		all := append(y[:c.n:c.n], more[c.n:]...)
-		var allX [][]float64
-		if c.xreg {
-			allX = append(xreg[:c.n:c.n], moreX[c.n:]...)
-		}
-		m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant, XReg: xreg})
+		m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant})
 		if err != nil {
 			t.Errorf("%v: %v", c, err)
 			continue
 		}
 		for s := c.n; s < len(all); s++ {
-			var x []float64
-			if c.xreg {
-				x = allX[s]
-			}
-			one, sd1 := m.Forecast(1, [][]float64{x})
-			surprise, sd := m.Update(all[s], x)
+			one, sd1 := m.Forecast(1)
+			surprise, sd := m.Update(all[s])
 			if sd != sd1[0] || !math.IsNaN(all[s]) && !close2(surprise, all[s]-one[0], 1e-9) {
 				t.Errorf("%v: surprise %f ± %f at a sample %f that was forecast as %f ± %f", c, surprise, sd, all[s], one[0], sd1[0])
 			}
 		}
 		const h = 6
-		var ahead [][]float64
-		if c.xreg {
-			for range h {
-				ahead = append(ahead, []float64{1, 2})
-			}
-		}
-		c.checkForecast(t, m, ahead, consult(m, all, append(allX, ahead...), h))
+		c.checkForecast(t, m, consult(m, all, h))
 	}
 }
 
 func TestUpdateAndForecastDoNotAllocate(t *testing.T) {
-	for _, c := range []oracleCase{oracleCases[4], oracleCases[6], oracleCases[17]} {
-		y, _ := c.sample(1)
+	for _, c := range []oracleCase{oracleCases[4], oracleCases[7], oracleCases[10]} {
+		y := c.sample(1)
 		m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant})
 		if err != nil {
 			t.Fatal(err)
@@ -417,8 +371,8 @@ func TestUpdateAndForecastDoNotAllocate(t *testing.T) {
 			if i%17 == 3 {
 				v = nan
 			}
-			m.Update(v, nil)
-			m.ForecastInto(mean, sd, nil)
+			m.Update(v)
+			m.ForecastInto(mean, sd)
 			i++
 		})
 		if n != 0 {

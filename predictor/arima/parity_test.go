@@ -46,13 +46,7 @@ func (r fixedRef) key() string { return fmt.Sprint(r.Series, r.Log, r.Order, r.S
 
 func (r modelsRef) key() string { return fmt.Sprint(r.Series, r.Log, r.Order, r.Seasonal) }
 
-func orderOf(o [3]int, s [4]float64) arima.Order {
-	out := arima.Order{P: o[0], D: o[1], Q: o[2]}
-	if s[3] > 1 {
-		out.SP, out.SD, out.SQ, out.Season = int(s[0]), int(s[1]), int(s[2]), int(s[3])
-	}
-	return out
-}
+func orderOf(o [3]int) arima.Order { return arima.Order{P: o[0], D: o[1], Q: o[2]} }
 
 // named returns the coefficients with R's names.
 func named(m *arima.Model) map[string]float64 {
@@ -60,14 +54,14 @@ func named(m *arima.Model) map[string]float64 {
 	for _, g := range []struct {
 		name string
 		c    []float64
-	}{{"ar", m.AR}, {"ma", m.MA}, {"sar", m.SAR}, {"sma", m.SMA}} {
+	}{{"ar", m.AR}, {"ma", m.MA}} {
 		for i, v := range g.c {
 			out[fmt.Sprint(g.name, i+1)] = v
 		}
 	}
 	if m.HasConstant {
 		name := "intercept"
-		if m.Order.D+m.Order.SD > 0 {
+		if m.Order.D > 0 {
 			name = "drift"
 		}
 		out[name] = m.Constant
@@ -104,6 +98,9 @@ func TestFixedOrdersAgainstRAndStatsmodelsOnPublicSeries(t *testing.T) {
 		if err := json.Unmarshal(raw, &ref); err != nil {
 			t.Fatal(err)
 		}
+		if ref.Seasonal[0]+ref.Seasonal[1]+ref.Seasonal[2] > 0 {
+			continue
+		}
 		y := classic(t, ref.Series, ref.Log)
 		compareFixed(t, y, ref, other[ref.key()])
 	}
@@ -119,14 +116,14 @@ func TestFixedOrdersAgainstRAndStatsmodelsOnPublicSeries(t *testing.T) {
 func compareFixed(t *testing.T, y []float64, ref fixedRef, other modelsRef) {
 	t.Helper()
 	const tol = 1e-4
-	order := orderOf(ref.Order, ref.Seasonal)
+	order := orderOf(ref.Order)
 	m, err := arima.Fit(y, order, arima.Options{Constant: ref.Mean})
 	if err != nil {
 		t.Errorf("%s %v: %v", ref.Series, order, err)
 		return
 	}
 	asR := m.LogLik
-	if order.D+order.SD > 0 {
+	if order.D > 0 {
 		asR = criterionOfR(m, y)
 		theirs := *m
 		setNamed(&theirs, ref.Coef)
@@ -148,7 +145,7 @@ func compareFixed(t *testing.T, y []float64, ref fixedRef, other modelsRef) {
 	for name, v := range named(m) {
 		coef = max(coef, math.Abs(v-ref.Coef[name])/ref.SE[name])
 	}
-	means, sds := m.Forecast(len(ref.Forecast.Mean), nil)
+	means, sds := m.Forecast(len(ref.Forecast.Mean))
 	for h := range means {
 		refSD := (ref.Forecast.Hi95[h] - ref.Forecast.Lo95[h]) / 2 / 1.959963985
 		mean = max(mean, math.Abs(means[h]-ref.Forecast.Mean[h])/refSD)
@@ -159,7 +156,7 @@ func compareFixed(t *testing.T, y []float64, ref fixedRef, other modelsRef) {
 	if asR > ref.LogLik+tol {
 		return // we found a better optimum than R
 	}
-	// R's sigma2 includes the cost of the levels' prior, 2 % for co2
+	// R's sigma2 includes the cost of the levels' prior
 	if coef > 0.005 || mean > 0.001 || sd > 0.02 {
 		t.Errorf("%s %v: coefficients differ by %g standard errors, forecasts by %g, their deviations by %g", ref.Series, order, coef, mean, sd)
 	}
@@ -175,7 +172,6 @@ func setNamed(m *arima.Model, c map[string]float64) {
 		return out
 	}
 	m.AR, m.MA = group("ar", len(m.AR)), group("ma", len(m.MA))
-	m.SAR, m.SMA = group("sar", len(m.SAR)), group("sma", len(m.SMA))
 }
 
 // criterionOfR returns the log-likelihood as R's arima computes it for differenced
@@ -305,25 +301,28 @@ func TestAutoAgainstROnPublicSeries(t *testing.T) {
 	}
 	found := map[key]*arima.Model{}
 	for _, ref := range r.Auto {
+		if ref.Seasonal[3] > 1 {
+			continue // R has also tried seasonal terms
+		}
 		// R's AICc of differenced models includes the same prior as its likelihood
 		tol := 2e-4
-		if ref.Order[1] > 0 || ref.Seasonal[1] > 0 {
+		if ref.Order[1] > 0 {
 			tol = 1e-2
 		}
 		k := key{ref.Series, ref.Variant == "log"}
 		m := found[k]
 		if m == nil {
 			var err error
-			if m, err = arima.Auto(classic(t, k.series, k.log), arima.Options{Season: int(ref.Seasonal[3])}); err != nil {
+			if m, err = arima.Auto(classic(t, k.series, k.log), arima.Options{}); err != nil {
 				t.Errorf("%s: %v", ref.Series, err)
 				continue
 			}
 			found[k] = m
 		}
-		if order := orderOf(ref.Order, ref.Seasonal); m.Order != order && m.AICc > ref.AICc+tol {
+		if order := orderOf(ref.Order); m.Order != order && m.AICc > ref.AICc+tol {
 			t.Errorf("%s: AICc %f, R %f", ref.Series, m.AICc, ref.AICc)
 		}
-		t.Logf("%-14s %-28s R %-16v %12.4f  ours %-16v const %-5v %12.4f  %+.4f", ref.Series, ref.Variant, orderOf(ref.Order, ref.Seasonal), ref.AICc, m.Order, m.HasConstant, m.AICc, m.AICc-ref.AICc)
+		t.Logf("%-14s %-28s R %-16v %12.4f  ours %-16v const %-5v %12.4f  %+.4f", ref.Series, ref.Variant, orderOf(ref.Order), ref.AICc, m.Order, m.HasConstant, m.AICc, m.AICc-ref.AICc)
 	}
 }
 
@@ -338,7 +337,7 @@ func TestFixedOrdersAgainstCommittedReference(t *testing.T) {
 		}
 	}
 	public.ReadJSON(t, "testdata/reference.json", &r)
-	if len(r.Fixed) < 8 {
+	if len(r.Fixed) < 6 {
 		t.Fatalf("%d cases", len(r.Fixed))
 	}
 	for _, ref := range r.Fixed {

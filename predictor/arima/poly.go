@@ -65,53 +65,23 @@ func (p *lagPoly) gather(dense []float64, structure []int) {
 	}
 }
 
-// expand multiplies (1 + s sum c_i B^i)(1 + s sum C_j B^(jm)). It writes s times the
-// result, without the leading 1, to dst, and 0 after the last lag.
-func expand(dst, c, sc []float64, m int, s float64) {
-	clear(dst)
-	copy(dst, c)
-	for j, v := range sc {
-		l := (j + 1) * m
-		dst[l-1] += v
-		for i, u := range c {
-			dst[l+i] += s * u * v
-		}
-	}
-}
-
-// structure lists, in ascending order, the lags of expand.
-func structure(p, sp, m int) []int {
-	has := make([]bool, p+sp*m+1)
-	for j := 0; j <= sp; j++ {
-		for i := 0; i <= p; i++ {
-			has[j*m+i] = true
-		}
-	}
-	var lags []int
-	for l := 1; l < len(has); l++ {
-		if has[l] {
-			lags = append(lags, l)
-		}
+// structure lists the lags 1 to order.
+func structure(order int) []int {
+	lags := make([]int, order)
+	for i := range lags {
+		lags[i] = i + 1
 	}
 	return lags
 }
 
-// difference returns the coefficients of (1-B)^d (1-B^m)^D, lag 0 first.
-func difference(d, sd, m int) []float64 {
-	c := []float64{1}
-	times := func(lag int) {
-		next := make([]float64, len(c)+lag)
-		for i, v := range c {
-			next[i] += v
-			next[i+lag] -= v
-		}
-		c = next
-	}
+// difference returns the coefficients of (1-B)^d, lag 0 first.
+func difference(d int) []float64 {
+	c := make([]float64, d+1)
+	c[0] = 1
 	for range d {
-		times(1)
-	}
-	for range sd {
-		times(m)
+		for i := d; i > 0; i-- {
+			c[i] -= c[i-1]
+		}
 	}
 	return c
 }

@@ -1,12 +1,12 @@
 package arima
 
-// polys has the expanded polynomials of an order for one set of parameters, dense and
+// polys has the polynomials of an order for one set of parameters, dense and
 // sparse, and their second moments. All values are in units of sigma2 = 1.
 type polys struct {
 	ord  Order
 	r    int // length of the ARMA state
-	nAR  int // longest lag of phi(B)PHI(B^m)
-	nMA  int // longest lag of theta(B)THETA(B^m)
+	nAR  int // longest lag of phi(B)
+	nMA  int // longest lag of theta(B)
 	phi  []float64
 	th   []float64
 	ar   lagPoly
@@ -14,7 +14,7 @@ type polys struct {
 	arAt []int
 	maAt []int
 
-	coef []float64 // AR, MA, SAR, SMA side by side
+	coef []float64 // AR, MA side by side
 
 	// scratch of the second moments
 	tri   []float64 // Levinson's predictors of every order up to nAR
@@ -26,11 +26,11 @@ type polys struct {
 }
 
 func newPolys(o Order) *polys {
-	p := &polys{ord: o, r: o.states(), nAR: o.P + o.SP*o.Season, nMA: o.Q + o.SQ*o.Season}
+	p := &polys{ord: o, r: o.states(), nAR: o.P, nMA: o.Q}
 	p.phi = make([]float64, p.r)
 	p.th = make([]float64, p.r)
-	p.arAt = structure(o.P, o.SP, o.Season)
-	p.maAt = structure(o.Q, o.SQ, o.Season)
+	p.arAt = structure(o.P)
+	p.maAt = structure(o.Q)
 	p.coef = make([]float64, o.params())
 	p.tri = make([]float64, p.nAR*(p.nAR+1)/2)
 	p.gu = make([]float64, p.nAR+p.nMA+1)
@@ -41,36 +41,20 @@ func newPolys(o Order) *polys {
 	return p
 }
 
-// parts returns the four groups of v, which has one number for each parameter.
-func (o Order) parts(v []float64) (ar, ma, sar, sma []float64) {
-	ar, v = v[:o.P], v[o.P:]
-	ma, v = v[:o.Q], v[o.Q:]
-	sar, sma = v[:o.SP], v[o.SP:]
-	return ar, ma, sar, sma
-}
+// parts returns the two groups of v, which has one number for each parameter.
+func (o Order) parts(v []float64) (ar, ma []float64) { return v[:o.P], v[o.P:] }
 
 // set sets the parameters. They are unconstrained: arcsines of partial autocorrelations.
 func (p *polys) set(u []float64) {
-	ar, ma, sar, sma := p.ord.parts(p.coef)
-	uar, uma, usar, usma := p.ord.parts(u)
+	ar, ma := p.ord.parts(p.coef)
+	uar, uma := p.ord.parts(u)
 	fromPacf(ar, uar)
 	fromPacf(ma, uma)
-	fromPacf(sar, usar)
-	fromPacf(sma, usma)
 	for i := range ma {
 		ma[i] = -ma[i]
 	}
-	for i := range sma {
-		sma[i] = -sma[i]
-	}
-	p.spread()
-}
-
-// spread expands coef.
-func (p *polys) spread() {
-	ar, ma, sar, sma := p.ord.parts(p.coef)
-	expand(p.phi, ar, sar, p.ord.Season, -1)
-	expand(p.th, ma, sma, p.ord.Season, 1)
+	copy(p.phi, ar)
+	copy(p.th, ma)
 	p.ar.gather(p.phi, p.arAt)
 	p.ma.gather(p.th, p.maAt)
 }

@@ -6,41 +6,41 @@ import (
 	"slices"
 )
 
-// A series has the samples, the regressors and the missing samples, prepared for all
+// A series has the samples and the missing samples, prepared for all
 // orders with the same differences.
 //
 // There are two ways to treat a missing sample, with the same likelihood. It can have a
 // regressor of its own, which is 1 at this sample and has a flat prior; then the data is
 // complete, and the fast filter can be used. Or the filter for gaps leaves it out, which
-// is better if many are missing. Missing samples among the first d+mD always get a
+// is better if many are missing. Missing samples among the first d always get a
 // regressor.
 type series struct {
-	d, sd, m int
-	delta    []float64 // y_t = w_t + sum delta_j y_{t-1-j}
-	scale    float64   // samples are divided by it, a power of two
-	lead     int       // number of missing samples at the beginning, which have no information
+	d     int
+	delta []float64 // y_t = w_t + sum delta_j y_{t-1-j}
+	scale float64   // samples are divided by it, a power of two
+	lead  int       // number of missing samples at the beginning, which have no information
 
-	levels  [][]float64 // columns for y, the missing samples, the regressors, the constant
+	levels  [][]float64 // columns for y, the missing samples, the constant
 	missing []bool      // samples that the filter for gaps leaves out
 	cols    [][]float64 // levels, differenced
 	sparse  bool        // use the filter for gaps
 
-	nmiss, nreg, nconst int // numbers of columns; nreg includes the constant
-	nobs                int
-	back                []float64 // beta of the user's columns = back times beta of ours, upper triangular
+	nmiss, nconst int // numbers of columns
+	nobs          int
+	unit          float64 // the constant is unit times the coefficient of its column
 
 	rest  [2][]float64 // differenced y minus its regression, without and with the constant
 	innov [2][]float64 // innovations of a long autoregression of rest
 	auto  [2][]float64 // autocovariances of rest
 }
 
-// maxSample is the largest sample and regressor: the squares of larger ones would
+// maxSample is the largest sample: the squares of larger ones would
 // overflow.
 const maxSample = 1e120
 
 // check refuses input to which no model can be fitted. It returns the indexes of the
 // first and the last known sample.
-func check(y []float64, xreg [][]float64) (first, last int, err error) {
+func check(y []float64) (first, last int, err error) {
 	if len(y) > MaxLen {
 		return 0, 0, fmt.Errorf("%w: %d samples, at most %d are allowed", ErrOrder, len(y), MaxLen)
 	}
@@ -60,44 +60,18 @@ func check(y []float64, xreg [][]float64) (first, last int, err error) {
 	if first < 0 {
 		return 0, 0, fmt.Errorf("%w of %d", ErrEmpty, len(y))
 	}
-	if xreg == nil {
-		return first, last, nil
-	}
-	if len(xreg) != len(y) {
-		return 0, 0, fmt.Errorf("%w: %d rows for %d samples", ErrRegressors, len(xreg), len(y))
-	}
-	if len(xreg[0]) > MaxRegressors {
-		return 0, 0, fmt.Errorf("%w: %d columns, at most %d", ErrRegressors, len(xreg[0]), MaxRegressors)
-	}
-	for t, row := range xreg {
-		if err := checkRow(row, len(xreg[0])); err != nil {
-			return 0, 0, fmt.Errorf("row %d: %w", t, err)
-		}
-	}
 	return first, last, nil
-}
-
-func checkRow(row []float64, n int) error {
-	if len(row) != n {
-		return fmt.Errorf("%w: %d values, %d columns", ErrRegressors, len(row), n)
-	}
-	for _, v := range row {
-		if !(math.Abs(v) <= maxSample) {
-			return fmt.Errorf("%w: regressors must be finite numbers of at most %g", ErrInfinite, maxSample)
-		}
-	}
-	return nil
 }
 
 // newSeries prepares y between its first and its last known sample. There is a column for
 // the constant if constant is set and there is at most one difference.
-func newSeries(y []float64, xreg [][]float64, d, sd, m int, constant bool) (*series, error) {
-	first, last, err := check(y, xreg)
+func newSeries(y []float64, d int, constant bool) (*series, error) {
+	first, last, err := check(y)
 	if err != nil {
 		return nil, err
 	}
-	s := &series{d: d, sd: sd, m: m, lead: first}
-	c := difference(d, sd, m)
+	s := &series{d: d, lead: first}
+	c := difference(d)
 	for _, v := range c[1:] {
 		s.delta = append(s.delta, -v)
 	}
@@ -121,14 +95,11 @@ func newSeries(y []float64, xreg [][]float64, d, sd, m int, constant bool) (*ser
 	if err := s.fill(y); err != nil {
 		return nil, err
 	}
-	if err := s.regressors(xreg, first, constant); err != nil {
-		return nil, err
+	if constant && d <= 1 {
+		s.addConstant()
 	}
 	for _, col := range s.levels {
 		s.cols = append(s.cols, s.differenced(col))
-	}
-	if s.nobs < s.nreg {
-		return nil, fmt.Errorf("%w: %d after differencing, %d regressors", ErrShort, s.nobs, s.nreg)
 	}
 	return s, nil
 }
@@ -161,7 +132,7 @@ func (s *series) fill(y []float64) error {
 	if s.nobs < 1 {
 		return fmt.Errorf("%w: %d samples, differencing takes %d", ErrShort, len(y)-len(gaps), lost)
 	}
-	s.sparse = len(gaps) > max(4, 2*s.m*min(s.sd, 1))
+	s.sparse = len(gaps) > 4
 	if s.sparse {
 		gaps = gaps[:early]
 	}
@@ -176,69 +147,20 @@ func (s *series) fill(y []float64) error {
 	return nil
 }
 
-// regressors adds the user's columns and the constant. They are made orthonormal after
-// differencing, so that the normal equations stay accurate.
-func (s *series) regressors(xreg [][]float64, from int, constant bool) error {
-	n := len(s.levels[0])
-	var cols [][]float64
-	if len(xreg) > 0 {
-		for j := range xreg[0] {
-			col := make([]float64, n)
-			for t := range col {
-				col[t] = xreg[from+t][j]
-			}
-			cols = append(cols, col)
+// addConstant adds the column of the mean or the drift. Its norm is 1 after differencing.
+func (s *series) addConstant() {
+	col := make([]float64, len(s.levels[0]))
+	for t := range col {
+		col[t] = 1
+		if s.d == 1 {
+			col[t] = float64(t)
 		}
 	}
-	if constant && s.d+s.sd <= 1 {
-		col := make([]float64, n)
-		for t := range col {
-			col[t] = 1
-			if s.d+s.sd == 1 {
-				col[t] = float64(t)
-			}
-		}
-		cols = append(cols, col)
-		s.nconst = 1
+	norm := math.Sqrt(float64(len(col) - s.d))
+	for t := range col {
+		col[t] /= norm
 	}
-	k := len(cols)
-	s.nreg = k
-	s.back = make([]float64, k*k)
-	diffs := make([][]float64, k)
-	for j, col := range cols {
-		diffs[j] = s.differenced(col)
-		before := math.Sqrt(weighted(diffs[j], diffs[j], nil))
-		s.back[j*k+j] = 1
-		for range 2 { // the second pass removes rounding errors
-			for i := range j {
-				p := weighted(diffs[i], diffs[j], nil)
-				for t, v := range diffs[i] {
-					diffs[j][t] -= p * v
-				}
-				for t, v := range cols[i] {
-					col[t] -= p * v
-				}
-				for a := range i + 1 {
-					s.back[a*k+j] -= p * s.back[a*k+i]
-				}
-			}
-		}
-		after := math.Sqrt(weighted(diffs[j], diffs[j], nil))
-		if !(after > 1e-9*before) || math.IsInf(before, 0) {
-			return fmt.Errorf("%w: after differencing, column %d is a linear combination of the columns before it", ErrRegressors, j)
-		}
-		for t := range col {
-			col[t] /= after
-		}
-		for t := range diffs[j] {
-			diffs[j][t] /= after
-		}
-		for a := range j + 1 {
-			s.back[a*k+j] /= after
-		}
-	}
-	s.levels = append(s.levels, cols...)
-	return nil
+	s.levels, s.nconst, s.unit = append(s.levels, col), 1, 1/norm
 }
 
 func (s *series) differenced(level []float64) []float64 {
@@ -252,20 +174,6 @@ func (s *series) differenced(level []float64) []float64 {
 		for t := range out {
 			out[t] -= c * from[t]
 		}
-	}
-	return out
-}
-
-// original converts beta of the orthonormal columns to beta of the user's columns and of
-// the constant, if it is used.
-func (s *series) original(beta []float64) []float64 {
-	k := s.nreg
-	out := make([]float64, len(beta))
-	for i := range out {
-		for j := i; j < len(beta); j++ {
-			out[i] += s.back[i*k+j] * beta[j]
-		}
-		out[i] *= s.scale
 	}
 	return out
 }
@@ -289,7 +197,7 @@ func (s *series) detrended(constant bool) []float64 {
 	if !constant {
 		last -= s.nconst
 	}
-	for _, col := range s.cols[1+s.nmiss : last] { // orthonormal
+	for _, col := range s.cols[1+s.nmiss : last] { // the constant, with a norm of 1
 		p := weighted(out, col, nil)
 		for t, v := range col {
 			out[t] -= p * v

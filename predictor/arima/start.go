@@ -4,11 +4,8 @@ import "math"
 
 // longAR is the order of the autoregression whose innovations replace the unknown true
 // ones when the start values are computed.
-func longAR(n, m int) int {
+func longAR(n int) int {
 	l := int(10 * math.Log10(float64(n)))
-	if m > 1 {
-		l = max(l, m+m/2)
-	}
 	return max(min(l, n/3), 1)
 }
 
@@ -31,7 +28,7 @@ func (s *series) innovations(constant bool) []float64 {
 	}
 	w := s.detrended(constant)
 	n := len(w)
-	order := longAR(n, s.m)
+	order := longAR(n)
 	c := laggedProducts(w, order)
 	phi := make([]float64, order)
 	left := c[0]
@@ -59,26 +56,23 @@ func (s *series) innovations(constant bool) []float64 {
 }
 
 // hannanRissanen regresses the series on its own lags and on those of its innovations
-// (Hannan and Rissanen 1982). Seasonal lags are separate regressors; the product terms of
-// the model are ignored here. It returns false if there are too few samples.
+// (Hannan and Rissanen 1982). It returns false if there are too few samples.
 func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	w, e := s.detrended(constant), s.innovations(constant)
 	n := len(w)
 	k := o.params()
-	from := max(longAR(n, s.m), o.P, o.Q, o.SP*o.Season, o.SQ*o.Season)
+	from := max(longAR(n), o.P, o.Q)
 	if n-from < 2*k+2 {
 		return nil, false
 	}
 	var lagged [][]float64
-	cut := func(x []float64, count, step int) {
+	cut := func(x []float64, count int) {
 		for j := 1; j <= count; j++ {
-			lagged = append(lagged, x[from-j*step:n-j*step])
+			lagged = append(lagged, x[from-j:n-j])
 		}
 	}
-	cut(w, o.P, 1)
-	cut(e, o.Q, 1)
-	cut(w, o.SP, o.Season)
-	cut(e, o.SQ, o.Season)
+	cut(w, o.P)
+	cut(e, o.Q)
 
 	gram := make([]float64, k*k)
 	rhs := make([]float64, k)
@@ -91,11 +85,9 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	if !Solve(gram, rhs, minPivot) {
 		return nil, false
 	}
-	ar, ma, sar, sma := o.parts(rhs)
+	ar, ma := o.parts(rhs)
 	inside(ar, 1)
 	inside(ma, -1)
-	inside(sar, 1)
-	inside(sma, -1)
 	return rhs, true
 }
 

@@ -5,50 +5,31 @@ import "math"
 // A surrogate is a fast approximation of the negative log-likelihood. It is used to find
 // local optima and their curvature; the final result always comes from the likelihood.
 //
-// Without a season, it is Whittle's approximation: it combines the autocovariances of the
+// It is Whittle's approximation: it combines the autocovariances of the
 // series, which are computed once, with the inverse autocovariances of the model. So the
-// cost of an evaluation does not depend on the number of samples. With a season, it is
-// the conditional sum of squares, which assumes that all innovations before the series
-// are 0.
+// cost of an evaluation does not depend on the number of samples.
 type surrogate struct {
 	*polys
 	n     int
-	w     []float64
 	evals int
 
-	// Whittle's
-	auto []float64 // autocovariances of w, times n
+	auto []float64 // autocovariances of the detrended series, times n
 	inv  []float64 // of 1/theta(B)
-
-	// For the conditional sum of squares, with lead zeros at the beginning.
-	u, e    []float64
-	lead    int
-	short   lagPoly // phi(B)
-	shortMA lagPoly // theta(B)
 }
 
 const (
-	whittleFrom = 600   // minimum number of samples; with fewer, the likelihood is cheap, and the approximation is inaccurate at the ends
-	whittleLags = 400   // inverse autocovariances at larger lags count as 0
-	cssFrom     = 10000 // samples times states
+	whittleFrom = 600 // minimum number of samples; with fewer, the likelihood is cheap, and the approximation is inaccurate at the ends
+	whittleLags = 400 // inverse autocovariances at larger lags count as 0
 )
 
 // newSurrogate returns nil if the likelihood is cheap.
 func newSurrogate(l *likelihood, constant bool) *surrogate {
 	s := l.s
 	n := len(s.cols[0])
-	seasonal := l.ord.seasonal()
-	if len(l.coef) == 0 || !seasonal && n < whittleFrom || seasonal && n*l.r < cssFrom {
+	if len(l.coef) == 0 || n < whittleFrom {
 		return nil
 	}
-	q := &surrogate{polys: l.polys, n: s.nobs, w: s.detrended(constant)}
-	if seasonal {
-		q.lead = max(l.ord.SQ*l.ord.Season, MaxOrder)
-		q.e, q.u = make([]float64, q.lead+n), make([]float64, q.lead+n)
-		q.short.lag = structure(l.ord.P, 0, 0)
-		q.shortMA.lag = structure(l.ord.Q, 0, 0)
-		return q
-	}
+	q := &surrogate{polys: l.polys, n: s.nobs}
 	q.auto = s.autocovariances(constant)
 	q.inv = make([]float64, len(q.auto)+l.nAR)
 	return q
@@ -68,50 +49,11 @@ func (q *surrogate) value(u []float64) float64 {
 	q.evals++
 	q.set(u)
 	n := float64(q.n)
-	var ssq float64
-	if q.e != nil {
-		ssq = q.conditional()
-	} else {
-		ssq = q.whittle()
-	}
+	ssq := q.whittle()
 	if !(ssq > 0) || math.IsInf(ssq, 1) {
 		return math.Inf(1)
 	}
 	return n / 2 * (math.Log(2*math.Pi*ssq/n) + 1)
-}
-
-// conditional computes the conditional sum of squares, scaled to all samples. It applies
-// the seasonal factors separately, which needs fewer products than the expanded
-// polynomials.
-func (q *surrogate) conditional() float64 {
-	n, from, lead, m := len(q.w), q.nAR, q.lead, q.ord.Season
-	if from >= n {
-		return math.NaN()
-	}
-	ar, ma, sar, sma := q.ord.parts(q.coef)
-	u, start := q.u[lead:], q.ord.SP*m
-	dst := u[start:]
-	clear(u[:start])
-	copy(dst, q.w[start:])
-	for j, c := range sar {
-		x := q.w[start-(j+1)*m:]
-		x = x[:len(dst)]
-		for t := range dst {
-			dst[t] -= c * x[t]
-		}
-	}
-	for t := range dst {
-		v := dst[t]
-		for j, c := range sma {
-			v -= c * q.u[lead+start+t-(j+1)*m]
-		}
-		dst[t] = v
-	}
-	clear(q.e[:lead+from])
-	q.short.val, q.shortMA.val = ar, ma
-	arma(q.e, q.u, lead+from, q.short, q.shortMA)
-	e := q.e[lead+from:]
-	return weighted(e, e, nil) * float64(q.n) / float64(n-from)
 }
 
 // whittle returns the sum over all lags of the series' autocovariance times the inverse

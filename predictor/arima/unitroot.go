@@ -20,7 +20,11 @@ func KPSS(x []float64) float64 {
 	if n == 0 {
 		return 0
 	}
-	mean := meanOf(e)
+	mean := 0.0
+	for _, v := range e {
+		mean += v
+	}
+	mean /= float64(n)
 	sum, paths := 0.0, 0.0
 	for t := range e {
 		e[t] -= mean

@@ -23,23 +23,3 @@ func BenchmarkDecompose(b *testing.B) {
 		}
 	}
 }
-
-// BenchmarkCEEMDAN decomposes 1,024 points with 100 trials. The noise is made before the
-// measurement.
-func BenchmarkCEEMDAN(b *testing.B) {
-	x := load(1024, 8, 1).sum
-	var w emd.Workspace
-	w.UseNoise(emd.NewNoise(len(x), emd.Options{}, 1))
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, _, err := w.CEEMDAN(x, emd.Options{}, 1); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-func BenchmarkNewNoise(b *testing.B) {
-	for b.Loop() {
-		emd.NewNoise(1024, emd.Options{}, 1)
-	}
-}

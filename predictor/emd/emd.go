@@ -1,6 +1,5 @@
 // Package emd splits a signal into oscillating modes, from fast to slow, and a residue:
-// empirical mode decomposition (Huang et al. 1998) and its noise-assisted form CEEMDAN
-// (Torres et al. 2011, improved by Colominas et al. 2014).
+// empirical mode decomposition (Huang et al. 1998).
 //
 // A decomposition is least accurate at the ends of the signal, because the envelopes have
 // no support beyond them. But forecasts start at the end. So before each mode is
@@ -51,8 +50,7 @@ type Options struct {
 	// the constant MaxModes.
 	MaxModes int
 
-	// Sifts is a fixed number of sifts per mode. 0: the three thresholds decide; for
-	// CEEMDAN, 10.
+	// Sifts is a fixed number of sifts per mode. 0: the three thresholds decide.
 	Sifts int
 	// MaxSifts limits the sifts if the thresholds are not reached. 0: 10. In noise of
 	// 10,000 samples, some place always needs more (50 are common). But more sifts make
@@ -66,21 +64,15 @@ type Options struct {
 
 	// NoExtension turns off the continuation beyond the ends; extrema are only mirrored.
 	NoExtension bool
-
-	// Trials is the number of noises of CEEMDAN, in pairs of w and -w. 0: 100.
-	Trials int
-	// Noise is the standard deviation of the noises, relative to that of the signal to
-	// which they are added. 0: 0.2.
-	Noise float64
 }
 
 func (o Options) withDefaults() Options {
 	if o.MaxModes <= 0 || o.MaxModes > MaxModes {
 		o.MaxModes = MaxModes
 	}
-	o.MaxSifts, o.Trials = positiveOr(o.MaxSifts, 10), positiveOr(o.Trials, 100)
+	o.MaxSifts = positiveOr(o.MaxSifts, 10)
 	o.Theta1, o.Theta2 = positiveOr(o.Theta1, 0.05), positiveOr(o.Theta2, 0.5)
-	o.Alpha, o.Noise = positiveOr(o.Alpha, 0.05), positiveOr(o.Noise, 0.2)
+	o.Alpha = positiveOr(o.Alpha, 0.05)
 	return o
 }
 
@@ -112,10 +104,6 @@ type Workspace struct {
 	ext  []float64   // rest with its continuations
 	work []float64   // the signal that is being sifted
 	rows [][]float64 // memory of modes
-
-	noise *Noise    // of the last CEEMDAN
-	noisy []float64 // ext with noise
-	mean  []float64
 }
 
 // Decompose is like the function Decompose. The result is valid until the next call on w.

@@ -87,9 +87,6 @@ func TestInputWithoutModes(t *testing.T) {
 			if len(modes) != 0 || !slices.Equal(residue, x) {
 				t.Errorf("%d modes, residue %v", len(modes), residue)
 			}
-			if modes, residue, err := emd.CEEMDAN(x, emd.Options{}, 1); err != nil || len(modes) != 0 || !slices.Equal(residue, x) {
-				t.Errorf("CEEMDAN: %d modes, residue %v, error %v", len(modes), residue, err)
-			}
 		})
 	}
 }
@@ -98,15 +95,10 @@ func TestInputThatIsRefused(t *testing.T) {
 	for _, bad := range []float64{math.NaN(), math.Inf(1), math.Inf(-1), 1.001e300, -math.MaxFloat64} {
 		x := whiteNoise(64, 1)
 		x[40] = bad
-		for name, of := range map[string]func() ([][]float64, []float64, error){
-			"EMD":     func() ([][]float64, []float64, error) { return emd.Decompose(x, emd.Options{}) },
-			"CEEMDAN": func() ([][]float64, []float64, error) { return emd.CEEMDAN(x, emd.Options{}, 1) },
-		} {
-			modes, residue, err := of()
-			want := fmt.Sprintf("sample 40 is %v: not a finite number of at most 1e300", bad)
-			if !errors.Is(err, emd.ErrInput) || err.Error() != want || modes != nil || residue != nil {
-				t.Errorf("%s of %v: %v, %v, error %v", name, bad, modes, residue, err)
-			}
+		modes, residue, err := emd.Decompose(x, emd.Options{})
+		want := fmt.Sprintf("sample 40 is %v: not a finite number of at most 1e300", bad)
+		if !errors.Is(err, emd.ErrInput) || err.Error() != want || modes != nil || residue != nil {
+			t.Errorf("%v: %v, %v, error %v", bad, modes, residue, err)
 		}
 	}
 }
@@ -176,17 +168,6 @@ func TestSameInputSameBits(t *testing.T) {
 			}
 			same(t, append(modes, residue), append(m[:len(m):len(m)], r))
 		}
-
-		o := emd.Options{Trials: 6}
-		cm, cr, err := emd.CEEMDAN(x, o, 5)
-		if err != nil {
-			t.Fatal(err)
-		}
-		m, r, err := w.CEEMDAN(x, o, 5)
-		if err != nil {
-			t.Fatal(err)
-		}
-		same(t, append(cm, cr), append(m[:len(m):len(m)], r))
 	}
 }
 
@@ -199,7 +180,7 @@ func same(t *testing.T, a, b [][]float64) {
 
 func TestNothingIsAllocatedTheSecondTime(t *testing.T) {
 	x := load(1500, 8, 2).sum
-	o := emd.Options{Trials: 4}
+	o := emd.Options{}
 	var w emd.Workspace
 	var g emd.Groups
 	run := func() {
@@ -209,9 +190,6 @@ func TestNothingIsAllocatedTheSecondTime(t *testing.T) {
 		}
 		g.BySeason(modes, residue, 180)
 		g.ByRuns(modes, residue)
-		if _, _, err := w.CEEMDAN(x, o, 1); err != nil {
-			t.Fatal(err)
-		}
 	}
 	run()
 	if n := testing.AllocsPerRun(3, run); n != 0 {

@@ -39,7 +39,7 @@ func FuzzDecompose(f *testing.F) {
 		for _, v := range x {
 			bad = bad || !(math.Abs(v) <= emd.MaxMagnitude)
 		}
-		o := emd.Options{Trials: 4, Sifts: int(kind >> 1 & 1 * 10), NoExtension: kind&4 != 0, MaxSifts: int(kind >> 3 & 1 * 50)}
+		o := emd.Options{Sifts: int(kind >> 1 & 1 * 10), NoExtension: kind&4 != 0, MaxSifts: int(kind >> 3 & 1 * 50)}
 		modes, residue, err := emd.Decompose(x, o)
 		if bad != errors.Is(err, emd.ErrInput) || bad != (err != nil) {
 			t.Fatalf("error %v, bad input: %v", err, bad)
@@ -48,10 +48,5 @@ func FuzzDecompose(f *testing.F) {
 			return
 		}
 		check(t, x, modes, residue)
-		modes, residue, err = emd.CEEMDAN(x, o, uint64(kind))
-		if err != nil {
-			t.Fatal(err)
-		}
-		checkSum(t, x, modes, residue)
 	})
 }

@@ -60,18 +60,6 @@ func made(name string, n int, parts ...func(t float64) float64) signal {
 	return s
 }
 
-// intermittent returns a tone with three bursts of a faster one.
-func intermittent() signal {
-	return made("intermittent", 1024, func(t float64) float64 {
-		for _, middle := range []float64{0.2, 0.5, 0.75} {
-			if math.Abs(t-middle) < 0.05 {
-				return 0.25 * math.Sin(2*math.Pi*120*t)
-			}
-		}
-		return 0
-	}, func(t float64) float64 { return math.Sin(2 * math.Pi * 6 * t) })
-}
-
 // load returns noise, a daily load with its second harmonic, and growth.
 func load(n int, days float64, seed uint64) signal {
 	r := rand.New(rand.NewPCG(seed, 0))

@@ -237,7 +237,7 @@ func (p *parts) component(i int, part []float64, season float64, n int) ([]float
 	if err != nil {
 		return nil, err
 	}
-	mean, _ := m.Forecast(n, nil)
+	mean, _ := m.Forecast(n)
 	for h, v := range course {
 		mean[h] += v
 	}
@@ -253,10 +253,7 @@ func (p *parts) component(i int, part []float64, season float64, n int) ([]float
 // that fit the part best. Fitting the harmonics and the autocorrelation together would
 // take most of the time and improve the result very little.
 func daily(part []float64, season float64, n int) ([]float64, error) {
-	rows, err := arima.Fourier(0, len(part)+n, arima.Term{Period: season, K: min(harmonics, int(season/2))})
-	if err != nil {
-		return nil, err
-	}
+	rows := fourier(len(part)+n, season, min(harmonics, int(season/2)))
 	k := len(rows[0])
 	moments, weights := make([]float64, k*k), make([]float64, k)
 	for t, y := range part {
@@ -277,4 +274,22 @@ func daily(part []float64, season float64, n int) ([]float64, error) {
 		}
 	}
 	return course, nil
+}
+
+// fourier returns, for each of n steps, the sine and cosine of the first k harmonics of a
+// season. The sine of a harmonic with a period of two steps is always 0 and is left out.
+func fourier(n int, season float64, k int) [][]float64 {
+	rows := make([][]float64, n)
+	for t := range rows {
+		for harmonic := 1; harmonic <= k; harmonic++ {
+			freq := float64(harmonic) / season
+			turns := freq * float64(t)
+			sin, cos := math.Sincos(2 * math.Pi * (turns - math.Floor(turns)))
+			if math.Abs(freq-0.5) > 1e-9 {
+				rows[t] = append(rows[t], sin)
+			}
+			rows[t] = append(rows[t], cos)
+		}
+	}
+	return rows
 }

@@ -56,7 +56,7 @@ func leaky(t *testing.T, y []float64, origin, h int) []float64 {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mean, _ := model.Forecast(h, nil)
+		mean, _ := model.Forecast(h)
 		for i, v := range mean {
 			sum[i] += v
 		}

@@ -167,7 +167,7 @@ func (m *autoARIMA) Observe(y []float64) {
 	m.past.Observe(y)
 	for _, v := range y {
 		if m.model != nil {
-			m.model.Update(v, nil)
+			m.model.Update(v)
 		}
 	}
 }
@@ -181,7 +181,7 @@ func (m *autoARIMA) Forecast(f *Forecast) error {
 		m.model, m.age = model, 0
 	}
 	m.age++
-	mean, sd := m.model.Forecast(len(f.Point), nil)
+	mean, sd := m.model.Forecast(len(f.Point))
 	for h := range f.Point {
 		normal(f, h, mean[h], sd[h])
 	}

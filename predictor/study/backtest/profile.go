@@ -42,10 +42,10 @@ func (m *adjusted) Forecast(f *Forecast) error {
 		m.age = 0
 	}
 	for ; m.known < len(m.y); m.known++ {
-		m.model.Update(m.y[m.known]-m.usual(m.known), nil)
+		m.model.Update(m.y[m.known] - m.usual(m.known))
 	}
 	m.age++
-	mean, sd := m.model.Forecast(len(f.Point), nil)
+	mean, sd := m.model.Forecast(len(f.Point))
 	for h := range f.Point {
 		normal(f, h, mean[h]+m.usual(len(m.y)+h), sd[h])
 	}
