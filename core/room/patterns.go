@@ -44,14 +44,14 @@ func (p *patterns) sanctioned(room, user []byte, rank uint32, today int64) (code
 }
 
 // sanctioned returns the strongest sanction that forbids a publish, in the room itself or for a pattern.
-func (s *Shard) sanctioned(mod *moderation, p *publish) (code protocol.Code, left int64) {
+func (s *Shard) sanctioned(mod *moderation, p *rpc.PublishView) (code protocol.Code, left int64) {
 	if mod != nil {
-		code, left = Sanctioned(mod.now, p.user, uint32(p.rank), s.time)
+		code, left = Sanctioned(mod.now, p.User, uint32(p.Rank), s.time)
 	}
 	if code == protocol.Banned || len(s.patterns.byUser) == 0 {
 		return code, left
 	}
-	if wide, still := s.patterns.sanctioned(p.room, p.user, uint32(p.rank), s.day.Of(s.time)); wide == protocol.Banned || code == protocol.OK {
+	if wide, still := s.patterns.sanctioned(p.Room, p.User, uint32(p.Rank), s.day.Of(s.time)); wide == protocol.Banned || code == protocol.OK {
 		return wide, still
 	}
 	return code, left

@@ -1,10 +1,7 @@
 package room
 
 import (
-	"encoding/binary"
 	"unicode/utf8"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -21,68 +18,15 @@ const (
 	bodyOverhead = protocol.MaxUser + protocol.MaxName + protocol.MaxKind + 5*4
 )
 
-// publish is a decoded rpc.Publish. Its slices refer to the payload.
-type publish struct {
-	room, user, key, body []byte
-	deadline              int64
-	rank, verdict         uint64
-	origin                uint64
-}
-
-// verdictShadow is the highest filter verdict in a publish: only the sender and moderators see the message.
-const verdictShadow = 3
-
 var (
 	shadowMark    = protocol.RecordMark{Shadow: true}
 	moderatorMark = protocol.RecordMark{Moderator: true}
 )
 
-// decode returns false for a body that no edge sends: with an unknown, truncated or invalid field.
-func (p *publish) decode(b []byte) bool {
-	*p = publish{}
-	for len(b) > 0 {
-		tag := b[0]
-		v, n := binary.Uvarint(b[1:])
-		if n <= 0 {
-			return false
-		}
-		b = b[1+n:]
-		if tag&7 == byte(protowire.VarintType) {
-			switch tag >> 3 {
-			case 5:
-				p.deadline = int64(v)
-			case 6:
-				p.rank = v
-			case 7:
-				p.verdict = v
-			case 8: // the filter set's version is only for readers of the log
-			case 9:
-				p.origin = v
-			default:
-				return false
-			}
-			continue
-		}
-		if v > uint64(len(b)) {
-			return false
-		}
-		field := b[:v]
-		b = b[v:]
-		switch tag {
-		case 1<<3 | byte(protowire.BytesType):
-			p.room = field
-		case 2<<3 | byte(protowire.BytesType):
-			p.user = field
-		case 3<<3 | byte(protowire.BytesType):
-			p.key = field
-		case 4<<3 | byte(protowire.BytesType):
-			p.body = field
-		default:
-			return false
-		}
-	}
-	return validName(p.room, protocol.MaxRoomName) && validName(p.user, protocol.MaxUser) && validName(p.key, protocol.MaxKey) &&
-		p.rank <= uint64(rpc.Rank_OWNER) && p.verdict <= verdictShadow && protocol.PlainBody(p.body)
+// validPublish returns false for a publish that no edge sends.
+func validPublish(p *rpc.PublishView) bool {
+	return validName(p.Room, protocol.MaxRoomName) && validName(p.User, protocol.MaxUser) && validName(p.Key, protocol.MaxKey) &&
+		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictShadow && protocol.PlainBody(p.Body)
 }
 
 func validName[T string | []byte](name T, limit int) bool {
@@ -93,20 +37,20 @@ func validName[T string | []byte](name T, limit int) bool {
 // that outcome, even if the publish would be refused now.
 func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 	p := &s.pub
-	if !p.decode(body) {
+	if !p.Decode(body) || !validPublish(p) {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
 	var h keyHash
-	h, s.scratch = hashKey(s.scratch, p.user, p.key)
-	bodyHash := p.origin
+	h, s.scratch = hashKey(s.scratch, p.User, p.Key)
+	bodyHash := p.Origin
 	if bodyHash == 0 {
-		bodyHash = protocol.BodyHash(p.body)
+		bodyHash = protocol.BodyHash(p.Body)
 	}
 
 	r := s.last
-	if r == nil || r.name != string(p.room) {
-		r = s.rooms[string(p.room)]
+	if r == nil || r.name != string(p.Room) {
+		r = s.rooms[string(p.Room)]
 		s.last = r
 	}
 	if r != nil {
@@ -120,7 +64,7 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 			return
 		}
 	}
-	if p.deadline != 0 && s.time > p.deadline {
+	if p.DeadlineMS != 0 && s.time > p.DeadlineMS {
 		res.Code = uint32(protocol.Expired)
 		return
 	}
@@ -129,23 +73,23 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 	if r != nil {
 		policy, mod = r.policy.Policy, r.mod
 	} else {
-		policy, mod = s.table.match(string(p.room)).Policy, s.moderated[string(p.room)]
+		policy, mod = s.table.match(string(p.Room)).Policy, s.moderated[string(p.Room)]
 		res.SlowModeMs = mod.slow()
 	}
 	if code, left := s.sanctioned(mod, p); code != protocol.OK {
 		res.Code, res.RetryAfterMs = uint32(code), uint64(left)
 		return
 	}
-	if len(p.body) > int(policy.MessageBytes)+bodyOverhead {
+	if len(p.Body) > int(policy.MessageBytes)+bodyOverhead {
 		res.Code = uint32(protocol.TooLarge)
 		return
 	}
-	if l.holds(p.room) {
+	if l.holds(p.Room) {
 		res.Code = uint32(protocol.OutOfOrder)
 		return
 	}
 	if r == nil {
-		name := string(p.room)
+		name := string(p.Room)
 		if r = s.makeRoom(name); r == nil {
 			res.Code, res.RetryAfterMs = uint32(protocol.Overloaded), roomsWait
 			s.hold(l, name)
@@ -164,13 +108,13 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 		s.beginBlock(r)
 	}
 	var mark *protocol.RecordMark
-	if p.verdict == verdictShadow {
+	if p.Verdict == rpc.VerdictShadow {
 		mark = &shadowMark
-	} else if p.rank >= uint64(rpc.Rank_MODERATOR) && s.Level() >= rpc.LevelSamples {
+	} else if p.Rank >= uint64(rpc.Rank_MODERATOR) && s.Level() >= rpc.LevelSamples {
 		mark = &moderatorMark
 	}
 	res.TimeMs = s.day.Of(s.time)
-	res.Seq = r.append(s.time, res.TimeMs, h, bodyHash, mark, p.body)
+	res.Seq = r.append(s.time, res.TimeMs, h, bodyHash, mark, p.Body)
 }
 
 // keysWait returns how long it takes until a room forgets its oldest key, in ms.

@@ -69,7 +69,7 @@ type Shard struct {
 	appended []*room // in order of first append
 	sections []section
 	commands []command
-	pub      publish
+	pub      rpc.PublishView
 
 	sanctionChanges []sanctionChange // for webhooks
 
@@ -283,7 +283,7 @@ func (s *Shard) finish() *Effects {
 	clear(s.appended)
 	clear(s.commands) // their slices refer to the payload
 	s.touched, s.appended = s.touched[:0], s.appended[:0]
-	s.batch, s.effects, s.pub, s.last = nil, nil, publish{}, nil
+	s.batch, s.effects, s.pub, s.last = nil, nil, rpc.PublishView{}, nil
 	return effects
 }
 

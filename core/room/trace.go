@@ -48,7 +48,7 @@ func (s *Shard) addTrace(sec *section, i int, res *rpc.Result) {
 	}
 	for _, t := range sec.traces {
 		if t.GetOrdinal() == sec.first+uint64(i) {
-			m := s.rooms[string(s.pub.room)].entry.block
+			m := s.rooms[string(s.pub.Room)].entry.block
 			m.traces = append(m.traces, &rpc.TracedMessage{Seq: res.GetSeq(), Context: t.GetContext()})
 			return
 		}

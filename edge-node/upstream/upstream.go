@@ -85,15 +85,7 @@ func (c Config) withDefaults() Config {
 }
 
 // A Message is the content of a publish. Its slices are not kept after the call.
-type Message struct {
-	User, Name            string
-	Key, Kind, Text, Data []byte
-
-	Rank    uint32 // rank of the user in the room: see rpc.Rank
-	Verdict uint32 // verdict of this edge's filter: see rpc.Publish
-	Rules   uint64 // version of the rules that gave the verdict; 0: none
-	Origin  uint64 // protocol.BodyHash of the body as the client sent it; 0: the body was not changed
-}
+type Message = rpc.PublishContent
 
 // A Publish is one message to be sent to core.
 type Publish struct {

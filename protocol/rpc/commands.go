@@ -47,8 +47,8 @@ func NextCommand(commands []byte) (command, rest []byte, ok bool) {
 // deadlineField has the field number of the deadline for each operation of a Command that
 // has one.
 var deadlineField = map[protowire.Number]protowire.Number{
-	2: 5, // publish
-	5: 9, // moderate
+	commandPublish: publishDeadline,
+	5:              9, // moderate
 }
 
 // SetDeadline replaces the deadline of an encoded Command by ms without changing the

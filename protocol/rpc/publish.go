@@ -1,0 +1,139 @@
+package rpc
+
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// Publish is the one command with a codec of its own: every message passes through it on an edge and on each replica,
+// and generated code would allocate five times for it. command.proto remains the definition.
+
+// Field numbers of Publish. All are below 16, so each tag is one byte.
+const (
+	publishRoom = iota + 1
+	publishUser
+	publishKey
+	publishBody
+	publishDeadline
+	publishRank
+	publishVerdict
+	publishRules
+	publishOrigin
+
+	commandPublish = 2 // the field of Command
+	tagSize        = 1
+)
+
+// Values of Publish.verdict: what the edge's filter has decided. Messages with a stronger verdict do not reach core.
+const (
+	VerdictPass = iota
+	VerdictFlag
+	VerdictMask
+	VerdictShadow // only the sender and moderators see the message
+)
+
+// PublishContent is a message as an edge passes it to EncodePublish.
+type PublishContent struct {
+	User, Name            string
+	Key, Kind, Text, Data []byte
+
+	Rank    uint32 // of the user in the room: see Rank
+	Verdict uint32 // VerdictPass to VerdictShadow
+	Rules   uint64 // version of the rules that gave the verdict; 0: none
+	Origin  uint64 // protocol.BodyHash of the body as the client sent it; 0: the body was not changed
+}
+
+// EncodePublish returns an encoded Command with a Publish, in one allocation. A deadline of 0 means none.
+func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
+	body := protocol.BodySize(m.User, m.Name, m.Kind, m.Text, m.Data)
+	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
+		protowire.SizeBytes(body) + 4*tagSize
+	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)
+	b := make([]byte, 0, tagSize+protowire.SizeBytes(size))
+	b = protowire.AppendVarint(append(b, commandPublish<<3|bytesType), uint64(size))
+	b = protowire.AppendString(append(b, publishRoom<<3|bytesType), room)
+	b = protowire.AppendString(append(b, publishUser<<3|bytesType), m.User)
+	b = protowire.AppendBytes(append(b, publishKey<<3|bytesType), m.Key)
+	b = protowire.AppendVarint(append(b, publishBody<<3|bytesType), uint64(body))
+	b = protocol.AppendBody(b, m.User, m.Name, m.Kind, m.Text, m.Data)
+	b = appendNumber(b, publishDeadline, uint64(deadlineMS))
+	b = appendNumber(b, publishRank, uint64(m.Rank))
+	b = appendNumber(b, publishVerdict, uint64(m.Verdict))
+	b = appendNumber(b, publishRules, m.Rules)
+	return appendNumber(b, publishOrigin, m.Origin)
+}
+
+// The wire types, as the low bits of a tag.
+const (
+	varintType = byte(protowire.VarintType)
+	bytesType  = byte(protowire.BytesType)
+)
+
+func sizeNumber(v uint64) int {
+	if v == 0 {
+		return 0
+	}
+	return tagSize + protowire.SizeVarint(v)
+}
+
+func appendNumber(b []byte, field byte, v uint64) []byte {
+	if v == 0 {
+		return b
+	}
+	return protowire.AppendVarint(append(b, field<<3|varintType), v)
+}
+
+// A PublishView is a decoded Publish. Its slices refer to the encoded bytes.
+type PublishView struct {
+	Room, User, Key, Body []byte
+	DeadlineMS            int64
+	Rank, Verdict         uint64
+	Rules, Origin         uint64
+}
+
+// Decode reads an encoded Publish, without the Command around it, and allocates nothing. It returns false if a field is
+// unknown or truncated. It does not check the values.
+func (p *PublishView) Decode(b []byte) bool {
+	*p = PublishView{}
+	for len(b) > 0 {
+		tag := b[0]
+		v, n := binary.Uvarint(b[1:])
+		if n <= 0 {
+			return false
+		}
+		b = b[1+n:]
+		var field []byte
+		if tag&7 == bytesType {
+			if v > uint64(len(b)) {
+				return false
+			}
+			field, b = b[:v], b[v:]
+		}
+		switch tag {
+		case publishRoom<<3 | bytesType:
+			p.Room = field
+		case publishUser<<3 | bytesType:
+			p.User = field
+		case publishKey<<3 | bytesType:
+			p.Key = field
+		case publishBody<<3 | bytesType:
+			p.Body = field
+		case publishDeadline<<3 | varintType:
+			p.DeadlineMS = int64(v)
+		case publishRank<<3 | varintType:
+			p.Rank = v
+		case publishVerdict<<3 | varintType:
+			p.Verdict = v
+		case publishRules<<3 | varintType:
+			p.Rules = v
+		case publishOrigin<<3 | varintType:
+			p.Origin = v
+		default:
+			return false
+		}
+	}
+	return true
+}
