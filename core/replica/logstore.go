@@ -150,7 +150,7 @@ func (g *guardedLog) store(logs []*raft.Log) error {
 		if err != nil {
 			return err
 		}
-		plantedStored(g.of, logs)
+		plantEarlyApply(g.of, logs)
 		last := logs[len(logs)-1]
 		return g.of.progress.stored(logEnd{last.Term, last.Index})
 	})

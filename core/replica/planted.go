@@ -28,12 +28,14 @@ type stash struct{ logs []*raft.Log }
 
 type earlyFuture struct {
 	raft.ApplyFuture
+	payload []byte
 	effects chan any
 	got     any
 }
 
 // Error waits for this node's log or, if that is refused, for Raft.
 func (f *earlyFuture) Error() error {
+	defer early.Delete(&f.payload[0])
 	failed := make(chan error, 1)
 	go func() { failed <- f.ApplyFuture.Error() }()
 	select {
@@ -51,18 +53,22 @@ func (f *earlyFuture) Error() error {
 
 func (f *earlyFuture) Response() any { return f.got }
 
-func plantedApply(s *Shard, payload []byte) raft.ApplyFuture {
-	if !plantedAck {
-		return s.raft.Apply(payload, 0)
+// plantEarlyAck replaces the future of an entry by one that does not wait for a majority.
+func plantEarlyAck(future *raft.ApplyFuture, payload []byte) {
+	if plantedAck {
+		*future = &earlyFuture{ApplyFuture: *future, payload: payload, effects: earlyEffects(payload)}
 	}
-	effects := make(chan any, 1)
-	early.Store(&payload[0], effects)
-	return &earlyFuture{ApplyFuture: s.raft.Apply(payload, 0), effects: effects}
 }
 
-// plantedStored receives the entries that this node's log has just stored. Until the term's first entry is applied, a
+// earlyEffects returns the channel for an entry's effects. The proposer or the log's writer may ask first.
+func earlyEffects(payload []byte) chan any {
+	c, _ := early.LoadOrStore(&payload[0], make(chan any, 1))
+	return c.(chan any)
+}
+
+// plantEarlyApply receives the entries that this node's log has just stored. Until the term's first entry is applied, a
 // leader keeps them in the stash: applying them earlier would be a second bug.
-func plantedStored(s *Shard, logs []*raft.Log) {
+func plantEarlyApply(s *Shard, logs []*raft.Log) {
 	if !plantedAck {
 		return
 	}
@@ -81,9 +87,8 @@ func plantedStored(s *Shard, logs []*raft.Log) {
 		return
 	}
 	for i, effects := range s.applyBatch(kept.logs) {
-		waiting, ok := early.LoadAndDelete(&kept.logs[i].Data[0])
-		if ok && effects != nil { // nil: Raft was faster, and answers
-			waiting.(chan any) <- effects
+		if effects != nil { // nil: Raft was faster, and answers
+			earlyEffects(kept.logs[i].Data) <- effects
 		}
 	}
 	kept.logs = nil

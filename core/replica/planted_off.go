@@ -4,6 +4,8 @@ package replica
 
 import "github.com/hashicorp/raft"
 
-func plantedApply(s *Shard, payload []byte) raft.ApplyFuture { return s.raft.Apply(payload, 0) }
+// The hooks of planted.go do nothing in a normal build.
 
-func plantedStored(*Shard, []*raft.Log) {}
+func plantEarlyAck(*raft.ApplyFuture, []byte) {}
+
+func plantEarlyApply(*Shard, []*raft.Log) {}

@@ -362,7 +362,9 @@ func (p *proposer) propose() {
 		s.metrics.sections.Add(float64(len(take)))
 		s.metrics.bytes.Add(float64(len(payload)))
 		began := time.Now()
-		p.flight <- proposal{future: plantedApply(s, payload), sections: take, began: began}
+		future := s.raft.Apply(payload, 0)
+		plantEarlyAck(&future, payload)
+		p.flight <- proposal{future: future, sections: take, began: began}
 	}
 }
 

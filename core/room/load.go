@@ -68,7 +68,7 @@ func (s *Shard) Load(r machine.Reader) error {
 	for _, m := range s.moderated {
 		s.expiries.set(m)
 	}
-	plantedReuse(s)
+	plantReusedSeq(s)
 	return nil
 }
 
@@ -184,9 +184,7 @@ func (s *Shard) loadBlock(k, v []byte) bool {
 		}
 		if seq >= r.keys.first {
 			h, bodyHash := b.hashes(i)
-			if plantedForget() {
-				h = keyHash{} // matches no publish
-			}
+			plantForgottenKey(&h)
 			r.keys.add(&h, bodyHash)
 		}
 	}

@@ -17,11 +17,15 @@ var (
 	plantReuse  = os.Getenv("BARRAGE_PLANT") == "reuse-seq"
 )
 
-// plantedForget reports whether a loaded room must forget its keys.
-func plantedForget() bool { return plantForget }
+// plantForgottenKey replaces the hash of a loaded key by one that matches no publish.
+func plantForgottenKey(h *keyHash) {
+	if plantForget {
+		*h = keyHash{}
+	}
+}
 
-// plantedReuse removes the newest block of every loaded room that has at least two.
-func plantedReuse(s *Shard) {
+// plantReusedSeq removes the newest block of every loaded room that has at least two.
+func plantReusedSeq(s *Shard) {
 	if !plantReuse {
 		return
 	}

@@ -2,6 +2,8 @@
 
 package room
 
-func plantedForget() bool { return false }
+// The hooks of planted.go do nothing in a normal build.
 
-func plantedReuse(*Shard) {}
+func plantForgottenKey(*keyHash) {}
+
+func plantReusedSeq(*Shard) {}
