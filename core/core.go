@@ -1,5 +1,3 @@
-// Package core is the core process, which serves replicated rooms on one port. It connects replicas, state machines
-// and the API, and makes the node a member of its cluster. The packages below do the actual work.
 package core
 
 import (
