@@ -283,7 +283,7 @@ func (l *Level) raiseShardLevel(shard *replica.Shard) {
 	}
 	section := shards.LeaderSection(&rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: level}}})
 	shard.Submit(section, func(_ int, _ any, err error) {
-		l.asked.Delete(shard.ID()) // applied, or to be rewaited
+		l.asked.Delete(shard.ID()) // applied, or to be retried
 		if err != nil {
 			l.log.Warn("could not raise a shard's level; retrying", "shard", shard.ID(), "level", level, "error", err)
 		}
