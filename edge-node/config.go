@@ -164,7 +164,7 @@ func (l Listen) validate() (errs []error) {
 	case l.Cert == "" && !loopback(l.API) && !net.ParseIP(host).IsPrivate(): // tokens and messages would be sent in plain text
 		bad("listen.api %s can be reached from other networks without TLS; set listen.cert and listen.key, or use an address of loopback or a private network", l.API)
 	}
-	secure, certified := l.HTTPS != "" || l.TCPS != "" || l.QUIC != "", l.Cert != "" && l.Key != ""
+	secure, certified := slices.ContainsFunc(l.ports(), port.encrypted), l.Cert != "" && l.Key != ""
 	if secure != certified && !(certified && l.API != "") {
 		bad("listen: https, tcps and quic need cert and key; without these listeners, remove cert and key")
 	}
@@ -174,8 +174,11 @@ func (l Listen) validate() (errs []error) {
 	return errs
 }
 
-func (l Listen) addresses() []string {
-	return slices.DeleteFunc([]string{l.HTTP, l.HTTPS, l.TCP, l.TCPS, l.QUIC}, func(a string) bool { return a == "" })
+func (l Listen) addresses() (list []string) {
+	for _, p := range l.ports() {
+		list = append(list, p.address)
+	}
+	return list
 }
 
 // loopback reports whether an address can only be reached from this machine.

@@ -5,10 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -46,11 +46,39 @@ type listeners struct {
 const answerGrace = time.Second
 
 type clientListener struct {
-	scheme  string
+	kinds   []transport.Kind // the transports on this port
 	address string
 	web     net.Listener
 	stream  acceptor
 }
+
+// A port is one key of Listen.
+type port struct {
+	address string
+	schemes []string // of the transports that it serves
+	// listen opens a port that has its own listener in package transport; nil: the HTTP server
+	// serves the port.
+	listen func(address string, secure *tls.Config, o transport.Options) (acceptor, error)
+}
+
+// ports returns the configured ports for clients.
+func (l Listen) ports() []port {
+	return slices.DeleteFunc([]port{
+		{l.HTTP, []string{"ws"}, nil},
+		{l.HTTPS, []string{"wss"}, nil},
+		{l.TCP, []string{"tcp"}, listenWith(transport.ListenTCP)},
+		{l.TCPS, []string{"tcps"}, listenWith(transport.ListenTCP)},
+		{l.QUIC, []string{"quic", "https"}, listenWith(transport.ListenQUIC)},
+	}, func(p port) bool { return p.address == "" })
+}
+
+func listenWith[A acceptor](listen func(string, *tls.Config, transport.Options) (A, error)) func(string, *tls.Config, transport.Options) (acceptor, error) {
+	return func(address string, secure *tls.Config, o transport.Options) (acceptor, error) {
+		return listen(address, secure, o)
+	}
+}
+
+func (p port) encrypted() bool { return transport.KindOf(p.schemes[0]).Encrypted }
 
 // An acceptor is a listener of package transport.
 type acceptor interface {
@@ -87,62 +115,59 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 			return nil, fmt.Errorf("certificate for clients: %w", err)
 		}
 	}
-	secure := l.cert.Config()
-	for scheme, address := range configured("ws", cfg.Listen.HTTP, "wss", cfg.Listen.HTTPS) {
-		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
-		if err != nil {
-			return nil, fmt.Errorf("listen: %w", err)
+	for _, p := range cfg.Listen.ports() {
+		if err := l.listen(ctx, p); err != nil {
+			return nil, err
 		}
-		at := clientListener{scheme: scheme, address: ln.Addr().String(), web: ln}
-		if scheme == "wss" {
-			web := secure.Clone()
-			web.NextProtos = []string{"http/1.1"}
-			at.web = transport.NewTLSListener(ln, web)
-		}
-		l.web = append(l.web, at)
 	}
 	if cfg.Listen.API != "" {
 		if l.api, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen.API); err != nil {
 			return nil, fmt.Errorf("listen for the API: %w", err)
 		}
 		if l.cert != nil {
-			web := secure.Clone()
-			web.NextProtos = []string{"http/1.1"}
-			l.api = tls.NewListener(l.api, web)
+			l.api = tls.NewListener(l.api, l.httpsConfig())
 		}
-	}
-	for scheme, address := range configured("tcp", cfg.Listen.TCP, "tcps", cfg.Listen.TCPS, "quic", cfg.Listen.QUIC) {
-		options := l.options
-		options.Close = l.closeImage(scheme == "quic")
-		ln, err := listen(scheme, address, secure, options)
-		if err != nil {
-			return nil, err
-		}
-		l.raw = append(l.raw, clientListener{scheme: scheme, address: ln.Addr().String(), stream: ln})
 	}
 	return l, nil
 }
 
-func listen(scheme, address string, secure *tls.Config, o transport.Options) (acceptor, error) {
-	switch scheme {
-	case "quic":
-		return transport.ListenQUIC(address, secure, o)
-	case "tcps":
-		return transport.ListenTCP(address, secure, o)
-	default:
-		return transport.ListenTCP(address, nil, o)
+// listen opens one port.
+func (l *listeners) listen(ctx context.Context, p port) error {
+	var at clientListener
+	for _, scheme := range p.schemes {
+		at.kinds = append(at.kinds, transport.KindOf(scheme))
 	}
+	if p.listen == nil {
+		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", p.address)
+		if err != nil {
+			return fmt.Errorf("listen: %w", err)
+		}
+		at.address, at.web = ln.Addr().String(), ln
+		if p.encrypted() {
+			at.web = transport.NewTLSListener(ln, l.httpsConfig())
+		}
+		l.web = append(l.web, at)
+		return nil
+	}
+	var secure *tls.Config
+	if p.encrypted() {
+		secure = l.cert.Config()
+	}
+	options := l.options
+	options.Close = l.closeImage(at.kinds[0].UDP)
+	ln, err := p.listen(p.address, secure, options)
+	if err != nil {
+		return err
+	}
+	at.address, at.stream = ln.Addr().String(), ln
+	l.raw = append(l.raw, at)
+	return nil
 }
 
-// configured iterates over pairs of scheme and address, and skips empty addresses.
-func configured(pairs ...string) iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) {
-		for i := 0; i < len(pairs); i += 2 {
-			if pairs[i+1] != "" && !yield(pairs[i], pairs[i+1]) {
-				return
-			}
-		}
-	}
+func (l *listeners) httpsConfig() *tls.Config {
+	config := l.cert.Config().Clone()
+	config.NextProtos = []string{"http/1.1"}
+	return config
 }
 
 // open starts to serve clients.
@@ -210,13 +235,9 @@ func (l *listeners) fail(err error) {
 
 // urls returns the URLs of the listeners.
 func (l *listeners) urls() (urls []string) {
-	for _, at := range l.web {
-		urls = append(urls, at.scheme+"://"+at.address+transport.WebSocketPath)
-	}
-	for _, at := range l.raw {
-		urls = append(urls, at.scheme+"://"+at.address)
-		if at.scheme == "quic" { // WebTransport is on the same port
-			urls = append(urls, "https://"+at.address+transport.WebTransportPath)
+	for _, at := range slices.Concat(l.web, l.raw) {
+		for _, kind := range at.kinds {
+			urls = append(urls, kind.URL(at.address))
 		}
 	}
 	return urls

@@ -40,7 +40,7 @@ func RulesFor(t idle.Transport, browser bool, floor, longest time.Duration) Rule
 	if r.Cap <= 0 {
 		r.Cap = DefaultCap
 	}
-	if t.OverUDP() {
+	if t == idle.QUIC || t == idle.WebTransport {
 		r.Cap = min(r.Cap, QUICCap)
 	}
 	r.Floor = min(max(r.Floor, MinFloor), MaxCap)

@@ -57,7 +57,7 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user string) *wire.HeartbeatPo
 
 // enterNetwork starts to measure the network that the client is in. Caller holds mu.
 func (s *Session) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.Time) heartbeat.Estimate {
-	p, kind := s.pace, transportOf(s.transport)
+	p, kind := s.pace, idle.TransportNamed(s.conn.Info().Kind().Class)
 	p.rules = &s.srv.rules[kind]
 	if kind == idle.WebTransport && s.conn.Info().Origin != "" {
 		p.rules = &s.srv.browserRules
@@ -281,18 +281,6 @@ func (s *Session) path() transport.Path {
 	w, _ := s.conn.(outageConn)
 	p, _ := w.Conn.(transport.Path)
 	return p
-}
-
-func transportOf(name string) idle.Transport {
-	switch name {
-	case "ws", "wss":
-		return idle.WebSocket
-	case "quic":
-		return idle.QUIC
-	case "wt":
-		return idle.WebTransport
-	}
-	return idle.TCP
 }
 
 func accessOf(hint string) idle.Access {

@@ -168,7 +168,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	}
 	if err != nil {
 		s.met.closed.WithLabelValues(err.Code.Name()).Inc()
-		conn.CloseWith(s.CloseImage(info.Format, transportOf(info.Transport).OverUDP(), err), err.Code)
+		conn.CloseWith(s.CloseImage(info.Format, info.Kind().UDP, err), err.Code)
 		return nil
 	}
 	s.count.Add(1)

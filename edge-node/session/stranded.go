@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -64,7 +65,7 @@ func (s *Server) watchCore() {
 	}
 }
 
-func (s *Session) overUDP() bool { return transportOf(s.transport).OverUDP() }
+func (s *Session) overUDP() bool { return transport.Info{Transport: s.transport}.Kind().UDP }
 
 // askToReconnect asks the client to reconnect elsewhere, after a random time between least and most.
 func (s *Session) askToReconnect(reason string, least, most time.Duration) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // Limits of a description.
@@ -315,7 +316,7 @@ func (c *checker) regions() {
 			c.bad(key, "region %s has %d clusters: name 1 to %d under clusters, or remove it", r.Name, len(r.Clusters), maxClusters)
 		}
 		for k, e := range r.Endpoints {
-			if u, err := url.Parse(e); err != nil || u.Host == "" || !slices.Contains([]string{"ws", "wss", "tcp", "tcps", "quic", "https"}, u.Scheme) {
+			if transport.CheckURL(e) != nil {
 				c.bad(fmt.Sprintf("%s.endpoints[%d]", key, k), "%q: want wss://…, ws://…, tcps://…, tcp://…, quic://…, or https://… for WebTransport", e)
 			}
 		}

@@ -4,10 +4,10 @@ package spec
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // A Fleet is the whole description.
@@ -242,12 +242,8 @@ func (f *Fleet) Cluster(name string) (*Region, *Cluster) {
 	return nil, nil
 }
 
-// OverUDP reports whether clients reach the region's edges over QUIC or WebTransport.
-func (r *Region) OverUDP() bool {
-	return slices.ContainsFunc(r.Endpoints, func(e string) bool {
-		return strings.HasPrefix(e, "quic:") || strings.HasPrefix(e, "https:")
-	})
-}
+// OverUDP reports whether any of the region's endpoints uses UDP.
+func (r *Region) OverUDP() bool { return slices.ContainsFunc(r.Endpoints, transport.OverUDP) }
 
 // Region returns a region by name; nil if there is none.
 func (f *Fleet) Region(name string) *Region {

@@ -1,9 +1,8 @@
 package client
 
 import (
-	"net/url"
-
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -14,8 +13,7 @@ type codec struct {
 
 // newCodec uses JSON only on WebSocket; other transports do not support it.
 func newCodec(endpoint string, json bool) codec {
-	u, err := url.Parse(endpoint)
-	if json && err == nil && (u.Scheme == "ws" || u.Scheme == "wss") {
+	if json && transport.KindOf(endpoint).JSON {
 		return codec{enc: protocol.JSON}
 	}
 	return codec{enc: protocol.Proto}

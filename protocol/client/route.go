@@ -1,7 +1,6 @@
 package client
 
 import (
-	"net/url"
 	"slices"
 	"time"
 
@@ -25,27 +24,15 @@ type routes struct {
 func newRoutes(configured []string) routes {
 	r := routes{urls: slices.Clone(configured), secure: true}
 	for _, u := range configured {
-		r.secure = r.secure && encrypted(u)
+		r.secure = r.secure && transport.KindOf(u).Encrypted
 		r.udp = r.udp || transport.OverUDP(u)
 	}
 	return r
 }
 
-func encrypted(raw string) bool {
-	return slices.Contains([]string{"wss", "tcps", "quic", "https"}, scheme(raw))
-}
-
-func scheme(raw string) string {
-	u, err := url.Parse(raw)
-	if err != nil {
-		return ""
-	}
-	return u.Scheme
-}
-
 // usable reports whether a learnt endpoint may be tried.
 func (r *routes) usable(endpoint string) bool {
-	return endpoint != "" && (!r.secure || encrypted(endpoint)) && (r.udp || !transport.OverUDP(endpoint))
+	return endpoint != "" && (!r.secure || transport.KindOf(endpoint).Encrypted) && (r.udp || !transport.OverUDP(endpoint))
 }
 
 // next returns the endpoint to try. round reports that all of them have been tried since

@@ -12,8 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -45,23 +43,6 @@ type ClientConn struct {
 	mu sync.Mutex // held while writing
 }
 
-// CheckURL returns an error for a URL that Dial cannot use.
-func CheckURL(rawURL string) error {
-	u, err := url.Parse(rawURL)
-	if err != nil {
-		return err
-	}
-	if !slices.Contains([]string{"ws", "wss", "tcp", "tcps", "quic", "https"}, u.Scheme) || u.Host == "" {
-		return fmt.Errorf("%q: begin with ws://, wss://, tcp://, tcps://, quic://, or https:// for WebTransport", u.Redacted())
-	}
-	return nil
-}
-
-// OverUDP reports whether a URL is for QUIC or WebTransport, which use UDP.
-func OverUDP(rawURL string) bool {
-	return strings.HasPrefix(rawURL, "quic:") || strings.HasPrefix(rawURL, "https:")
-}
-
 // Dial connects to an edge: tcp://host:port, tcps://host:port, quic://host:port, a
 // ws:// or wss:// URL, whose path is WebSocketPath if it has none, or an https://
 // URL for WebTransport, whose path is WebTransportPath if it has none. WebSocket goes
@@ -74,16 +55,7 @@ func Dial(ctx context.Context, rawURL string, o DialOptions) (*ClientConn, error
 	if err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	switch u.Scheme {
-	case "tcp", "tcps":
-		return dialStream(ctx, u, o)
-	case "ws", "wss":
-		return dialWebSocket(ctx, u, o)
-	case "quic":
-		return dialQUIC(ctx, u, o)
-	default:
-		return dialWebTransport(ctx, u, o)
-	}
+	return KindOf(rawURL).dial(ctx, u, o)
 }
 
 func dialStream(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn, error) {

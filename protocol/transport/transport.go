@@ -47,7 +47,7 @@ func (f Format) Encoding() Encoding {
 
 // Info describes a connection.
 type Info struct {
-	Transport string // "tcp", "tls", "ws", "wss", "quic", "wt"
+	Transport string // Kind.Name
 	Format    Format
 	Remote    net.Addr
 	Origin    string // WebSocket and WebTransport only

@@ -21,7 +21,7 @@ type Class struct {
 	Network string
 }
 
-// Transport is what carries the connection.
+// Transport is how NATs and proxies treat a connection: see transport.Kind.Class.
 type Transport uint8
 
 // The transports. A WebSocket is TCP to a NAT, but proxies treat it differently.
@@ -35,8 +35,8 @@ const (
 	NumTransports = iota
 )
 
-// OverUDP reports whether the transport sends UDP datagrams.
-func (t Transport) OverUDP() bool { return t == QUIC || t == WebTransport }
+// TransportNamed returns the transport whose String is name, or TCP if there is none.
+func TransportNamed(name string) Transport { return Transport(max(slices.Index(transports, name), 0)) }
 
 // Access is the kind of network that the client reports, if it does.
 type Access uint8
