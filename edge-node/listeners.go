@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/edge-node/api"
+	"github.com/barrage-im/barrage/edge-node/sse"
 	"github.com/barrage-im/barrage/protocol"
 	js "github.com/barrage-im/barrage/protocol/js"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -182,7 +183,7 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	mux := http.NewServeMux()
 	mux.Handle(transport.WebSocketPath, l.ws)
 	mux.Handle(sdkPath, serveSDK(js.Bundle))
-	mux.Handle("GET "+eventsPath, serveEvents(l.options, e.sessions.Accept))
+	mux.Handle(sse.Pattern, sse.Handler(l.options, e.sessions.Accept))
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
 	}
@@ -219,7 +220,7 @@ func besidePage(clients, api http.Handler) http.Handler {
 	mux.Handle("/", clients)
 	mux.Handle("/v1/", api)
 	mux.Handle(transport.WebSocketPath, clients)
-	mux.Handle("GET "+eventsPath, clients)
+	mux.Handle(sse.Pattern, clients)
 	return mux
 }
 

@@ -47,7 +47,7 @@ type flush struct {
 	room     *Room
 	epoch    uint64
 	from, to uint64
-	images   [transport.NumFormats][]byte
+	images   [transport.AllFormats][]byte
 	push     bool  // the images are not messages, and go to every member whatever its cursor
 	what     stale // if push: the state that busy and joining members are sent later
 	cut      bool  // more messages wait than fit into one batch: flush again immediately

@@ -36,7 +36,7 @@ type Room struct {
 	survive  string
 	tail     tail
 	flushed  uint64 // newest seq that was sent to members; tail.base <= flushed <= tail.head
-	formats  [transport.NumFormats]int
+	formats  [transport.AllFormats]int
 	count    int // members in groups
 	groups   []*memberGroup
 	waiters  []*Member // joins that wait for the feed

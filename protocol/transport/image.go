@@ -20,15 +20,17 @@ const (
 	maskBit = 0x80
 )
 
-// ImageOverhead bounds what AppendImage adds to the frames, in bytes.
+// ImageOverhead bounds what AppendImage adds to the frames, in bytes. It does not apply to Events.
 const ImageOverhead = 10
 
 // AppendImage appends frames in the envelope of the format: unchanged on a stream, as one
-// message on WebSocket. frames is one or more frames as the appenders of package protocol
+// message on WebSocket, converted for Events. frames is one or more frames as the appenders of package protocol
 // write them. The result can be sent to every connection with this format.
 func (f Format) AppendImage(dst, frames []byte) []byte {
 	switch f {
-	case Stream, NumFormats:
+	case Stream:
+	case Events:
+		return appendFrameEvents(dst, frames)
 	case WSBinary:
 		dst = appendWSHeader(dst, opBinary, len(frames))
 	case WSText:
@@ -36,6 +38,24 @@ func (f Format) AppendImage(dst, frames []byte) []byte {
 		dst = appendWSHeader(dst, opText, len(frames))
 	}
 	return append(dst, frames...)
+}
+
+// EncodeBatch returns a batch of a room's records, ready to be sent to every connection with
+// this format. merged and dropped count the messages that a sample leaves out. An error means
+// that the records are damaged.
+func (f Format) EncodeBatch(room, epoch string, merged, dropped uint64, records []byte) ([]byte, error) {
+	if f == Events {
+		return encodeBatchEvents(epoch, merged, dropped, records)
+	}
+	buf := make([]byte, 0, len(records)+len(room)+64)
+	frame, err := protocol.AppendBatch(buf, f.Encoding(), room, epoch, merged, dropped, records)
+	if err != nil {
+		return nil, err
+	}
+	if f == Stream {
+		return frame, nil
+	}
+	return f.AppendImage(make([]byte, 0, len(frame)+ImageOverhead), frame), nil
 }
 
 // TextFrames calls f for each JSON frame in images of the format WSText, until f returns an

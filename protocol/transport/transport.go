@@ -34,12 +34,20 @@ const (
 	Stream   Format = iota // uvarint length + protobuf, on TCP, TLS (and QUIC)
 	WSBinary               // the same inside a binary WebSocket message
 	WSText                 // JSON lines inside a text WebSocket message
+	// NumFormats is the number of formats above: those in which a client also sends frames.
 	NumFormats
+)
+
+const (
+	// Events is Server-Sent Events, for readers that send nothing: see CutEvents.
+	Events Format = 3
+	// AllFormats is the number of all formats.
+	AllFormats = 4
 )
 
 // Encoding returns the encoding of the frames in this format.
 func (f Format) Encoding() Encoding {
-	if f == WSText {
+	if f == WSText || f == Events {
 		return JSON
 	}
 	return Proto

@@ -19,13 +19,5 @@ func (o omitted) count() uint64 { return o.merged + o.dropped }
 // batchImage encodes a batch of records for connections of this format. An error means
 // that the records are damaged.
 func batchImage(f transport.Format, room string, epoch uint64, records []byte, o omitted) ([]byte, error) {
-	buf := make([]byte, 0, len(records)+len(room)+64)
-	frame, err := protocol.AppendBatch(buf, f.Encoding(), room, protocol.FormatEpoch(epoch), o.merged, o.dropped, records)
-	if err != nil {
-		return nil, err
-	}
-	if f == transport.Stream {
-		return frame, nil
-	}
-	return f.AppendImage(make([]byte, 0, len(frame)+transport.ImageOverhead), frame), nil
+	return f.EncodeBatch(room, protocol.FormatEpoch(epoch), o.merged, o.dropped, records)
 }

@@ -197,3 +197,4 @@ func TestReadersOfEventsMoveWithADrain(t *testing.T) {
 		t.Error("the edge waits for a reader that has gone")
 	}
 }
+

@@ -1,0 +1,137 @@
+// Package sse serves a room as Server-Sent Events (HTML standard, section 9.2), for overlays,
+// walls and scripts that only read and need no SDK.
+//
+// Each request becomes a session that joins one room, so permissions, limits, moderation and
+// resuming work as for any other client. The hub encodes the room's events once for all
+// readers, in the format transport.Events. This package writes them to the response, and plays
+// the client's part in the conversation with the session.
+package sse
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Pattern is the route of Handler in an http.ServeMux.
+const Pattern = "GET /v1/rooms/{room}/events"
+
+const (
+	// keepAlive is the longest time between two writes. Proxies close connections that
+	// are silent for 30 s.
+	keepAlive = 15 * time.Second
+	// defaultRecent is the number of earlier messages that a reader gets by default.
+	defaultRecent = 50
+)
+
+// Handler serves each request with a session from accept.
+func Handler(o transport.Options, accept transport.Accept) http.Handler {
+	allowed := o.OriginCheck()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Cache-Control", "no-store")
+		h.Set("X-Content-Type-Options", "nosniff")
+		if origin := r.Header.Get("Origin"); origin != "" {
+			h.Set("Vary", "Origin")
+			if allowed(r) {
+				h.Set("Access-Control-Allow-Origin", origin)
+			}
+		}
+		if !allowed(r) {
+			o.Refused("origin")
+			refuseRequest(w, protocol.Errorf(protocol.Forbidden, "this origin may not connect; the operator can add it to the allowed origins"))
+			return
+		}
+		join, err := joinOf(r)
+		if err != nil {
+			o.Refused("handshake")
+			refuseRequest(w, err)
+			return
+		}
+		s := &stream{
+			w: w, control: http.NewResponseController(w), stall: o.WriteStall, join: join, conn: newConn(r),
+		}
+		// The server's limit for reading a request would end the stream after 15 s.
+		if r.Method == http.MethodHead || s.control.SetReadDeadline(time.Time{}) != nil {
+			h.Set("Content-Type", "text/event-stream")
+			return
+		}
+		s.session = accept(s.conn)
+		s.run(r, tokenOf(r))
+	})
+}
+
+// tokenOf returns the token of a request. A browser's EventSource cannot send headers,
+// so the token may be in the URL.
+func tokenOf(r *http.Request) string {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "bearer") {
+		return strings.TrimSpace(token)
+	}
+	return r.URL.Query().Get("token")
+}
+
+// A joinRequest is what a reader has asked for.
+type joinRequest struct {
+	*wire.Join
+	reactions bool // the reader wants their totals too
+}
+
+// joinOf reads where the stream begins: after the last event that a client has received, or
+// with recent messages.
+func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
+	q := r.URL.Query()
+	join := joinRequest{Join: &wire.Join{Room: r.PathValue("room"), Recent: defaultRecent}}
+	if text := q.Get("recent"); text != "" {
+		n, err := strconv.ParseUint(text, 10, 32)
+		if err != nil || n > protocol.MaxRecent {
+			return join, protocol.Errorf(protocol.BadArgument, "recent: use a number up to %d", protocol.MaxRecent)
+		}
+		join.Recent = uint32(n)
+	}
+	var err error
+	if join.reactions, err = strconv.ParseBool(cmp.Or(q.Get("reactions"), "false")); err != nil {
+		return join, protocol.Errorf(protocol.BadArgument, "reactions: use true or false")
+	}
+	if join.Samples, err = strconv.ParseBool(cmp.Or(q.Get("samples"), "false")); err != nil {
+		return join, protocol.Errorf(protocol.BadArgument, "samples: use true or false")
+	}
+	rate, err := strconv.ParseUint(cmp.Or(q.Get("deliver_rate"), "0"), 10, 32)
+	if err != nil {
+		return join, protocol.Errorf(protocol.BadArgument, "deliver_rate: use one of %v", protocol.DeliverRates())
+	}
+	join.DeliverRate = uint32(rate)
+	last := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("after"))
+	if last == "" {
+		return join, nil
+	}
+	epoch, seq, _ := strings.Cut(last, ".")
+	since, err := strconv.ParseUint(seq, 10, 64)
+	if err != nil || epoch == "" {
+		return join, protocol.Errorf(protocol.BadArgument, "after: use the id of an event, such as 2s.41")
+	}
+	join.Epoch, join.Since, join.Recent = epoch, &since, 0
+	return join, nil
+}
+
+// refuseRequest answers a request that never becomes a stream. A browser's EventSource does
+// not try again.
+func refuseRequest(w http.ResponseWriter, err *protocol.Error) {
+	status, hint := http.StatusBadRequest, "correct the URL: /v1/rooms/ROOM/events takes recent, after and token"
+	switch err.Code { //nolint:exhaustive // the others are about the request
+	case protocol.CloseUnauthenticated, protocol.CloseTokenExpired:
+		status, hint = http.StatusUnauthorized, "get a new token for a client, and send it as ?token= or as Authorization: Bearer TOKEN"
+		w.Header().Set("WWW-Authenticate", `Bearer realm="barrage"`)
+	case protocol.Forbidden, protocol.Banned:
+		status, hint = http.StatusForbidden, "a reader needs an allowed origin, a token that may join this room, and a user who is not banned"
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]any{"code": err.Code, "name": err.Code.Name(), "message": err.Message, "hint": hint}) // the client may have disconnected
+}
