@@ -53,13 +53,13 @@ func TestConfigurationPageIsCurrent(t *testing.T) {
 
 // configurationTables has one section for each process.
 func configurationTables() string {
-	core, edge, federation, predictor, trial := core.Default(), edgenode.Default(), federation.Default(), predictor.Default(), dev.Default()
+	core, edge, federation, predictor, devServer := core.Default(), edgenode.Default(), federation.Default(), predictor.Default(), dev.Default()
 	edge.Name, federation.Name = hostName, hostName // not that of the machine that generates
 	var b strings.Builder
 	for _, process := range []struct {
 		name string
 		cfg  any
-	}{{"core", &core}, {"edge-node", &edge}, {"federation", &federation}, {"predictor", &predictor}, {"dev", &trial}} {
+	}{{"core", &core}, {"edge-node", &edge}, {"federation", &federation}, {"predictor", &predictor}, {"dev", &devServer}} {
 		fmt.Fprintf(&b, "\n## barrage %s\n\n| key | default | meaning |\n|---|---|---|\n", process.name)
 		for _, s := range config.Settings(process.cfg, nil) {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Key, shownDefault(s.Value), cell(s.Help))

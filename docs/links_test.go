@@ -1,4 +1,3 @@
-// Package docs_test checks the pages of the manual against the code.
 package docs_test
 
 import (
@@ -12,23 +11,13 @@ import (
 
 var (
 	markdownLink = regexp.MustCompile(`\]\(([^()\s]+)\)`)
-	codeBlock    = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
-	codeSpan     = regexp.MustCompile("`[^`\n]*`")
 	heading      = regexp.MustCompile(`(?m)^#{1,6} +(.+)$`)
 )
 
 // TestLinksOfPagesLeadSomewhere checks the links between the pages, headings included.
 func TestLinksOfPagesLeadSomewhere(t *testing.T) {
-	pages := []string{"../README.md"}
-	for _, pattern := range []string{"*.md", "*/*.md"} {
-		found, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages = append(pages, found...)
-	}
 	links := 0
-	for _, page := range pages {
+	for _, page := range pages(t) {
 		text := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(readText(t, page), ""), "``")
 		for _, link := range markdownLink.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(link[1], "://") {
@@ -66,15 +55,6 @@ func TestTheReadmeListsEveryPage(t *testing.T) {
 			}
 		}
 	}
-}
-
-func readText(t *testing.T, path string) string {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
 }
 
 // anchors are the names that GitHub gives to the headings of a page.

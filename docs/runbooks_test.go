@@ -14,9 +14,8 @@ var (
 	lookedWith = regexp.MustCompile("(?s)\\*\\*Look:\\*\\*\n\n```\n(.*?)```")
 )
 
-// Whoever is woken by an alert finds the page of its name, which says what users
-// see and three commands to look; and every page is of an alert, or one that leads
-// on from such a page.
+// Every alert has a runbook of the same name, which says what users see and gives three
+// commands to start with. Every runbook belongs to an alert, or is linked from one that does.
 func TestEveryAlertHasItsRunbook(t *testing.T) {
 	rules, err := os.ReadFile("../fleet/manifests/monitoring/alerts.yaml")
 	if err != nil {
@@ -55,7 +54,7 @@ func TestEveryAlertHasItsRunbook(t *testing.T) {
 			linked = linked || strings.Contains(pages[from], "("+name+".md)")
 		}
 		if !linked {
-			t.Errorf("runbooks/%s.md is of no alert, and no runbook of one leads to it", name)
+			t.Errorf("runbooks/%s.md belongs to no alert, and no alert's runbook links to it", name)
 		}
 		for _, part := range []string{"# " + name + "\n", "**It means:**", "**Users see:**", "hat to do"} {
 			if !strings.Contains(text, part) {
@@ -63,7 +62,7 @@ func TestEveryAlertHasItsRunbook(t *testing.T) {
 			}
 		}
 		if look := lookedWith.FindStringSubmatch(text); look == nil || strings.Count(look[1], "\n") != 3 {
-			t.Errorf("runbooks/%s.md does not have three commands to look", name)
+			t.Errorf("runbooks/%s.md does not have three commands under Look", name)
 		}
 	}
 }
