@@ -19,8 +19,8 @@ var foreign = []string{
 
 var (
 	// A span is a message if it begins like a sentence, unless it is a command or code.
-	sentence = regexp.MustCompile(`^(?:barrage[a-z -]*: |(?:… ?)?[A-Za-z][\w'-]*[,:]? \S+ \S)`)
-	command  = regexp.MustCompile(`^(?:barrage(?: [^:]*$| \S+ .*-)|(?:go|make|npm|npx|node|git|kubectl|flux|docker|curl|openssl|perf|ls|mv|systemctl|import|new|await) )`)
+	sentence = regexp.MustCompile(`^(?:… ?)?[A-Za-z][\w'-]*[,:]? \S+ \S`)
+	command  = regexp.MustCompile(`^(?:barrage|go|make|npm|npx|node|git|kubectl|kustomize|flux|oras|docker|curl|openssl|perf|ls|mv|systemctl|import|await) |^[^:;,]* --`)
 	code     = regexp.MustCompile(`[{}=|]|\w[(\[]`)
 	// In a code block, a message is that of a log line, or an error of a command.
 	printed = regexp.MustCompile(`(?m)(?:msg=|"msg": ?)"((?:[^"\\\n]|\\.)+)"|^ *barrage[a-z -]*: (.+)$`)
@@ -30,7 +30,7 @@ var (
 	// A value is filled into a string here: by a format verb of Go, or in a template of TypeScript or Prometheus.
 	placeholder = regexp.MustCompile(`%[-+#0-9.*\[\]]*[a-zA-Z]|\$\{[^}]*\}|\{\{[^}]*\}\}`)
 	comment     = regexp.MustCompile(`(?m)^\s*(?://|/?\*|#).*$`)
-	plainWord   = regexp.MustCompile(`^[a-z']+$`)
+	plainWord   = regexp.MustCompile(`^[a-z']{2,}$`)
 )
 
 const (
@@ -154,6 +154,9 @@ func (m messages) add(s string) {
 func words(s string) []string {
 	var all []string
 	for word := range strings.FieldsSeq(strings.ToLower(s)) {
+		if stem, ok := strings.CutSuffix(word, value); ok && plainWord.MatchString(stem) {
+			all = append(all, stem) // as in "unknown key%s"
+		}
 		if strings.Contains(word, value) {
 			word = value
 		}

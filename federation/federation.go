@@ -1,7 +1,3 @@
-// Package federation is the federation process. Through core's Operator service, it
-// lets people and programs see and manage the regions of a cluster. It keeps no
-// state, and any number of replicas may run in any region. This package connects the
-// packages below it.
 package federation
 
 import (

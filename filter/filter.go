@@ -1,19 +1,3 @@
-// Package filter compiles word lists into a Filter, and decides for each message which
-// words it contains and what happens to it. It has no clock, no I/O and no goroutines.
-//
-// A text passes through four steps, from cheap to exact:
-//
-//	fold       map each character to a class: case, width, traditional and simplified
-//	           characters, look-alikes and leetspeak share one; skip symbols (package fold)
-//	prefilter  find the letters at which a listed word may begin, by hashes (prefilter.go)
-//	trie       find the words whose classes are there (trie.go)
-//	verify     check the match character by character (verify_fast.go, verify.go)
-//
-// The first three steps compare classes, which are coarse: "il1|!" are one class. So only
-// the last step decides. It looks at the characters themselves and at the text around
-// them: gaps must be short, a repeated letter must not turn the word into another one
-// ("god", "good"), and the match must begin and end at word boundaries if the entry asks
-// for it.
 package filter
 
 import (

@@ -1,6 +1,3 @@
-// Package predictor is the predictor process of a region. It reads the current load,
-// forecasts it far enough ahead for new pods to start, and gives autoscalers the load
-// for which capacity is needed. This package connects the packages below it.
 package predictor
 
 import (
