@@ -16,7 +16,7 @@ import (
 )
 
 // testEdge is a simple edge with one lane. It keeps unanswered commands, and sends them again after a reset, as
-// docs/internals/architecture.md describes.
+// docs/internals/design.md describes.
 type testEdge struct {
 	t       testing.TB
 	shard   uint32

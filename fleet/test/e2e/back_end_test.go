@@ -13,7 +13,7 @@ import (
 )
 
 // A receiver of webhooks and readers of Server-Sent Events read along, and visitors come and
-// go, while processes are killed. What they saw proves C1 to C4 (docs/reference/reliability.md).
+// go, while processes are killed. What they saw proves C1 to C4 (docs/internals/fault-search.md).
 func TestBackEndsMissNothingUnderKills(t *testing.T) {
 	t.Parallel()
 	proveBackEnds(t, 1, loadOptions{rooms: 4, perRoom: 2, pause: 200 * time.Millisecond})

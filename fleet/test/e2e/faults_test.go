@@ -46,7 +46,7 @@ func (l *load) progress(t *testing.T, n int64) time.Duration {
 
 // 200 publishers in 50 rooms pipeline and retry blindly while the leader, a
 // follower, an edge and then all cores at once are killed and started again.
-// What the clients saw proves C1 and C2 (docs/reference/reliability.md).
+// What the clients saw proves C1 and C2 (docs/internals/fault-search.md).
 func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
