@@ -84,14 +84,10 @@ type Model struct {
 	HasConstant bool
 	Constant    float64 // mean, or drift per step
 
-	// Standard errors, in the order AR, MA, constant. NaN if the
-	// likelihood is too flat, or if the estimate is at the border of the allowed range.
-	StdErr []float64
-
 	Sigma2         float64 // maximum likelihood
 	Sigma2Unbiased float64 // sum of squares divided by NObs minus the number of coefficients; used by forecasts
 	LogLik         float64 // +Inf if the model explains the samples exactly
-	AIC, AICc, BIC float64 // count sigma2 as a parameter
+	AICc           float64 // counts sigma2 as a parameter
 	NObs           int     // known samples minus d
 
 	filter filter
@@ -101,7 +97,7 @@ type Model struct {
 	now    int       // number of samples since the first one of Fit: the time for the drift
 }
 
-// Coef returns all estimates, in the order of StdErr.
+// Coef returns all estimates, in the order AR, MA, constant.
 func (m *Model) Coef() []float64 {
 	c := slices.Concat(m.AR, m.MA)
 	if m.HasConstant {
@@ -110,17 +106,15 @@ func (m *Model) Coef() []float64 {
 	return c
 }
 
-// criteria fills in AIC, AICc and BIC.
+// criteria fills in AICc.
 func (m *Model) criteria() {
 	k := float64(len(m.Coef()) + 1)
 	n := float64(m.NObs)
-	m.AIC = -2*m.LogLik + 2*k
-	m.BIC = -2*m.LogLik + k*math.Log(n)
 	m.AICc = math.Inf(1)
 	switch {
 	case math.IsInf(m.LogLik, 1):
 		m.AICc = math.Inf(-1)
 	case n-k-1 > 0:
-		m.AICc = m.AIC + 2*k*(k+1)/(n-k-1)
+		m.AICc = -2*m.LogLik + 2*k + 2*k*(k+1)/(n-k-1)
 	}
 }

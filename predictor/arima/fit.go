@@ -58,7 +58,6 @@ func exactModel(y []float64, s *series, order Order, constant bool) *Model {
 	}
 	m := f.assemble(y, beta, 0)
 	m.LogLik = math.Inf(1)
-	m.StdErr = make([]float64, len(m.Coef()))
 	m.criteria()
 	return m
 }
@@ -270,7 +269,6 @@ func (f *fitting) model(y []float64) *Model {
 	beta, sigma2, loglik := slices.Clone(l.beta), l.sigma2, l.loglik
 	m := f.assemble(y, beta, sigma2*s.scale*s.scale)
 	m.LogLik = loglik - float64(s.nobs)*math.Log(s.scale)
-	m.StdErr = f.errors()
 	m.criteria()
 	return m
 }
@@ -305,77 +303,4 @@ func (f *fitting) assemble(y []float64, beta []float64, sigma2 float64) *Model {
 	}
 	m.run(y, s.lead, l.polys, s.delta, first, open)
 	return m
-}
-
-// errors returns the standard errors of the coefficients. They follow from the Hessian of
-// the likelihood in the unconstrained parameters (with the regression concentrated out)
-// and the delta method.
-func (f *fitting) errors() []float64 {
-	out := f.arma()
-	if !f.constant {
-		return out
-	}
-	l := f.lik
-	l.value(f.u)                   // arma has left the likelihood at other parameters
-	pivot := l.gram[len(l.gram)-1] // of the constant, in the triangular matrix that concentrate has computed
-	return append(out, f.s.unit/pivot*math.Sqrt(l.sigma2)*f.s.scale)
-}
-
-const maxErrors = 24 // maximum number of parameters; the Hessian needs twice its square in evaluations
-
-func (f *fitting) arma() []float64 {
-	k := len(f.u)
-	out := slices.Repeat([]float64{math.NaN()}, k)
-	if k == 0 || k > maxErrors {
-		return out
-	}
-	const h = 1e-3
-	u := slices.Clone(f.u)
-	at := func(i int, di float64, j int, dj float64) float64 {
-		copy(u, f.u)
-		u[i] += di
-		u[j] += dj
-		return f.lik.value(u)
-	}
-	hess := make([]float64, k*k)
-	mid := f.lik.value(f.u)
-	for i := range k {
-		if math.Abs(math.Cos(f.u[i])) < 2*h {
-			return out // the estimate is at the border of the allowed range
-		}
-		hess[i*k+i] = (at(i, h, i, 0) - 2*mid + at(i, -h, i, 0)) / (h * h)
-		for j := range i {
-			hess[i*k+j] = (at(i, h, j, h) - at(i, h, j, -h) - at(i, -h, j, h) + at(i, -h, j, -h)) / (4 * h * h)
-		}
-	}
-	// jacobian of the coefficients
-	jac := make([]float64, k*k)
-	for j := range k {
-		copy(u, f.u)
-		u[j] += h
-		f.lik.set(u)
-		for i, v := range f.lik.coef {
-			jac[i*k+j] = v
-		}
-		u[j] -= 2 * h
-		f.lik.set(u)
-		for i, v := range f.lik.coef {
-			jac[i*k+j] = (jac[i*k+j] - v) / (2 * h)
-		}
-	}
-	work := make([]float64, k*k)
-	x := make([]float64, k)
-	for i := range k {
-		copy(work, hess)
-		copy(x, jac[i*k:(i+1)*k])
-		if !Solve(work, x, minPivot) {
-			continue
-		}
-		v := 0.0
-		for j, g := range x {
-			v += g * jac[i*k+j]
-		}
-		out[i] = math.Sqrt(v)
-	}
-	return out
 }
