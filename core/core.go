@@ -183,7 +183,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
 	server, err := api.New(api.Config{
 		Self: self, Cluster: c.member.cluster(), Shards: c.member.all(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock,
-		LevelAfter: cfg.LevelAfter, HoldsLevel: func() string { return heldBy(cfg.LevelHold) },
+		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return heldBy(cfg.LevelHold) },
 		Replaced: func(err error) { c.fail(&Mismatch{err}) },
 	}, opts.Log, opts.Registry)
 	if err != nil {

@@ -10,33 +10,33 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// These values decide when a node changes between one processor and all of them.
+// These values decide when a node changes between one CPU and all of them.
 const (
 	loadEvery = 500 * time.Millisecond
-	// Above highUse of a processor, a node takes all. Below lowUse it returns to one.
+	// Above highUse of a CPU, a node takes all. Below lowUse it returns to one.
 	highUse = 0.75
 	lowUse  = 0.6
 	// A node also takes all if more than lateShare of its goroutines have waited lateWait to run. That can happen at
-	// low processor use, when goroutines block on the disk.
+	// low CPU use, when goroutines block on the disk.
 	lateWait  = 4 * time.Millisecond
 	lateShare = 0.25
 	// lateSamples is the smallest number of waits from which a share is calculated.
 	lateSamples = 16
-	// holdChecks is for how many checks the load must stay low, after one processor was too little.
+	// holdChecks is for how many checks the load must stay low, after one CPU was too little.
 	holdChecks = 20
 )
 
 // load describes the time between two checks.
 type load struct {
-	use         float64 // in processors
-	waits, late uint64  // sampled waits of goroutines for a processor, and those of lateWait or more
+	use         float64 // in CPUs
+	waits, late uint64  // sampled waits of goroutines for a CPU, and those of lateWait or more
 }
 
-// A governor decides whether a node runs on one processor. An entry passes a dozen goroutines, one after the other.
-// With a second processor, each of these steps wakes a thread that then finds nothing to do (ADR 34).
+// A governor decides whether a node runs on one CPU. An entry passes a dozen goroutines, one after the other.
+// With a second CPU, each of these steps wakes a thread that then finds nothing to do (ADR 34).
 type governor struct {
 	single bool
-	hold   int // checks that must show a low load before the node returns to one processor
+	hold   int // checks that must show a low load before the node returns to one CPU
 }
 
 func (g *governor) check(l load) {
@@ -52,10 +52,10 @@ func (g *governor) check(l load) {
 	}
 }
 
-// expectWork takes all processors for at least one whole interval.
+// expectWork takes all CPUs for at least one whole interval.
 func (g *governor) expectWork() { g.single, g.hold = false, max(g.hold, 1) }
 
-// governProcessors adapts the process's number of processors to its load until ctx ends. The store sends on work
+// governProcessors adapts the process's number of CPUs to its load until ctx ends. The store sends on work
 // when it begins a long calculation, which must not delay messages. If GOMAXPROCS is set, the number is not changed.
 func governProcessors(ctx context.Context, work <-chan struct{}) {
 	var meter loadMeter

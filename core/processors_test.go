@@ -61,7 +61,7 @@ func TestTheProcessFollowsItsLoad(t *testing.T) {
 		return !single()
 	})
 	await.True(t, "one processor after the work", single)
-	for range 64 { // they also queue on a machine that has no whole processor to give
+	for range 64 { // they also queue on a machine that has no whole CPU to give
 		running.Go(func() {
 			for ctx.Err() == nil {
 				for i := 0; i < 100_000 && ctx.Err() == nil; {

@@ -27,8 +27,8 @@ func (s *Server) status() *rpc.NodeStatus {
 		self = n
 	}
 	out := &rpc.NodeStatus{Node: self, Cluster: s.shards.State().GetCluster(), StartedMs: s.started.UnixMilli(), Level: rpc.AsLevel(s.cfg.Self.GetLevel())}
-	if s.cfg.HoldsLevel != nil {
-		out.HoldsLevel = s.cfg.HoldsLevel()
+	if s.cfg.LevelPinnedBy != nil {
+		out.HoldsLevel = s.cfg.LevelPinnedBy()
 	}
 	for _, shard := range s.shards.All() {
 		st := shard.Status()

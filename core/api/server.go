@@ -47,9 +47,9 @@ type Config struct {
 	Clock replica.Clock
 	// LevelAfter is how long every node must have understood a new level before the cluster uses it.
 	LevelAfter time.Duration
-	// HoldsLevel returns the reason why the cluster must not use a new level yet, or "" if it may. nil: it always
+	// LevelPinnedBy returns the reason why the cluster must not use a new level yet, or "" if it may. nil: it always
 	// may.
-	HoldsLevel func() string
+	LevelPinnedBy func() string
 	// Replaced is called when a member's address is served by a cluster that was renewed from this one. The node must
 	// end: what it acknowledges from then on would be lost.
 	Replaced func(error)
@@ -110,7 +110,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		return nil, err
 	}
 	s.level = duty.NewLevel(duty.LevelConfig{
-		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.HoldsLevel, Statuses: s.askAll, Member: func() bool { return s.members.Member() },
+		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.LevelPinnedBy, Statuses: s.askAll, Member: func() bool { return s.members.Member() },
 	}, s.shards, s.control, log, reg)
 	s.clocks = duty.NewClocks(cfg.Clock, s.shards, s.peers, reg)
 	s.tables = duty.NewTables(s.shards, log)

@@ -201,7 +201,7 @@ func (s *Shard) checkStuck(ctx context.Context) {
 		s.node.fatal(fmt.Errorf("shard %d: a leadership transfer has been stuck for %s, because of a bug in hashicorp/raft: restart this node", s.id, d.Round(time.Millisecond)))
 		return
 	}
-	s.transferSeen(s.probe(ctx))
+	s.transferSeen(s.proposeEmpty(ctx))
 }
 
 // majorityWithoutSelf reports whether the voters that respond are a majority even without this node.
@@ -219,8 +219,8 @@ func (s *Shard) majorityWithoutSelf() bool {
 	return answer > voters/2
 }
 
-// probe proposes an empty entry, to check whether Raft accepts entries.
-func (s *Shard) probe(ctx context.Context) error {
+// proposeEmpty proposes an empty entry, to check whether Raft accepts entries.
+func (s *Shard) proposeEmpty(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.node.cfg.Heartbeat)
 	defer cancel()
 	err := s.await(ctx, s.raft.Barrier(0))

@@ -49,7 +49,7 @@ const (
 	// A wait was useful if the entry has at least paceSections sections: about 500 a second.
 	paceSections = 3
 	// After at most paceCredit useless waits in a row, the pacer is off for at least paceRest entries, so
-	// that its trials delay less than one entry in a hundred.
+	// that its attempts delay less than one entry in a hundred.
 	paceCredit = 6
 	paceRest   = 128
 	// busyBytes is the size of an entry from which a shard counts as busy: about six chat messages.

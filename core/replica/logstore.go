@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
-// castagnoli is CRC-32C, for which processors have an instruction.
+// castagnoli is CRC-32C, for which CPUs have an instruction.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const (

@@ -102,7 +102,7 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	started := s.node.run(func(life context.Context) {
 		err := s.await(life, f)
 		if s.elected.Load() { // the transfer failed, so check whether Raft accepts entries again
-			s.transferSeen(s.probe(life))
+			s.transferSeen(s.proposeEmpty(life))
 		}
 		s.transfers.Unlock() // before the answer, so that the caller can begin the next transfer
 		done <- err

@@ -50,7 +50,7 @@ func (g *guardedLog) overlap(logs []*raft.Log) {
 	g.overlapping.Store(w)
 	go func() {
 		defer close(w.done)
-		runtime.Gosched() // on one processor, the sync would delay the goroutines that send the entries
+		runtime.Gosched() // on one CPU, the sync would delay the goroutines that send the entries
 		if w.err = g.store(logs); w.err != nil {
 			g.of.halt() // Raft cannot see the error, and would go on leading
 		}

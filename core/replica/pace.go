@@ -8,13 +8,13 @@ import "time"
 // sections.
 type pacer struct {
 	credit int // how many more useless waits are allowed; 0: entries are not paced
-	rest   int // entries until the next trial
+	rest   int // entries until the next attempt
 }
 
 // on reports whether entries are paced.
 func (p *pacer) on() bool { return p.credit > 0 }
 
-// overlap is called when a section arrives while an entry is in flight. That starts a trial.
+// overlap is called when a section arrives while an entry is in flight. That starts an attempt.
 func (p *pacer) overlap() {
 	if p.credit == 0 && p.rest == 0 {
 		p.credit = 1

@@ -174,7 +174,7 @@ func (p *proposer) due() time.Duration {
 }
 
 // contention returns how much longer a busy shard waits because other shards of this node are busy too. They share the
-// processors and the disk, so fewer and fuller entries make all of them faster. Between regions, entries in flight wait
+// CPUs and the disk, so fewer and fuller entries make all of them faster. Between regions, entries in flight wait
 // for the network instead.
 func (p *proposer) contention() time.Duration {
 	if p.bestCommit >= farCommit {

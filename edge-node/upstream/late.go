@@ -9,7 +9,7 @@ import (
 
 // answerGrace is how long a lane waits for core's answer after the deadline of a command
 // that was sent. Core's answer says whether the deadline was kept. The time covers the
-// way back from the farthest region.
+// answer's journey from the farthest region.
 const answerGrace = 500 * time.Millisecond
 
 // timeoutWait is when a client may retry a command that has timed out, in milliseconds.

@@ -34,14 +34,14 @@ type decider struct {
 	usual     float64 // usual number of pods
 	last      Decision
 
-	manner int // index of the manner in use
-	trials [len(manners)]*trial
+	manner      int // index of the manner in use
+	simulations [len(manners)]*simulation
 }
 
 func newDecider(cfg Config) *decider {
 	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice)}
-	for i := range c.trials {
-		c.trials[i] = newTrial(cfg.ticks(cfg.Startup), cfg.ticks(cfg.Drain))
+	for i := range c.simulations {
+		c.simulations[i] = newSimulation(cfg.ticks(cfg.Startup), cfg.ticks(cfg.Drain))
 	}
 	return c
 }
@@ -59,8 +59,8 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 	if d.Fresh {
 		c.try(b, t.Load)
 		d.Peak = b.again.quantile(0.5)
-		if same := c.trials[c.manner]; same.before == t.Replicas {
-			d.Replicas, c.allowance = same.replicas, same.allowance // this trial has just decided for the same fleet
+		if same := c.simulations[c.manner]; same.before == t.Replicas {
+			d.Replicas, c.allowance = same.replicas, same.allowance // this simulation has just decided for the same fleet
 		} else {
 			d.Replicas = c.choose(b, manners[c.manner], t.Replicas, need, &c.allowance)
 		}
@@ -76,7 +76,7 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 // reactive manner if forecasting has cost much more without avoiding more shortages.
 func (c *decider) try(b *PolicySet, load float64) {
 	need, keep := c.need(b), 1-c.cfg.Tick.Seconds()/recall.Seconds()
-	for i, t := range c.trials {
+	for i, t := range c.simulations {
 		if t.n == 0 {
 			t.scale(need)
 			continue
@@ -89,7 +89,7 @@ func (c *decider) try(b *PolicySet, load float64) {
 		part = savingToStay
 	}
 	c.manner = forecasting
-	if c.trials[reactive].saves(c.trials[forecasting], part) {
+	if c.simulations[reactive].saves(c.simulations[forecasting], part) {
 		c.manner = reactive
 	}
 }

@@ -96,9 +96,9 @@ func (c *decider) cheapest(t *tail, pod float64) int {
 	return at
 }
 
-// A trial is a simulated fleet that always follows one manner, with its costs in the
+// A simulation is a fleet that always follows one manner, with its costs in the
 // recent past.
-type trial struct {
+type simulation struct {
 	wanted    []int // by tick, from one start-up ago until now
 	removed   []int // ready pods that were removed, by tick of a drain
 	n         int   // ticks
@@ -110,12 +110,12 @@ type trial struct {
 	missed    float64 // ticks with too few pods, at their price; older ones count less
 }
 
-func newTrial(startup, drain int) *trial {
-	return &trial{wanted: make([]int, startup+1), removed: make([]int, max(1, drain))}
+func newSimulation(startup, drain int) *simulation {
+	return &simulation{wanted: make([]int, startup+1), removed: make([]int, max(1, drain))}
 }
 
 // judge adds the load of the tick that has ended.
-func (t *trial) judge(load, price, keep float64) {
+func (t *simulation) judge(load, price, keep float64) {
 	t.paid = keep*t.paid + float64(t.replicas)
 	for _, n := range t.removed {
 		t.paid += float64(n)
@@ -128,13 +128,13 @@ func (t *trial) judge(load, price, keep float64) {
 
 // saves reports whether t used fewer pods than the other by more than the given
 // share, at a lower total cost.
-func (t *trial) saves(other *trial, part float64) bool {
+func (t *simulation) saves(other *simulation, part float64) bool {
 	return t.paid < (1-part)*other.paid && t.paid+t.missed < other.paid+other.missed
 }
 
 // scale sets the number of pods from now on. A pod serves after it has been wanted
 // for a whole start-up. Pods that do not serve yet are removed first.
-func (t *trial) scale(replicas int) {
+func (t *simulation) scale(replicas int) {
 	if t.n == 0 { // the fleet existed before
 		for i := range t.wanted {
 			t.wanted[i] = replicas

@@ -8,7 +8,7 @@ const pad = 4
 // An envelope has the extrema of a signal and the two cubic splines through them. Maxima
 // and minima alternate, so one list has the knots of both splines: each spline uses every
 // second entry. One loop over the list solves two independent tridiagonal systems, which
-// the processor can overlap.
+// the CPU can overlap.
 type envelope struct {
 	first, last int // the signal's own extrema are pos[first:last+1], with pad mirrored ones before and after
 	crossings   int // number of sign changes of the signal
@@ -150,7 +150,7 @@ func (e *envelope) solve() {
 	// q is a sixth of the second derivative: h0 q0 + 2 (h0+h2) q2 + h2 q4 = s2 - s0, with
 	// h the widths and s the slopes of the chords. c stores the upper diagonal, d the
 	// right side, b the slopes. The loop also does the work that does not depend on
-	// earlier knots, while the processor waits for the divisions.
+	// earlier knots, while the CPU waits for the divisions.
 	for j := range 2 {
 		inv[j] = 1 / (pos[j+2] - pos[j])
 		b[j] = (val[j+2] - val[j]) * inv[j]

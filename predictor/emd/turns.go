@@ -17,7 +17,7 @@ type turns struct {
 func (t *turns) start() { t.n, t.rising, t.last = 0, false, math.Inf(1) }
 
 // add continues with the samples h, which begin at index i. It is for smooth signals: the
-// processor mispredicts its branches only where the signal turns.
+// CPU mispredicts its branches only where the signal turns.
 func (t *turns) add(h []float64, i int) {
 	last, rising := t.last, t.rising
 	for _, v := range h {

@@ -32,7 +32,7 @@ const (
 	reorder   = 60 // fits until the ARIMA orders are chosen again
 	harmonics = 4  // of the day
 
-	// fitsADay limits the processor time: half a percent of a processor if a fit takes 5
+	// fitsADay limits the CPU time: half a percent of a CPU if a fit takes 5
 	// ms.
 	fitsADay = 86_400
 )
