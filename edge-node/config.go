@@ -11,7 +11,9 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -37,8 +39,8 @@ type Config struct {
 
 	Listen    Listen           `yaml:"listen"`
 	Auth      auth.Config      `yaml:"auth"`
-	Limits    session.Config   `yaml:"limits"`
-	Pace      session.Pace     `yaml:"heartbeat"`
+	Limits    Limits           `yaml:"limits"`
+	Adaptive  monitor.Config   `yaml:"heartbeat"`
 	Tails     hub.Config       `yaml:"tails"`
 	Filter    rules.Config     `yaml:"filter"`
 	Admission admission.Config `yaml:"admission"`
@@ -46,6 +48,12 @@ type Config struct {
 	Log       ops.LogConfig    `yaml:"log"`
 
 	Tracing trace.Config `yaml:"tracing"`
+}
+
+// Limits are the limits of connections, and those of users with or without a connection.
+type Limits struct {
+	session.Config `yaml:",inline"`
+	rooms.Limits   `yaml:",inline"`
 }
 
 // Listen has the addresses on which clients connect. An empty address means no listener.
@@ -73,7 +81,8 @@ func Default() Config {
 		Name: name, Region: "local", Core: []string{"127.0.0.1:7000"}, TLS: "edge-tls",
 		Lease: 15 * time.Second, Hold: time.Second, CoreAge: 10 * time.Minute, Drain: 20 * time.Second, WriteStall: 10 * time.Second,
 		Listen: Listen{HTTP: "127.0.0.1:8080"},
-		Auth:   auth.Default(), Limits: session.Default(), Pace: session.DefaultPace(), Tails: hub.Default(), Filter: rules.Default(), Admission: admission.Default(),
+		Auth:   auth.Default(), Limits: Limits{session.Default(), rooms.DefaultLimits()}, Adaptive: monitor.Default(),
+		Tails: hub.Default(), Filter: rules.Default(), Admission: admission.Default(),
 		Ops: ops.Config{Listen: "127.0.0.1:8090"}, Log: ops.DefaultLog(),
 		Tracing: trace.Default(),
 	}
@@ -134,7 +143,7 @@ func (c Config) Validate() error {
 	if err := c.Admission.Validate(); err != nil {
 		bad("admission: %w", err)
 	}
-	if err := c.Pace.Validate(); err != nil {
+	if err := c.Adaptive.Validate(); err != nil {
 		bad("heartbeat: %w", err)
 	}
 	if c.Anonymous {

@@ -23,7 +23,10 @@ import (
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/api"
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/edge-node/routing"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/edge-node/upstream"
@@ -55,20 +58,23 @@ type Options struct {
 // An Edge is a running edge. To stop it, call Drain and then Close. Close alone ends
 // every connection immediately.
 type Edge struct {
-	cfg       Config
-	log       *slog.Logger
-	core      *upstream.Client
-	hub       *hub.Hub
-	trace     *trace.Tracer
-	rules     *rules.Enforcer
-	hook      *rules.Hook      // nil: none is configured
-	admission *admission.Check // nil: none is configured
-	sessions  *session.Server
-	api       *api.API
-	secure    *pki.Credentials // for core; nil for plaintext
-	verifier  *auth.Verifier
-	listeners *listeners
-	once      sync.Once
+	cfg        Config
+	log        *slog.Logger
+	core       *upstream.Client
+	hub        *hub.Hub
+	trace      *trace.Tracer
+	rules      *rules.Enforcer
+	hook       *rules.Hook      // nil: none is configured
+	admission  *admission.Check // nil: none is configured
+	rooms      *rooms.Service
+	heartbeats *monitor.Monitor
+	router     *routing.Router
+	sessions   *session.Server
+	api        *api.API
+	secure     *pki.Credentials // for core; nil for plaintext
+	verifier   *auth.Verifier
+	listeners  *listeners
+	once       sync.Once
 
 	outage    *outage.Switch
 	cancel    context.CancelFunc // stops the goroutine that follows drills; nil until it has started
@@ -239,21 +245,10 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if e.admission, err = admission.New(cfg.Admission, cfg.Region, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
-	var verifier session.Verifier = e.verifier
-	if cfg.Anonymous {
-		verifier = anonymous{e.verifier}
-	}
-	limits := cfg.Limits
-	limits.Region, limits.Edge, limits.Drain, limits.Leeway = cfg.Region, cfg.Name, cfg.Drain, e.verifier.Leeway()
-	limits.Rules, limits.Hook, limits.Outage, limits.Pace, limits.Trace = e.rules, e.hook, e.outage, cfg.Pace, e.trace
-	limits.Admission = e.admission
-	if e.sessions, err = session.New(limits, e.core, e.hub, verifier, opts.Log, opts.Registry); err != nil {
+	if err := e.startServices(opts); err != nil {
 		return nil, err
 	}
 	sessions.Store(e.sessions)
-	if e.api, err = api.New(e.sessions, e.verifier, opts.Registry); err != nil {
-		return nil, err
-	}
 	if err := e.listeners.open(e, opts); err != nil {
 		return nil, err
 	}
@@ -266,6 +261,40 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	})
 	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
 	return e, nil
+}
+
+// startServices starts the parts that serve clients and applications' servers.
+func (e *Edge) startServices(opts Options) (err error) {
+	cfg, limits := e.cfg, e.cfg.Limits.Config.WithDefaults()
+	if e.rooms, err = rooms.New(cfg.Limits.Limits, rooms.Options{
+		Core: e.core, Hub: e.hub, Rules: e.rules, Hook: e.hook, Trace: e.trace, Region: cfg.Region, Leeway: e.verifier.Leeway(),
+		Log: opts.Log, Registry: opts.Registry,
+	}); err != nil {
+		return err
+	}
+	if e.heartbeats, err = monitor.Start(cfg.Adaptive, monitor.Options{
+		Interval: limits.Heartbeat, Timeout: limits.HeartbeatTimeout, Core: e.core, Log: opts.Log, Registry: opts.Registry,
+	}); err != nil {
+		return err
+	}
+	if e.router, err = routing.New(e.core, cfg.Region, opts.Registry); err != nil {
+		return err
+	}
+	var verifier session.Verifier = e.verifier
+	if cfg.Anonymous {
+		verifier = anonymous{e.verifier}
+	}
+	revoked := &auth.Revocations{}
+	if e.sessions, err = session.New(limits, session.Options{
+		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain,
+		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router,
+		Verifier: verifier, Revoked: revoked, Admission: e.admission, Outage: e.outage,
+		Log: opts.Log, Registry: opts.Registry,
+	}); err != nil {
+		return err
+	}
+	e.api, err = api.New(e.rooms.Backend(), e.verifier, revoked, opts.Registry)
+	return err
 }
 
 // credentials are the TLS credentials for connections to core; nil for plaintext.
@@ -325,7 +354,7 @@ func (errLost) Is(target error) bool { return target == ops.ErrDraining }
 // RedirectsClients returns why clients are sent to other regions although this edge is
 // healthy, or nil if they may connect here.
 func (e *Edge) RedirectsClients() error {
-	if e.sessions.RedirectsClients() {
+	if e.router.RedirectsClients() {
 		return fmt.Errorf("operators have taken region %s out of service", e.cfg.Region)
 	}
 	return nil
@@ -352,6 +381,12 @@ func (e *Edge) Close() {
 		}
 		if e.sessions != nil {
 			e.sessions.Close()
+		}
+		if e.heartbeats != nil {
+			e.heartbeats.Close()
+		}
+		if e.rooms != nil {
+			e.rooms.Close()
 		}
 		e.admission.Close() // before the hub, because its answers join rooms
 		if e.hub != nil {

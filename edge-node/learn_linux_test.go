@@ -190,7 +190,7 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			n := newNAT(t, kind, forgets)
-			e, raw := edgeBehind(t, n, func(c *Config) { c.Pace.Floor, c.Pace.Cap = 2*time.Second, time.Minute })
+			e, raw := edgeBehind(t, n, func(c *Config) { c.Adaptive.Floor, c.Adaptive.Cap = 2*time.Second, time.Minute })
 			urls := endpoints(e, "tcp", "ws", "quic")
 			if len(urls) != 3 {
 				t.Fatalf("the edge listens at %v", e.Endpoints())

@@ -239,7 +239,7 @@ func TestFullEdgeNamesOthers(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Limits.MaxConnections = 1 })
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"ws://other.example"}})
-	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
+	await.True(t, "the other edge is known", func() bool { return len(e.router.OtherEndpoints(true)) == 1 })
 	enter(t, e, "tcp", "ann")
 	late := dial(t, e, "ws-json")
 	got := late.closed()
@@ -279,7 +279,7 @@ func TestDrainAsksThenCloses(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Drain = 300 * time.Millisecond })
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"ws://other.example"}})
-	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
+	await.True(t, "the other edge is known", func() bool { return len(e.router.OtherEndpoints(true)) == 1 })
 	var all []*peer
 	for i := range 10 {
 		all = append(all, enter(t, e, "ws-proto", fmt.Sprint("user-", i)))
@@ -345,5 +345,34 @@ func TestRunServesUntilItsContextEnds(t *testing.T) {
 	var out bytes.Buffer
 	if err := Run(t.Context(), cfg, &out); err == nil || !strings.Contains(err.Error(), "barrage cert") {
 		t.Errorf("without certificates: %v", err)
+	}
+}
+
+// A policy's defaults are the same whether or not the room has a member on this edge.
+func TestTheDefaultBurstDoesNotDependOnAJoin(t *testing.T) {
+	const rate, burst, sent = 100, 20, 100
+	core := startCore(t)
+	core.Policy(func(p *rpc.Policy) { p.UserRate, p.UserBurst = rate, 0 })
+	e := startEdge(t, core)
+	for _, when := range []string{"before", "after"} {
+		c := enter(t, e, "tcp", when) // each user has its own bucket
+		if when == "after" {
+			c.join("lobby")
+		}
+		began, accepted := time.Now(), 0
+		var ids []uint64
+		for i := range sent {
+			ids = append(ids, c.send(publish("lobby", fmt.Sprint("key-", i), "text")))
+		}
+		for _, id := range ids {
+			if f := c.reply(id); f.GetPublished() != nil {
+				accepted++
+			} else {
+				refused(t, f, protocol.RateLimited)
+			}
+		}
+		if refilled := int(time.Since(began).Seconds() * rate); accepted < burst || accepted > burst+refilled {
+			t.Errorf("%s a join, %d of %d publishes were accepted; want %d, and at most %d that the rate has added", when, accepted, sent, burst, refilled)
+		}
 	}
 }

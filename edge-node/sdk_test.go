@@ -80,7 +80,7 @@ func nothingIsLost(t *testing.T, scheme string) {
 	}
 	first := startEdge(t, core, func(c *Config) { c.Listen, c.Drain = listen, 500*time.Millisecond })
 	second := startEdge(t, core, func(c *Config) { c.Listen, c.Name = listen, "edge-2" })
-	await.True(t, "the first edge knows the second", func() bool { return len(first.sessions.OtherEndpoints(true)) > 0 })
+	await.True(t, "the first edge knows the second", func() bool { return len(first.router.OtherEndpoints(true)) > 0 })
 
 	var listeners []*listener
 	for i := range members {

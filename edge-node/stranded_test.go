@@ -30,7 +30,7 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 		c.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0", QUIC: "127.0.0.1:0", Cert: cert, Key: key}
 	})
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: endpoints(e, "quic")}) // behind the same balancer
-	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 1 })
+	await.True(t, "the other edge is known", func() bool { return len(e.router.OtherEndpoints(true)) == 1 })
 	tcp := enter(t, e, "tcp", "ann")
 	quic := dialURL(t, endpoints(e, "quic")[0], transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})
 	quic.call(connect("anonymous:bob"))
@@ -67,7 +67,7 @@ func TestCloseFramesOfferUDPOnlyToClientsOverUDP(t *testing.T) {
 		c.Limits.MaxConnections = 1
 	})
 	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Region: "eu", Endpoints: []string{"quic://other.example", "tcp://other.example:1"}})
-	await.True(t, "the other edge is known", func() bool { return len(e.sessions.OtherEndpoints(true)) == 2 })
+	await.True(t, "the other edge is known", func() bool { return len(e.router.OtherEndpoints(true)) == 2 })
 	enter(t, e, "tcp", "ann")
 	for scheme, want := range map[string]int{"tcp": 1, "quic": 2} {
 		c := dialURL(t, endpoints(e, scheme)[0], transport.DialOptions{TLS: &tls.Config{RootCAs: roots}})

@@ -1,6 +1,6 @@
 // Package api is the HTTP API for applications' servers: they publish, read history, list
 // members and moderate without a connection of their own. It translates between HTTP and
-// package session, which decides who may do what.
+// package rooms, which decides who may do what.
 package api
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
-	"github.com/barrage-im/barrage/edge-node/session"
+	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
@@ -40,7 +40,8 @@ type Verifier interface {
 // API serves /v1/.
 type API struct {
 	// Set by New, never changed.
-	sessions *session.Server
+	backend  rooms.Backend
+	revoked  *auth.Revocations
 	verifier Verifier
 	mux      *http.ServeMux
 	document []byte
@@ -49,9 +50,9 @@ type API struct {
 }
 
 // New makes the API.
-func New(sessions *session.Server, verifier Verifier, reg prometheus.Registerer) (*API, error) {
+func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, reg prometheus.Registerer) (*API, error) {
 	a := &API{
-		sessions: sessions, verifier: verifier, mux: http.NewServeMux(), turns: make(chan struct{}, maxRequests),
+		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), turns: make(chan struct{}, maxRequests),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_edge_api_requests_total", Help: "Requests of applications' servers, by operation and HTTP status.",
 		}, []string{"operation", "status"}),
@@ -155,7 +156,7 @@ func (a *API) authenticate(r *http.Request) (*auth.Claims, error) {
 	if err != nil {
 		return nil, auth.Reply(err)
 	}
-	if err := a.sessions.CheckRevoked(claims); err != nil {
+	if err := a.revoked.Check(claims); err != nil {
 		return nil, auth.Reply(err)
 	}
 	return claims, nil
@@ -172,7 +173,7 @@ func (a *API) authorise(claims *auth.Claims, r *http.Request, to *route) error {
 	case to.verb == token.Publish || room == "":
 		return nil
 	}
-	if err := a.sessions.Allowed(claims, to.verb, room); err != nil {
+	if err := a.backend.Allowed(claims, to.verb, room); err != nil {
 		return err
 	}
 	return nil

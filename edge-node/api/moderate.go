@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 
-	"github.com/barrage-im/barrage/edge-node/session"
+	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -26,7 +26,7 @@ type moderated struct {
 }
 
 func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) {
-	done, err := a.sessions.Moderate(ctx, claimsOf(ctx), &wire.Moderate{
+	done, err := a.backend.Moderate(ctx, claimsOf(ctx), &wire.Moderate{
 		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge,
 	})
 	if err != nil {
@@ -48,7 +48,7 @@ type takenOut struct {
 }
 
 func (a *API) takeOut(ctx context.Context, in *takeOutIn) (*takenOut, error) {
-	done, err := a.sessions.TakeOut(ctx, claimsOf(ctx), in.Room, in.User, in.Reason)
+	done, err := a.backend.TakeOut(ctx, claimsOf(ctx), in.Room, in.User, in.Reason)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, 
 	if err := rest.CheckMilliseconds("before_ms", in.BeforeMS); err != nil {
 		return nil, err
 	}
-	err := a.sessions.Disconnect(ctx, claimsOf(ctx), &session.Disconnect{User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS})
+	err := a.backend.Disconnect(ctx, claimsOf(ctx), &rooms.Disconnect{User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS})
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/edge-node/session"
+	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
 )
 
@@ -55,7 +55,7 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 	}
 	post := in.post(in.Room)
 	post.Traceparent = []byte(in.Traceparent)
-	p := a.sessions.Post(ctx, claimsOf(ctx), []session.Post{post})[0]
+	p := a.backend.Post(ctx, claimsOf(ctx), []rooms.Post{post})[0]
 	if p.Err != nil {
 		r := refusalOf(p.Err)
 		r.Key = made
@@ -80,15 +80,15 @@ func (c *content) complete() (made string, err error) {
 	return c.Key, nil
 }
 
-func (c *content) post(room string) session.Post {
-	p := session.Post{Room: room, Key: []byte(c.Key), Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
+func (c *content) post(room string) rooms.Post {
+	p := rooms.Post{Room: room, Key: []byte(c.Key), Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
 	if c.SentMS != 0 {
 		p.Made = time.UnixMilli(c.SentMS)
 	}
 	return p
 }
 
-func outcome(room string, p *session.Posted, key string) published {
+func outcome(room string, p *rooms.Outcome, key string) published {
 	out := published{
 		Room: room, Seq: p.Seq, TimeMS: p.TimeMS, Epoch: protocol.FormatEpoch(p.Epoch), Survive: p.Survive, Duplicate: p.Duplicate, Text: p.Masked, Key: key,
 	}
@@ -122,7 +122,7 @@ type result struct {
 func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 	base := strings.Trim(in.Idempotency, `"`)
 	out := &batchOut{Results: []result{}}
-	var posts []session.Post
+	var posts []rooms.Post
 	var at []int // indexes in Results of posts
 	for i := range in.Messages {
 		e := &in.Messages[i]
@@ -130,18 +130,18 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 			e.Key = fmt.Sprintf("%s.%d", base, i)
 		}
 		made, err := e.complete()
-		rooms := e.Rooms
+		names := e.Rooms
 		switch {
-		case (e.Room == "") == (len(rooms) == 0):
+		case (e.Room == "") == (len(names) == 0):
 			err = protocol.Errorf(protocol.BadArgument, "message %d: set either room or rooms", i)
-			rooms = []string{e.Room}
+			names = []string{e.Room}
 		case e.Room != "":
-			rooms = []string{e.Room}
+			names = []string{e.Room}
 		}
-		if len(out.Results)+len(rooms) > maxMessages {
+		if len(out.Results)+len(names) > maxMessages {
 			return nil, protocol.Errorf(protocol.TooLarge, "the request has more than %d messages; each room of a message counts", maxMessages)
 		}
-		for _, room := range rooms {
+		for _, room := range names {
 			if err == nil {
 				posts, at = append(posts, e.post(room)), append(at, len(out.Results))
 			}
@@ -152,7 +152,7 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 			out.Results = append(out.Results, r)
 		}
 	}
-	for i, p := range a.sessions.Post(ctx, claimsOf(ctx), posts) {
+	for i, p := range a.backend.Post(ctx, claimsOf(ctx), posts) {
 		r := &out.Results[at[i]]
 		if p.Err != nil {
 			r.Error = refusalOf(p.Err)

@@ -39,7 +39,7 @@ type message struct {
 }
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
-	page, err := a.sessions.History(ctx, claimsOf(ctx), &wire.History{Room: in.Room, From: in.From, Limit: in.Limit, Reverse: in.Reverse, Epoch: in.Epoch})
+	page, err := a.backend.History(ctx, claimsOf(ctx), &wire.History{Room: in.Room, From: in.From, Limit: in.Limit, Reverse: in.Reverse, Epoch: in.Epoch})
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ type member struct {
 }
 
 func (a *API) members(ctx context.Context, in *membersIn) (*membersOut, error) {
-	page, err := a.sessions.Members(ctx, claimsOf(ctx), &wire.Members{Room: in.Room, Cursor: in.Cursor, Limit: in.Limit})
+	page, err := a.backend.Members(ctx, claimsOf(ctx), &wire.Members{Room: in.Room, Cursor: in.Cursor, Limit: in.Limit})
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (a *API) rooms(ctx context.Context, in *roomsIn) (*roomsOut, error) {
 	if n := len(in.Names); n == 0 || n > maxRooms {
 		return nil, protocol.Errorf(protocol.BadArgument, "name 1 to %d rooms, as in ?name=a&name=b, not %d", maxRooms, n)
 	}
-	list, err := a.sessions.LookAtRooms(ctx, claimsOf(ctx), in.Names)
+	list, err := a.backend.LookAtRooms(ctx, claimsOf(ctx), in.Names)
 	if err != nil {
 		return nil, err
 	}

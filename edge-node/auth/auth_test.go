@@ -92,7 +92,7 @@ func verifierAt(t testing.TB, cfg Config, now func() time.Time) *Verifier {
 	return v
 }
 
-func config(keys ...pair) Config {
+func testConfig(keys ...pair) Config {
 	c := Default()
 	for _, k := range keys {
 		c.Keys = append(c.Keys, k.algorithm+":"+k.path)
@@ -150,7 +150,7 @@ func counted(t *testing.T, v *Verifier, reason string) float64 {
 func TestEveryAlgorithmVerifies(t *testing.T) {
 	for _, algorithm := range token.Algorithms() {
 		p := newPair(t, algorithm)
-		got, err := verifier(t, config(p)).Verify(t.Context(), p.sign(t, claims(), "any"))
+		got, err := verifier(t, testConfig(p)).Verify(t.Context(), p.sign(t, claims(), "any"))
 		if err != nil {
 			t.Errorf("%s: %v", algorithm, err)
 			continue
@@ -289,7 +289,7 @@ func TestBadTokens(t *testing.T) {
 		"pattern too long":             {ed.raw(t, nil, with(map[string]any{"rooms": []token.Grant{{Pattern: strings.Repeat("*", protocol.MaxRoomName+1)}}})), "claims", protocol.CloseUnauthenticated},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := verifier(t, config(ed, rs, es, hs))
+			v := verifier(t, testConfig(ed, rs, es, hs))
 			got, err := v.Verify(t.Context(), c.token)
 			if err == nil {
 				t.Fatalf("the token was accepted as %+v", got)
@@ -318,7 +318,7 @@ func trailing(c byte) byte {
 
 func TestNobodyIsRefusedForADisplayName(t *testing.T) {
 	p := newPair(t, token.EdDSA)
-	v := verifier(t, config(p))
+	v := verifier(t, testConfig(p))
 	for name, want := range map[string]string{
 		"山田\u3000太郎": "山田 太郎", "John  Smith ": "John Smith", "\x1b[31m": "[31m",
 		strings.Repeat("n", protocol.MaxName+1): strings.Repeat("n", protocol.MaxName),
@@ -332,7 +332,7 @@ func TestNobodyIsRefusedForADisplayName(t *testing.T) {
 
 func TestRefusalsNameTheTrueCause(t *testing.T) {
 	p, hs := newPair(t, token.EdDSA), newPair(t, token.HS256)
-	v := verifier(t, config(p, hs))
+	v := verifier(t, testConfig(p, hs))
 	foreign, err := jwt.NewWithClaims(jwt.SigningMethodHS512, jwt.MapClaims{"sub": "ann", "exp": noon.Add(time.Hour).Unix()}).SignedString(hs.private)
 	if err != nil {
 		t.Fatal(err)
@@ -355,7 +355,7 @@ func TestRefusalsNameTheTrueCause(t *testing.T) {
 // Tokens may have claims for other services. These must not lead to a refusal.
 func TestClaimsThatDecideNothingKeepNobodyOut(t *testing.T) {
 	p := newPair(t, token.EdDSA)
-	v := verifier(t, config(p))
+	v := verifier(t, testConfig(p))
 	raw := p.raw(t, nil, map[string]any{
 		"sub": "ann", "exp": noon.Add(time.Hour).Unix(), "rooms": []any{map[string]any{"pattern": "*", "verbs": []any{"join"}}},
 		"admin": true, "jti": 7, "name": map[string]any{"first": "Ann"},
@@ -400,7 +400,7 @@ func TestLeeway(t *testing.T) {
 		tc := claims()
 		tc.ExpiresAt = jwt.NewNumericDate(noon.Add(c.exp))
 		tc.NotBefore = jwt.NewNumericDate(noon.Add(c.nbf))
-		got, err := verifier(t, config(p)).Verify(t.Context(), p.sign(t, tc, ""))
+		got, err := verifier(t, testConfig(p)).Verify(t.Context(), p.sign(t, tc, ""))
 		if (err == nil) != c.ok {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -414,11 +414,11 @@ func TestYear9999IsTakenAndNoExpiryOnlyWhenAllowed(t *testing.T) {
 	p := newPair(t, token.EdDSA)
 	c := claims()
 	c.ExpiresAt = jwt.NewNumericDate(time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC))
-	if _, err := verifier(t, config(p)).Verify(t.Context(), p.sign(t, c, "")); err != nil {
+	if _, err := verifier(t, testConfig(p)).Verify(t.Context(), p.sign(t, c, "")); err != nil {
 		t.Errorf("exp in 9999: %v", err)
 	}
 	c.ExpiresAt = nil
-	cfg := config(p)
+	cfg := testConfig(p)
 	cfg.AllowNoExpiry = true
 	got, err := verifier(t, cfg).Verify(t.Context(), p.sign(t, c, ""))
 	if err != nil || !got.Expires.IsZero() {
@@ -489,7 +489,7 @@ func BenchmarkVerify(b *testing.B) {
 	for _, algorithm := range token.Algorithms() {
 		b.Run(algorithm, func(b *testing.B) {
 			p := newPair(b, algorithm)
-			v, raw := verifier(b, config(p)), p.sign(b, claims(), "")
+			v, raw := verifier(b, testConfig(p)), p.sign(b, claims(), "")
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, err := v.Verify(b.Context(), raw); err != nil {
@@ -502,7 +502,7 @@ func BenchmarkVerify(b *testing.B) {
 
 func FuzzVerify(f *testing.F) {
 	p := newPair(f, token.HS256)
-	cfg := config(p)
+	cfg := testConfig(p)
 	v := verifier(f, cfg)
 	good := p.sign(f, claims(), "k")
 	f.Add(good)

@@ -14,7 +14,7 @@ import (
 // A token of a request is verified once. It becomes invalid when it expires or its key is removed.
 func TestTokensOfRequestsAreRemembered(t *testing.T) {
 	key, now := newPair(t, token.EdDSA), noon
-	cfg := config(key)
+	cfg := testConfig(key)
 	v := verifierAt(t, cfg, func() time.Time { return now })
 	c := claims()
 	c.Rooms = []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}
@@ -50,7 +50,7 @@ func TestTokensOfRequestsAreRemembered(t *testing.T) {
 
 func BenchmarkVerifyRequest(b *testing.B) {
 	key := newPair(b, token.EdDSA)
-	v := verifier(b, config(key))
+	v := verifier(b, testConfig(key))
 	raw := key.sign(b, claims(), "")
 	b.ReportAllocs()
 	for b.Loop() {

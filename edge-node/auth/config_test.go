@@ -98,7 +98,7 @@ func TestKeySetFile(t *testing.T) {
 func TestKeysAreReadAgain(t *testing.T) {
 	old, renewed := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
 	provider := newProvider(t, serve(keySet(t, map[string]pair{"k1": old})))
-	cfg := config(old)
+	cfg := testConfig(old)
 	cfg.Issuers = []Issuer{{Issuer: "remote", JWKSURL: provider.URL}}
 	v := verifier(t, cfg)
 	remote := func(p pair, id string) error {
@@ -145,7 +145,7 @@ func TestAReloadDuringAFetchFetchesAgain(t *testing.T) {
 		<-reloaded
 		oldSet(w, r)
 	})
-	cfg := config(old)
+	cfg := testConfig(old)
 	cfg.Issuers = []Issuer{{Issuer: "remote", JWKSURL: provider.URL}}
 	v := verifier(t, cfg)
 	<-asked

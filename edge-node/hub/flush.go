@@ -130,7 +130,6 @@ func (r *Room) flush() {
 	r.mu.Unlock()
 
 	if f.to > f.from && !f.lazy {
-		records = plantReorder(records)
 		for format, n := range formats {
 			if n == 0 {
 				continue

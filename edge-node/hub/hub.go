@@ -84,7 +84,7 @@ type Hub struct {
 	work  *queue[task]
 	reads *queue[job]
 
-	policies  atomic.Pointer[table]                // nil: rooms use the policies from their feeds
+	policies  atomic.Pointer[PolicyTable]          // nil: rooms use the policies from their feeds
 	sanctions atomic.Pointer[rpc.PatternSanctions] // for all rooms of a pattern; nil: none
 
 	mu    sync.Mutex // guards rooms, and refs and empty of each

@@ -84,7 +84,7 @@ func (h *Hub) answer(m *Member) {
 	default:
 		how = "tail"
 		reply.Recovered = true
-		after = plantLostTail(req.Since)
+		after = req.Since
 		records, start = r.tail.read(after, r.flushed, maxJoined)
 		start = max(start, req.Since)
 	}

@@ -10,22 +10,24 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A table has the operators' policies, and the effective policy for each.
-type table struct {
+// A PolicyTable has the operators' policies, and the effective policy for each.
+type PolicyTable struct {
 	policies  []*rpc.Policy
 	effective []*rpc.Policy // the effective form of each policy, with defaults
 	fallback  *rpc.Policy   // for rooms that no policy matches
 }
 
-func newTable(p *rpc.Policies) *table {
-	t := &table{policies: p.GetPolicies(), fallback: rpc.EffectivePolicy(nil)}
+// NewPolicyTable fills in the defaults of all policies.
+func NewPolicyTable(p *rpc.Policies) *PolicyTable {
+	t := &PolicyTable{policies: p.GetPolicies(), fallback: rpc.EffectivePolicy(nil)}
 	for _, policy := range t.policies {
 		t.effective = append(t.effective, rpc.EffectivePolicy(policy))
 	}
 	return t
 }
 
-func (t *table) of(room string) *rpc.Policy {
+// Of returns the effective policy of a room. The caller must not change it.
+func (t *PolicyTable) Of(room string) *rpc.Policy {
 	for i, p := range t.policies {
 		if protocol.MatchPattern(p.GetPattern(), room) {
 			return t.effective[i]
@@ -38,7 +40,7 @@ func (t *table) of(room string) *rpc.Policy {
 // policies too, but up to some seconds later, because they send them only together with
 // other changes.
 func (h *Hub) SetPolicies(p *rpc.Policies) {
-	h.policies.Store(newTable(p))
+	h.policies.Store(NewPolicyTable(p))
 	rooms := h.allRooms()
 	before := make(map[*Room]*rpc.Policy, len(rooms))
 	for _, r := range rooms {
@@ -69,7 +71,7 @@ func (r *Room) choosePolicy(fromFeed *rpc.Policy) (before *rpc.Policy) {
 	before = r.policy.Load()
 	is := fromFeed
 	if t := r.hub.policies.Load(); t != nil {
-		is = t.of(r.name)
+		is = t.Of(r.name)
 		if slow := r.Moderation().GetSlowModeMs(); slow != 0 && slow != is.GetSlowModeMs() {
 			is = proto.CloneOf(is)
 			is.SlowModeMs = slow

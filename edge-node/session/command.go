@@ -5,7 +5,6 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -18,7 +17,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 	}
 	_, ack := f.GetCommand().(*wire.ClientFrame_HeartbeatAck)
 	if ack {
-		s.answered(f.GetHeartbeatAck())
+		s.withBeat(func() { s.beat.Answered(f.GetHeartbeatAck(), s.srv.now()) })
 	}
 	if !s.acceptsCommands() || ack || !s.readsReplies(id) {
 		return
@@ -47,11 +46,11 @@ func (s *Session) command(f *wire.ClientFrame) {
 	case *wire.ClientFrame_WatchReactions:
 		s.watchReactions(id, c.WatchReactions)
 	case *wire.ClientFrame_HeartbeatMode:
-		s.switchMode(id, c.HeartbeatMode)
+		s.changeHeartbeat(id, func(now time.Time) { s.beat.SwitchMode(c.HeartbeatMode, now) })
 	case *wire.ClientFrame_HeartbeatTrial:
-		s.trialEnded(id, c.HeartbeatTrial)
+		s.changeHeartbeat(id, func(now time.Time) { s.beat.Probed(c.HeartbeatTrial, now) })
 	case *wire.ClientFrame_Ping:
-		s.pinged()
+		s.withBeat(func() { s.beat.Pinged(s.srv.now()) })
 		s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Pong{Pong: &wire.Pong{TimeMs: time.Now().UnixMilli()}}})
 	default:
 		s.refuse(id, protocol.Errorf(protocol.Unsupported, "this server does not support the command"))
@@ -78,20 +77,9 @@ func (s *Session) readsReplies(id uint64) bool {
 	return true
 }
 
-// who returns the client's claims; nil before it has connected.
-func (s *Session) who() *auth.Claims {
+// Claims implements rooms.Caller. It returns nil before the client has connected.
+func (s *Session) Claims() *auth.Claims {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.claims
-}
-
-// policy returns the policy of a room: from the room's feed or, for a room without
-// members here, from the table of policies. A zero field means the default.
-func (s *Server) policy(room string) *rpc.Policy {
-	if r := s.hub.Room(room); r != nil {
-		if p := r.Policy(); p != nil {
-			return p
-		}
-	}
-	return rpc.MatchPolicy(s.core.State().GetPolicies().GetPolicies(), room)
 }

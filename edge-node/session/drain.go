@@ -2,8 +2,10 @@ package session
 
 import (
 	"context"
+	"math"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/routing"
 	"github.com/barrage-im/barrage/protocol"
 )
 
@@ -20,9 +22,9 @@ const (
 func (s *Server) Drain(ctx context.Context, window time.Duration) {
 	s.draining.Store(true)
 	all := s.wheel.all()
-	s.log.Info("draining", "sessions", s.Count(), "window", window)
+	s.Log.Info("draining", "sessions", s.Count(), "window", window)
 	s.askToMove(ctx, all, window)
-	until(ctx, answerGrace, func() bool { return s.idle() || s.Count() == 0 })
+	until(ctx, answerGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
 	s.endAll(ctx, errStopping())
 }
 
@@ -64,7 +66,7 @@ func (s *Server) askToMove(ctx context.Context, all []*Session, window time.Dura
 
 // move asks one client to reconnect elsewhere. The client waits a random time of up to a
 // second, so that clients asked together do not reconnect together.
-func (s *Session) move() { s.askToReconnect("draining", 0, minHintWait) }
+func (s *Session) move() { s.askToReconnect("draining", 0, routing.MinWait) }
 
 // until waits until done returns true, for at most limit.
 func until(ctx context.Context, limit time.Duration, done func() bool) {
@@ -81,4 +83,55 @@ func until(ctx context.Context, limit time.Duration, done func() bool) {
 		case <-tick.C:
 		}
 	}
+}
+
+// moveGrace is how long clients may take to move after the last one has been asked: the
+// SDK waits up to 1 s, and its new connection may take 5 s.
+const moveGrace = 7 * time.Second
+
+const forever = time.Duration(math.MaxInt64)
+
+// watchRegion runs in its own goroutine. It asks the clients to move while the region is
+// being drained.
+func (s *Server) watchRegion() {
+	tick := time.NewTicker(drainStep)
+	defer tick.Stop()
+	for left := false; ; {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if s.Router.RedirectsClients() != left {
+			left = !left
+			s.Log.Info("this region's state has changed", "region", s.Region, "left", left, "sessions", s.Count())
+			s.Core.SetRedirecting(left)
+		}
+		if left && s.Count() > 0 && !s.draining.Load() {
+			s.drainRegion()
+			s.Core.SetRedirecting(s.Router.RedirectsClients()) // core learns that this region is empty, which operators wait for
+		}
+	}
+}
+
+// drainRegion asks the clients to move, over the same time as when this edge stops. Later
+// it closes the remaining connections. It ends early when the region is returned to
+// service or the edge stops.
+func (s *Server) drainRegion() {
+	ctx, back := context.WithCancel(s.ctx)
+	defer back()
+	s.done.Go(func() {
+		defer back()
+		until(ctx, forever, func() bool { return !s.Router.RedirectsClients() || s.draining.Load() })
+	})
+	s.askToMove(ctx, s.wheel.all(), s.RegionDrain)
+	until(ctx, moveGrace, func() bool { return s.Count() == 0 })
+	until(ctx, answerGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
+	if ctx.Err() == nil {
+		s.endAll(ctx, errLeft())
+	}
+}
+
+func errLeft() *protocol.Error {
+	return protocol.Errorf(protocol.CloseDraining, "this region is being drained; connect to another region")
 }

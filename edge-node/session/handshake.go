@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -36,7 +37,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.end(err)
 		return
 	}
-	if err := s.mayConnect(claims.User, claims.Name); err != nil {
+	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Question{User: claims.User, Name: claims.Name}); err != nil {
 		s.end(err)
 		return
 	}
@@ -65,19 +66,19 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.srv.wheel.add(s, claims.Expires.Add(s.srv.cfg.ExpiryGrace))
 	}
 	resume := name
-	if _, guests := s.srv.verify.(Host); guests {
+	if _, guests := s.srv.Verifier.(Host); guests {
 		resume += resumeUser + claims.User
 	}
 	cfg := &s.srv.cfg
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
-		Session: name, User: claims.User, Name: claims.Name, Region: cfg.Region, Edge: cfg.Edge,
+		Session: name, User: claims.User, Name: claims.Name, Region: s.srv.Region, Edge: s.srv.Edge,
 		Limits: &wire.Limits{
 			FrameBytes: protocol.MaxClientFrame, MessageBytes: protocol.MaxMessage, Rooms: uint32(cfg.Rooms),
 			Outstanding: uint32(cfg.Outstanding), History: protocol.MaxHistory, KeyWindowMs: uint32(protocol.KeyWindow.Milliseconds()),
 			FrameRate: uint32(cfg.FrameRate), FrameBurst: uint32(cfg.FrameBurst),
 		},
 		Heartbeat: s.beginHeartbeat(c, claims.User),
-		ExpiresMs: expiresMS(claims), Endpoints: s.srv.OtherEndpoints(s.overUDP()), Resume: resume, TimeMs: time.Now().UnixMilli(),
+		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.OtherEndpoints(s.udp), Resume: resume, TimeMs: time.Now().UnixMilli(),
 	}}})
 	s.endIfRevoked(claims)
 }
@@ -87,13 +88,13 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 func (s *Session) authenticate(token, was string) (*auth.Claims, *protocol.Error) {
 	ctx, cancel := context.WithTimeout(s.srv.ctx, s.srv.cfg.AuthTimeout)
 	defer cancel()
-	verify := s.srv.verify.Verify
-	if host, guests := s.srv.verify.(Host); guests {
+	verify := s.srv.Verifier.Verify
+	if host, guests := s.srv.Verifier.(Host); guests {
 		verify = func(ctx context.Context, token string) (*auth.Claims, error) { return host.Welcome(ctx, token, was) }
 	}
 	claims, err := verify(ctx, token)
 	if err == nil {
-		if revoked := s.srv.CheckRevoked(claims); revoked != nil {
+		if revoked := s.srv.Revoked.Check(claims); revoked != nil {
 			return nil, revoked
 		}
 		return claims, nil
@@ -107,7 +108,7 @@ func (s *Session) authenticate(token, was string) (*auth.Claims, *protocol.Error
 
 // refresh replaces the token of a connection; the user must stay the same.
 func (s *Session) refresh(id uint64, c *wire.Refresh) {
-	claims, err := s.authenticate(c.GetToken(), s.who().User)
+	claims, err := s.authenticate(c.GetToken(), s.Claims().User)
 	if err != nil {
 		s.refuse(id, auth.Reply(err))
 		return

@@ -69,7 +69,7 @@ func TestWhoAnswersNothingIsGoneWhateverItIsSent(t *testing.T) {
 			time.Sleep(time.Second)
 			synctest.Wait()
 			for _, h := range []transport.Handler{frozen, listens} {
-				h.(*Session).sent.Store(steady.Nano(time.Now())) // as the room's messages do
+				h.(*Session).beat.Sent.Store(steady.Nano(time.Now())) // as the room's messages do
 			}
 			if alive.heartbeats(t) > 0 {
 				asked++

@@ -31,6 +31,6 @@ func (w outageConn) CloseWith(image []byte, code protocol.Code) {
 func (s *Server) restored() {
 	err := protocol.Errorf(protocol.CloseInternal, "this edge had lost its network; connect again")
 	for _, c := range s.wheel.all() {
-		c.conn.CloseWith(s.CloseImage(c.format, c.overUDP(), err), err.Code)
+		c.conn.CloseWith(s.CloseImage(c.format, c.udp, err), err.Code)
 	}
 }

@@ -7,26 +7,115 @@ import (
 	"sync/atomic"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Faults of a version, for tests of a rollout that has to stop: the version starts and
-// becomes ready, but its users have problems. They exist only in builds with the tag
-// plantedbugs.
-//
-// refuse-publishes refuses every fifth publish temporarily; drop-connections closes the
-// connection at every tenth publish.
-var (
-	plant     = os.Getenv("BARRAGE_PLANT")
-	publishes atomic.Uint64
-)
-
-func planted(s *Session) *protocol.Error {
-	n := publishes.Add(1)
-	switch {
-	case plant == "refuse-publishes" && n%5 == 0:
-		return &protocol.Error{Code: protocol.Overloaded, Message: "planted", RetryAfter: 50}
-	case plant == "drop-connections" && n%10 == 0:
-		s.end(&protocol.Error{Code: protocol.CloseInternal, Message: "planted"})
+// Faults that the end-to-end tests must detect. They exist only in builds with the tag
+// plantedbugs, and BARRAGE_PLANT selects one. All act between a session and its connection, so
+// the real code has no hooks for them.
+func init() {
+	switch os.Getenv("BARRAGE_PLANT") {
+	case "refuse-publishes":
+		intercept = onPublish(5, func(s *Session, id uint64) {
+			s.refuse(id, &protocol.Error{Code: protocol.Overloaded, Message: "planted", RetryAfter: 50})
+		})
+	case "drop-connections":
+		intercept = onPublish(10, func(s *Session, _ uint64) {
+			s.end(&protocol.Error{Code: protocol.CloseInternal, Message: "planted"})
+		})
+	case "reorder-fanout":
+		intercept = onSend(reorder())
+	case "lost-tail-on-resume":
+		intercept = onSend(loseOnResume())
 	}
-	return nil
+}
+
+// onPublish calls fault instead of handling every nth publish.
+func onPublish(n uint64, fault func(s *Session, id uint64)) func(*Session) transport.Handler {
+	var publishes atomic.Uint64
+	return func(s *Session) transport.Handler {
+		return faultyHandler{s, func(frame []byte) {
+			f, err := protocol.DecodeClient(s.format.Encoding(), frame)
+			if err == nil && f.GetPublish() != nil && publishes.Add(1)%n == 0 {
+				fault(s, f.GetId())
+				return
+			}
+			s.OnFrame(frame)
+		}}
+	}
+}
+
+type faultyHandler struct {
+	*Session
+	onFrame func([]byte)
+}
+
+func (h faultyHandler) OnFrame(frame []byte) { h.onFrame(frame) }
+
+// reorder swaps the first two messages of every eighth batch that has two.
+func reorder() func(*wire.ServerFrame) {
+	var batches atomic.Uint64
+	return func(f *wire.ServerFrame) {
+		if m := f.GetBatch().GetMessages(); len(m) >= 2 && batches.Add(1)%8 == 0 {
+			m[0], m[1] = m[1], m[0]
+		}
+	}
+}
+
+// loseOnResume leaves out the first message of every second resume that has one.
+func loseOnResume() func(*wire.ServerFrame) {
+	var resumes atomic.Uint64
+	return func(f *wire.ServerFrame) {
+		if j := f.GetJoined(); j.GetRecovered() && len(j.GetMessages()) > 0 && resumes.Add(1)%2 == 0 {
+			j.Messages = j.Messages[1:]
+		}
+	}
+}
+
+// onSend lets change edit every frame that a client is sent.
+func onSend(change func(*wire.ServerFrame)) func(*Session) transport.Handler {
+	return func(s *Session) transport.Handler {
+		if s.format != transport.Events {
+			s.conn = faultyConn{s.conn, s.format, change}
+		}
+		return s
+	}
+}
+
+type faultyConn struct {
+	transport.Conn
+	format transport.Format
+	change func(*wire.ServerFrame)
+}
+
+func (c faultyConn) Send(b []byte) error {
+	var frames []byte
+	edit := func(frame []byte) error {
+		f, err := protocol.DecodeServer(c.format.Encoding(), frame)
+		if err == nil {
+			c.change(f)
+			frames = protocol.AppendServer(frames, c.format.Encoding(), f)
+		}
+		return err
+	}
+	var err error
+	switch c.format {
+	case transport.WSText:
+		err = transport.TextFrames(b, edit)
+	case transport.WSBinary:
+		b = b[2+map[byte]int{126: 2, 127: 8}[b[1]]:] // without the header of the WebSocket frame
+		fallthrough
+	default:
+		for len(b) > 0 && err == nil {
+			var frame []byte
+			if frame, b, err = protocol.NextFrame(b, protocol.MaxServerFrame); err == nil {
+				err = edit(frame)
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.Conn.Send(c.format.AppendImage(nil, frames))
 }

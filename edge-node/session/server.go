@@ -1,13 +1,15 @@
-// Package session is the server's side of client connections: it authenticates clients,
-// checks their rights and answers their commands. A session has no goroutine and no timer
-// of its own. The transport calls it with frames, the hub with the results of joins,
-// upstream with core's answers, and the server's wheel when something is due.
+// Package session is the server's side of one client connection: its frames, its handshake, the
+// rooms that it has joined and the order of its publishes. What a user may do in a room is decided
+// by package rooms.
+//
+// A session has no goroutine and no timer of its own. The transport calls it with frames, the hub
+// with the results of joins, package rooms with the outcomes of commands, and the server's wheel
+// when something is due.
 package session
 
 import (
 	"context"
 	"fmt"
-	"hash/maphash"
 	"log/slog"
 	"net"
 	"sync"
@@ -16,14 +18,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
-	"github.com/barrage-im/barrage/edge-node/heartbeat"
+	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/edge-node/routing"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/peer/outage"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -43,46 +48,39 @@ type Host interface {
 	Welcome(ctx context.Context, token, was string) (*auth.Claims, error)
 }
 
-// A Server manages all sessions of an edge.
+// Options are the parts of the edge that sessions use.
+type Options struct {
+	Region, Edge string // identify this edge
+	// RegionDrain is the time over which clients are asked to move when the region is drained.
+	RegionDrain time.Duration
+
+	Core       *upstream.Client
+	Hub        *hub.Hub
+	Rooms      *rooms.Service
+	Heartbeats *monitor.Monitor
+	Router     *routing.Router
+	Verifier   Verifier
+	Revoked    *auth.Revocations
+	Admission  *admission.Check // nil: tokens and policies alone decide who may connect and join
+	Outage     *outage.Switch   // isolates the edge during a drill; nil: no drills
+
+	Log      *slog.Logger
+	Registry prometheus.Registerer // nil: no metrics
+}
+
+// A Server accepts, counts and drains the sessions of an edge.
 type Server struct {
 	// Set by New, never changed.
-	cfg    Config
-	core   *upstream.Client
-	hub    *hub.Hub
-	verify Verifier
-	log    *slog.Logger
-	met    *metrics
+	Options
+	cfg Config
+	met *metrics
 
-	addresses      *limit.Counter
-	users          *users
-	pages          *limit.Table
-	services       *limit.Table // calls of applications' servers
-	reactions      *limit.Table // by user and room
-	rates          rates
-	slow           slowRooms
-	reading        chan struct{} // holds one element for each page being read
-	moderationFeed *moderationFeed
-	revoked        revocations
-
-	waitingPublishes atomic.Int64 // publishes in the check queues of all sessions, and one for each running release
-	waitingBytes     atomic.Int64
-
-	count       atomic.Int64
-	draining    atomic.Bool
-	lastRouting atomic.Pointer[clientRouting] // result for the last control state that was checked
-	clock       atomic.Int64                  // steady.Nano, as of the wheel's last tick
-	closes      closeRate
-	wheel       wheel
-
-	networks     networks
-	classes      *heartbeat.Classes
-	rules        [idle.NumTransports]heartbeat.Rules // by transport
-	browserRules heartbeat.Rules                     // of WebTransport in browsers
-	seed         maphash.Seed
-	alarmed      atomic.Int64 // steady.Nano: when a class last discarded its estimate
-	alarmPending atomic.Bool  // an alarm was raised, and the sessions have not been scheduled yet
-	rushing      sync.Mutex   // guards the field below
-	rush         heartbeat.Rush
+	addresses *limit.Counter
+	users     *users
+	count     atomic.Int64
+	draining  atomic.Bool
+	clock     atomic.Int64 // steady.Nano, as of the wheel's last tick
+	wheel     wheel
 
 	ctx    context.Context //nolint:containedctx // the server's lifetime, for work that sessions start
 	cancel context.CancelFunc
@@ -90,33 +88,12 @@ type Server struct {
 }
 
 // New starts the server's goroutines; Close stops them.
-func New(cfg Config, core *upstream.Client, rooms *hub.Hub, verify Verifier, log *slog.Logger, reg prometheus.Registerer) (*Server, error) {
-	cfg = cfg.withDefaults()
-	s := &Server{
-		cfg: cfg, core: core, hub: rooms, verify: verify, log: log,
-		addresses: limit.NewCounter(cfg.PerAddress, maxCounted),
-		users:     newUsers(cfg.PerUser),
-		pages:     limit.NewTable(float64(cfg.ReadRate), cfg.ReadBurst, maxRateKeys),
-		services:  limit.NewTable(float64(cfg.ServiceRate), cfg.ServiceBurst, maxRateKeys),
-		reactions: limit.NewTable(reactionRate, reactionBurst, maxRateKeys),
-		reading:   make(chan struct{}, cfg.Reads),
-	}
-	var err error
-	if s.networks, err = newNetworks(cfg.Pace.Networks); err != nil {
-		return nil, err
-	}
-	s.classes, s.seed = heartbeat.NewClasses(0), maphash.MakeSeed()
-	for kind := range s.rules {
-		s.rules[kind] = heartbeat.RulesFor(idle.Transport(kind), false, cfg.Pace.Floor, cfg.Pace.Cap)
-	}
-	s.browserRules = heartbeat.RulesFor(idle.WebTransport, true, cfg.Pace.Floor, cfg.Pace.Cap)
-	s.rates.init()
-	s.moderationFeed = newModerationFeed(s)
-	met, err := newMetrics(reg, s)
-	if err != nil {
+func New(cfg Config, o Options) (_ *Server, err error) {
+	cfg = cfg.WithDefaults()
+	s := &Server{Options: o, cfg: cfg, addresses: limit.NewCounter(cfg.PerAddress, maxCounted), users: newUsers(cfg.PerUser)}
+	if s.met, err = newMetrics(o.Registry, &s.count); err != nil {
 		return nil, fmt.Errorf("register session metrics: %w", err)
 	}
-	s.met = met
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	now := time.Now()
 	s.clock.Store(steady.Nano(now))
@@ -126,11 +103,8 @@ func New(cfg Config, core *upstream.Client, rooms *hub.Hub, verify Verifier, log
 	s.done.Go(s.watchPolicies)
 	s.done.Go(s.watchCore)
 	s.done.Go(s.watchDisconnects)
-	if !cfg.Pace.Fixed {
-		s.done.Go(s.shareNetworks)
-	}
-	if cfg.Outage != nil {
-		cfg.Outage.After(s.restored)
+	if o.Outage != nil {
+		o.Outage.After(s.restored)
 	}
 	return s, nil
 }
@@ -154,12 +128,13 @@ func (s *Server) Count() int {
 // cost as possible. The transports call it.
 func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	info := conn.Info()
+	udp := info.Kind().UDP
 	var err *protocol.Error
 	address := countedAddress(info.Remote)
 	switch {
 	case s.draining.Load():
 		err = errStopping()
-	case s.RedirectsClients():
+	case s.Router.RedirectsClients():
 		err = errLeft()
 	case s.cfg.MaxConnections > 0 && s.count.Load() >= int64(s.cfg.MaxConnections):
 		err = protocol.Errorf(protocol.CloseEdgeFull, "this edge is full; connect to another one")
@@ -168,19 +143,25 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	}
 	if err != nil {
 		s.met.closed.WithLabelValues(err.Code.Name()).Inc()
-		conn.CloseWith(s.CloseImage(info.Format, info.Kind().UDP, err), err.Code)
+		conn.CloseWith(s.CloseImage(info.Format, udp, err), err.Code)
 		return nil
 	}
 	s.count.Add(1)
 	s.met.sessions.WithLabelValues(info.Transport).Inc()
-	c := &Session{srv: s, conn: outageConn{conn, s.cfg.Outage}, format: info.Format, address: address, transport: info.Transport}
+	c := &Session{srv: s, conn: outageConn{conn, s.Outage}, format: info.Format, address: address, transport: info.Transport, udp: udp}
 	now := s.clock.Load()
-	c.seen.Store(now)
-	c.sent.Store(now)
+	c.beat.Init(s.Heartbeats, (*beatOwner)(c), udp, now)
 	c.budget, c.budgetAt = int32(s.cfg.FrameBurst), now
+	handler := intercept(c)
 	s.wheel.add(c, steady.Time(now).Add(s.cfg.Heartbeat))
-	return c
+	return handler
 }
+
+// intercept returns the handler of a new session. Only builds with the tag plantedbugs replace it.
+var intercept = func(s *Session) transport.Handler { return s }
+
+// now returns the time of the wheel's last tick.
+func (s *Server) now() time.Time { return steady.Time(s.clock.Load()) }
 
 // countedAddress returns the key by which connections are counted. It is empty for
 // loopback, where all clients of a local proxy, or an operator's tests, have one address.
@@ -203,35 +184,7 @@ func countedAddress(addr net.Addr) string {
 func (s *Server) CloseImage(f transport.Format, udp bool, err *protocol.Error) []byte {
 	frame := &wire.Close{Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message}
 	if err.Code.Reconnect() {
-		frame.Reconnect = s.hint(udp, err.Code.Name(), err.RetryAfter)
+		frame.Reconnect = s.Router.Hint(udp, err.Code.Name(), err.RetryAfter)
 	}
 	return f.AppendImage(nil, protocol.AppendServer(nil, f.Encoding(), &wire.ServerFrame{Body: &wire.ServerFrame_Close{Close: frame}}))
-}
-
-// hint says how long a disconnected client should wait before it reconnects. The more
-// clients were disconnected recently, the longer the range, so that they do not all
-// reconnect at once.
-func (s *Server) hint(udp bool, reason string, atLeastMS int64) *wire.Reconnect {
-	wait := minHintWait + time.Duration(s.closes.add(time.Now())*hintPerClose)*time.Millisecond
-	least := uint64(max(atLeastMS, 0))
-	return &wire.Reconnect{
-		Reason: reason, WaitMinMs: least, WaitMaxMs: least + uint64(min(wait, maxHintWait).Milliseconds()), Endpoints: s.OtherEndpoints(udp),
-	}
-}
-
-// closeRate counts recent closes.
-type closeRate struct {
-	mu    sync.Mutex // guards the fields below
-	count int64
-	since time.Time
-}
-
-func (c *closeRate) add(now time.Time) int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if now.Sub(c.since) > closeWindow {
-		c.count, c.since = 0, now
-	}
-	c.count++
-	return c.count
 }

@@ -2,16 +2,14 @@ package session
 
 import (
 	"errors"
-	"fmt"
-	"runtime/debug"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -25,28 +23,21 @@ const (
 	ended                    // the connection is gone
 )
 
-// A Session is one client connection. It implements transport.Handler,
-// hub.Owner and upstream.Owner.
+// A Session is one client connection. It implements transport.Handler, hub.Owner and
+// rooms.Caller.
 type Session struct {
 	// Set by Accept, never changed.
 	srv       *Server
 	conn      transport.Conn
-	format    transport.Format
 	transport string
 	address   string // key by which the connection is counted; empty: not counted
+	format    transport.Format
+	udp       bool
 
-	seen atomic.Int64 // steady.Nano, coarse: last frame from the client
-	sent atomic.Int64 // last bytes to the client
-
-	// longer is how much longer than Config.Heartbeat the client may be silent, in
-	// nanoseconds.
-	longer atomic.Int64
-
-	// Owned by OnFrame.
-	before   int64 // steady.Nano: when the frame before this one arrived
-	budget   int32 // frames that may still arrive at once; negative: frames over the limit
-	budgetAt int64 // steady.Nano: when budget was last increased
-	to       recipient
+	// Owned by OnFrame and OnClose.
+	budget    int32      // frames that may still arrive at once; negative: frames over the limit
+	budgetAt  int64      // steady.Nano: when budget was last increased
+	publisher *publisher // nil until the first publish: most clients only read
 
 	due int64 // owned by the wheel: the slot that the session is in
 
@@ -55,19 +46,15 @@ type Session struct {
 	// before mu.
 	rights sync.Mutex
 
-	checkQueues // has mu, which guards the fields below too
-	phase       phase
-	claims      *auth.Claims
-	id          string
-	out         []byte        // frames that wait for the connection
-	admit       []*hub.Member // members whose joined reply is in out
-	rooms       []joinedRoom  // rooms joined or being joined
-	orders      []order       // rooms in which the client uses order numbers
-	open        int32         // publishes not answered
-	beatQueued  bool          // a heartbeat is in out
-	asked       int64         // when the unanswered heartbeat was sent; 0: there is none
-	pace        *pace         // nil: heartbeats have the fixed interval
-	trial       time.Duration // the silence that this connection tests; 0: an ordinary connection
+	mu     sync.Mutex // guards the fields below
+	phase  phase
+	open   int32 // publishes and moderators' commands that core has not answered
+	claims *auth.Claims
+	beat   monitor.Conn
+	id     string
+	out    []byte        // frames that wait for the connection
+	admit  []*hub.Member // members whose joined reply is in out
+	rooms  []joinedRoom  // rooms joined or being joined
 }
 
 // A joinedRoom is a room that the session has joined or is joining.
@@ -75,7 +62,7 @@ type joinedRoom struct {
 	room             string
 	moderatedRoom    string // if this is a moderation feed, the room that it belongs to
 	member           *hub.Member
-	current          roomRole // the client's role in the room
+	current          rooms.Role // the client's role in the room
 	joined           bool
 	pendingSanctions []*wire.Sanction // sanctions that arrived during the join
 }
@@ -83,12 +70,13 @@ type joinedRoom struct {
 // OnFrame handles one frame of the client.
 func (s *Session) OnFrame(frame []byte) {
 	defer s.guard()
-	if s.srv.cfg.Outage.Active() {
+	if s.srv.Outage.Active() {
 		return
 	}
 	now := s.srv.clock.Load()
-	s.before = s.seen.Swap(now)
-	s.recordSilence(now)
+	if s.beat.Heard(now) {
+		s.withBeat(func() { s.beat.SilenceEnded(now) })
+	}
 	s.spend(now)
 	var p protocol.Publish
 	if s.format.Encoding() == protocol.Proto && p.Decode(frame) {
@@ -105,9 +93,9 @@ func (s *Session) OnFrame(frame []byte) {
 	s.command(f)
 }
 
-// holdEvery sets the smallest excess of frames for which reading is paused: 1/holdEvery
+// pauseEvery sets the smallest excess of frames for which reading is paused: 1/pauseEvery
 // of a second's frames. Shorter pauses would cost more than handling the frames.
-const holdEvery = 50
+const pauseEvery = 50
 
 // spend takes one frame from the budget. A client that has used up its budget is neither
 // refused nor disconnected: the server pauses reading from the connection, so that frames
@@ -118,7 +106,7 @@ func (s *Session) spend(now int64) {
 		s.budgetAt = now
 	}
 	s.budget--
-	if debt := -int(s.budget); debt > s.srv.cfg.FrameRate/holdEvery {
+	if debt := -int(s.budget); debt > s.srv.cfg.FrameRate/pauseEvery {
 		s.srv.met.paused.Inc()
 		s.conn.Hold(time.Duration(debt) * time.Second / time.Duration(s.srv.cfg.FrameRate))
 	}
@@ -141,7 +129,7 @@ func (s *Session) malformed(f *wire.ClientFrame, err error) {
 	}
 	if f.GetId() != 0 && s.is(connected) { // only this command is refused
 		if p := f.GetPublish(); p != nil {
-			e = s.skipUnreadable(p, e)
+			e = s.publishing().skipUnreadable(p, e)
 		}
 		s.refuse(f.GetId(), e)
 		return
@@ -171,10 +159,12 @@ func (s *Session) OnClose(err error) {
 	s.mu.Lock()
 	s.phase = ended
 	claims, seats := s.claims, s.rooms
-	s.out, s.admit, s.rooms, s.orders = nil, nil, nil, nil
-	s.drop()
-	s.endHeartbeat()
+	s.out, s.admit, s.rooms = nil, nil, nil
+	s.beat.Close(s.srv.now())
 	s.mu.Unlock()
+	if s.publisher != nil {
+		s.publisher.sender.Close()
+	}
 
 	reason := "client"
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code >= 4000 {
@@ -184,7 +174,7 @@ func (s *Session) OnClose(err error) {
 	s.srv.met.sessions.WithLabelValues(s.transport).Dec()
 	for _, seat := range seats {
 		if seat.joined {
-			s.srv.hub.Leave(seat.member)
+			s.srv.Hub.Leave(seat.member)
 		} // a room that is still being joined is left when the hub answers
 	}
 	if claims != nil {
@@ -199,11 +189,15 @@ func (s *Session) OnClose(err error) {
 // guard recovers from a panic and closes only the session that caused it.
 func (s *Session) guard() {
 	if p := recover(); p != nil {
-		s.srv.met.panics.Inc()
-		s.srv.log.Error("panic in a session", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-		e := protocol.Errorf(protocol.CloseInternal, "internal server error; connect again")
-		s.conn.CloseWith(s.srv.CloseImage(s.format, s.overUDP(), e), e.Code)
+		s.srv.Rooms.ReportPanic(p)
+		s.abort()
 	}
+}
+
+// abort closes the connection without taking mu, which a panic may have left locked.
+func (s *Session) abort() {
+	e := protocol.Errorf(protocol.CloseInternal, "internal server error; connect again")
+	s.conn.CloseWith(s.srv.CloseImage(s.format, s.udp, e), e.Code)
 }
 
 func (s *Session) is(p phase) bool {
@@ -224,7 +218,7 @@ func (s *Session) endLocked(err *protocol.Error) {
 		return
 	}
 	s.phase = closing
-	image := s.srv.CloseImage(s.format, s.overUDP(), err)
+	image := s.srv.CloseImage(s.format, s.udp, err)
 	if len(s.out) > 0 { // send the waiting replies first
 		image = append(s.format.AppendImage(nil, s.out), image...)
 		s.out = nil
@@ -249,7 +243,7 @@ func (s *Session) pushLocked(frame *wire.ServerFrame) {
 }
 
 func (s *Session) refuse(id uint64, err *protocol.Error) {
-	s.srv.met.refused.WithLabelValues(err.Code.Name()).Inc()
+	s.srv.Rooms.CountRefusal(err)
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Error{Error: protocol.WireError(err)}})
 }
 
@@ -266,11 +260,7 @@ func (s *Session) flush() {
 	switch err := s.conn.Send(image); {
 	case err == nil:
 		s.out = nil // the connection now owns the buffer
-		now := s.srv.clock.Load()
-		s.sent.Store(now)
-		if s.beatQueued {
-			s.beatQueued, s.asked = false, now
-		}
+		s.beat.Flushed(s.srv.clock.Load())
 		admit := s.admit
 		s.admit = nil
 		for _, m := range admit {
@@ -304,49 +294,16 @@ func (s *Session) visit(now time.Time) (next time.Time) {
 	if s.phase != connected { // the transport limits how long these phases last
 		return now.Add(cfg.Heartbeat)
 	}
-	expires := s.claims.Expires
-	switch {
-	case !expires.IsZero() && now.After(expires.Add(cfg.ExpiryGrace)):
+	if s.claims.Expires.IsZero() {
+		return s.beat.Visit(now)
+	}
+	last := s.claims.Expires.Add(cfg.ExpiryGrace)
+	if now.After(last) {
 		s.endLocked(protocol.Errorf(protocol.CloseTokenExpired, "the token has expired; connect with a new one"))
 		return now.Add(cfg.Heartbeat)
-	case s.trial > 0:
-		next = s.beatTrial(now)
-	case s.pace != nil:
-		next = s.beat(now)
-	default:
-		next = s.beatFixed(now)
 	}
-	if !expires.IsZero() {
-		next = earlier(next, expires.Add(cfg.ExpiryGrace))
+	if next = s.beat.Visit(now); last.Before(next) {
+		return last
 	}
 	return next
-}
-
-// beatFixed does the work of visit for a client that does not support the adaptive
-// heartbeat. Caller holds mu.
-func (s *Session) beatFixed(now time.Time) (next time.Time) {
-	cfg := &s.srv.cfg
-	seen, sent := s.seen.Load(), s.sent.Load()
-	if s.asked != 0 && seen >= s.asked {
-		s.asked = 0
-	}
-	// A heartbeat is due when either side has been silent. Only frames from the client
-	// show that it is alive, so a client that only listens needs heartbeats however much
-	// it receives. A client that only publishes needs them to know that the server is
-	// alive.
-	quiet := now.Sub(steady.Time(min(seen, sent)))
-	switch {
-	case s.asked != 0 && now.Sub(steady.Time(s.asked)) >= cfg.HeartbeatTimeout:
-		s.endLocked(protocol.Errorf(protocol.CloseHeartbeat, "no answer to the heartbeat within %v", cfg.HeartbeatTimeout))
-	case s.asked == 0 && !s.beatQueued && quiet >= cfg.Heartbeat:
-		s.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(cfg.Heartbeat)})
-		quiet = 0
-	}
-	switch {
-	case s.asked != 0:
-		return steady.Time(s.asked).Add(cfg.HeartbeatTimeout)
-	case s.beatQueued: // the heartbeat is not sent yet; the transport closes connections that accept no bytes
-		return now.Add(cfg.HeartbeatTimeout)
-	}
-	return now.Add(cfg.Heartbeat - quiet)
 }

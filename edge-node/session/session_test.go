@@ -7,10 +7,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"unsafe"
 
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
+	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/edge-node/routing"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
@@ -55,12 +59,32 @@ type verifier func(token string) (*auth.Claims, error)
 
 func (v verifier) Verify(_ context.Context, token string) (*auth.Claims, error) { return v(token) }
 
-func newServer(t *testing.T, cfg Config, v verifier) *Server {
+func newServer(t testing.TB, cfg Config, v verifier) *Server {
 	t.Helper()
-	s, err := New(cfg, &upstream.Client{}, nil, v, slog.New(slog.DiscardHandler), nil)
-	if err != nil {
-		t.Fatal(err)
+	return startServer(t, cfg, monitor.Default(), Options{Core: &upstream.Client{}, Verifier: v})
+}
+
+// startServer adds the missing parts to o, and starts a server.
+func startServer(t testing.TB, cfg Config, adaptive monitor.Config, o Options) *Server {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
+	o.Revoked, o.Log = &auth.Revocations{}, slog.New(slog.DiscardHandler)
+	var err error
+	o.Rooms, err = rooms.New(rooms.Limits{}, rooms.Options{Core: o.Core, Hub: o.Hub, Log: o.Log})
+	must(err)
+	t.Cleanup(o.Rooms.Close)
+	o.Heartbeats, err = monitor.Start(adaptive, monitor.Options{Interval: cfg.Heartbeat, Timeout: cfg.HeartbeatTimeout, Core: o.Core, Log: o.Log})
+	must(err)
+	t.Cleanup(o.Heartbeats.Close)
+	o.Router, err = routing.New(o.Core, "", nil)
+	must(err)
+	s, err := New(cfg, o)
+	must(err)
 	t.Cleanup(s.Close)
 	return s
 }
@@ -200,10 +224,29 @@ func TestRepliesLeaveInOrderWhenTheConnectionIsFree(t *testing.T) {
 	}
 }
 
-// skipIfShort skips a test under -short, and says why.
-func skipIfShort(t *testing.T, why string) {
+func (c *conn) take(t *testing.T) (frames []*wire.ServerFrame) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip(why)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.frames) > 0 {
+		payload, rest, err := protocol.NextFrame(c.frames, protocol.MaxServerFrame)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.frames = rest
+		f, err := protocol.DecodeServer(protocol.Proto, payload)
+		if err != nil {
+			t.Fatal(err)
+		}
+		frames = append(frames, f)
+	}
+	return frames
+}
+
+// Most clients only read, and an edge has up to a million of them.
+func TestAnIdleSessionIsSmall(t *testing.T) {
+	const sizeClass = 320 // of Go's allocator
+	if size := unsafe.Sizeof(Session{}); size > sizeClass {
+		t.Errorf("a session has %d bytes, want at most %d", size, sizeClass)
 	}
 }

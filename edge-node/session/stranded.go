@@ -3,7 +3,6 @@ package session
 import (
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -45,27 +44,25 @@ func (s *Server) watchCore() {
 			return
 		case <-tick.C:
 		}
-		core, now := s.core.Service(), time.Now()
+		core, now := s.Core.Service(), time.Now()
 		if core.Problem == nil {
 			next, pause = time.Time{}, askAgainAfter
 		}
-		if core.Everywhere || !core.Useless && core.Lost < lostAfter || now.Before(next) || len(s.OtherEndpoints(true)) == 0 {
+		if core.Everywhere || !core.Useless && core.Lost < lostAfter || now.Before(next) || len(s.Router.OtherEndpoints(true)) == 0 {
 			continue
 		}
 		next, pause = now.Add(pause), 2*pause
-		s.log.Warn("core does not serve this edge; asking its clients to move", "sessions", s.Count(), "reason", core.Problem)
-		overTCP, balanced := len(s.OtherEndpoints(false)) > 0, s.routing().balanced
+		s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", s.Count(), "reason", core.Problem)
+		overTCP, balanced := len(s.Router.OtherEndpoints(false)) > 0, s.Router.Balanced()
 		for _, c := range s.wheel.all() {
-			if c.overUDP() && balanced {
+			if c.udp && balanced {
 				c.askToReconnect("unavailable", lostWaitMin, lostWaitMax)
-			} else if c.overUDP() || overTCP {
+			} else if c.udp || overTCP {
 				c.askToReconnect("unavailable", 0, strandedWait)
 			}
 		}
 	}
 }
-
-func (s *Session) overUDP() bool { return transport.Info{Transport: s.transport}.Kind().UDP }
 
 // askToReconnect asks the client to reconnect elsewhere, after a random time between least and most.
 func (s *Session) askToReconnect(reason string, least, most time.Duration) {
@@ -74,6 +71,6 @@ func (s *Session) askToReconnect(reason string, least, most time.Duration) {
 	}
 	s.srv.met.moved.Inc()
 	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{
-		Reason: reason, WaitMinMs: uint64(least.Milliseconds()), WaitMaxMs: uint64(most.Milliseconds()), Endpoints: s.srv.OtherEndpoints(s.overUDP()),
+		Reason: reason, WaitMinMs: uint64(least.Milliseconds()), WaitMaxMs: uint64(most.Milliseconds()), Endpoints: s.srv.Router.OtherEndpoints(s.udp),
 	}}})
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
+	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -50,16 +51,12 @@ func behindFake(t *testing.T, core *coretest.Core) (s *Server, stop func()) {
 		t.Fatal(err)
 	}
 	t.Cleanup(link.Close)
-	rooms, err := hub.New(hub.Config{}, link, log, nil)
+	tails, err := hub.New(hub.Config{}, link, log, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(rooms.Close)
-	s, err = New(Default(), link, rooms, verifier(anybody), log, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Close)
+	t.Cleanup(tails.Close)
+	s = startServer(t, Default(), monitor.Default(), Options{Core: link, Hub: tails, Verifier: verifier(anybody)})
 	time.Sleep(time.Second)
 	if !link.Connected() {
 		t.Fatal("the edge has not connected to core")

@@ -2,9 +2,11 @@ package session
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
@@ -23,7 +25,7 @@ type users struct {
 func newUsers(limit int) *users { return &users{limit: limit, of: make(map[string][]*Session)} }
 
 // enter adds a connection of a user. At the limit it replaces the connection that has
-// been silent for longest, if its heardUntil is earlier than the argument before. The
+// been silent for longest, if its HeardUntil is earlier than the argument before. The
 // caller must end that connection. If there is no such connection, ok is false and the
 // new connection is not added.
 func (u *users) enter(user string, s *Session, before time.Time) (gone *Session, ok bool) {
@@ -39,20 +41,16 @@ func (u *users) enter(user string, s *Session, before time.Time) (gone *Session,
 	}
 	at := 0
 	for i, other := range list {
-		if other.heardUntil() < list[at].heardUntil() {
+		if other.beat.HeardUntil() < list[at].beat.HeardUntil() {
 			at = i
 		}
 	}
-	if gone = list[at]; gone.heardUntil() >= steady.Nano(before) {
+	if gone = list[at]; gone.beat.HeardUntil() >= steady.Nano(before) {
 		return nil, false
 	}
 	list[at] = s
 	return gone, true
 }
-
-// heardUntil returns the time of the client's last frame, plus the extra silence that this
-// client is allowed. The connection with the lowest value is replaced first.
-func (s *Session) heardUntil() int64 { return s.seen.Load() + s.longer.Load() }
 
 // leave removes a connection, unless enter has replaced it already.
 func (u *users) leave(user string, s *Session) {
@@ -70,4 +68,25 @@ func (u *users) leave(user string, s *Session) {
 	default:
 		u.of[user] = slices.Delete(list, at, at+1)
 	}
+}
+
+// closeLost closes a user's old connection when the client reports that it has lost it and
+// continues on a new one. Otherwise the old session would stay in its rooms until its
+// next heartbeat.
+func (u *users) closeLost(user, resume string) {
+	id, _, _ := strings.Cut(resume, resumeUser)
+	u.mu.Lock()
+	list := slices.Clone(u.of[user])
+	u.mu.Unlock()
+	for _, other := range list {
+		if id != "" && other.name() == id {
+			other.end(protocol.Errorf(protocol.CloseHeartbeat, "the client has lost this connection and continues on another one"))
+		}
+	}
+}
+
+func (s *Session) name() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.id
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -86,8 +87,10 @@ func (s *Server) runWheel() {
 			return
 		case now := <-tick.C:
 			s.clock.Store(steady.Nano(now))
-			if s.alarmPending.Swap(false) {
-				s.scheduleAll(now)
+			if s.Heartbeats.TakeAlarm() { // here, between two visits, every session is in a slot
+				for _, c := range s.wheel.all() {
+					c.withBeat(func() { c.beat.Wake(now.Add(rand.N(s.cfg.Heartbeat))) })
+				}
 			}
 			for _, c := range s.wheel.due(now) {
 				if next := c.visit(now); !next.IsZero() {

@@ -1,0 +1,77 @@
+package auth
+
+import (
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// tokenTime is the precision of the time at which a token was made.
+const tokenTime = time.Second
+
+// Revocations are the users that core has disconnected recently, and whose tokens may be
+// revoked. The zero value is ready to use.
+type Revocations struct {
+	mu sync.RWMutex // guards the field below
+	of map[string]revocation
+}
+
+type revocation struct {
+	version uint64
+	made    int64     // rpc.Disconnect.made_ms
+	before  time.Time // tokens made before this are refused; zero: none are
+	until   time.Time // forgotten after this; by the steady clock
+}
+
+// Learn stores what core has sent. It returns the entries that are new for this edge, by
+// user. After an attach, core repeats the old ones.
+func (r *Revocations) Learn(news *rpc.Disconnects, now time.Time) map[string]*rpc.Disconnect {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for user, old := range r.of {
+		if now.After(old.until) {
+			delete(r.of, user)
+		}
+	}
+	fresh := make(map[string]*rpc.Disconnect)
+	for _, d := range news.GetDisconnects() {
+		if old := r.of[d.GetUser()]; d.GetMadeMs() < old.made || d.GetMadeMs() == old.made && d.GetVersion() <= old.version {
+			continue
+		}
+		e := revocation{version: d.GetVersion(), made: d.GetMadeMs(), until: now.Add(time.Duration(d.GetUntilMs()-news.GetTimeMs()) * time.Millisecond)}
+		if d.GetBeforeMs() != 0 {
+			e.before = time.UnixMilli(d.GetBeforeMs())
+		}
+		if r.of == nil {
+			r.of = make(map[string]revocation)
+		}
+		r.of[d.GetUser()], fresh[d.GetUser()] = e, d
+	}
+	return fresh
+}
+
+// Refuses reports whether the token that gave these claims is revoked. A token that does
+// not say when it was made counts as old.
+func (r *Revocations) Refuses(claims *Claims) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	e, ok := r.of[claims.User]
+	if !ok || e.before.IsZero() || time.Now().After(e.until) {
+		return false
+	}
+	return claims.Issued.IsZero() || !claims.Issued.Add(tokenTime).After(e.before)
+}
+
+// Check refuses the claims of a revoked token. The error has a close code that makes
+// clients get a new token.
+func (r *Revocations) Check(claims *Claims) *protocol.Error {
+	if !r.Refuses(claims) {
+		return nil
+	}
+	if claims.Issued.IsZero() {
+		return protocol.Errorf(protocol.CloseTokenExpired, "the user's tokens were revoked, and this one does not say when it was made: get a new one that has the claim iat")
+	}
+	return protocol.Errorf(protocol.CloseTokenExpired, "the token has been revoked; get a new one")
+}

@@ -1,0 +1,183 @@
+package monitor
+
+import (
+	"hash/maphash"
+	"math/rand/v2"
+	"time"
+	"unique"
+
+	"github.com/barrage-im/barrage/edge-node/heartbeat"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Adapts reports whether a client that connects with this command gets more than the fixed
+// interval.
+func (m *Monitor) Adapts(connect *wire.Connect) bool {
+	return connect.GetHeartbeat() != nil && !m.fixed
+}
+
+// Begin starts the heartbeat that the client has asked for, if Monitor.Adapts. source names
+// whose measurements these are, so that one user has little influence. connections is the number
+// of connections to this edge.
+func (c *Conn) Begin(connect *wire.Connect, source string, connections int, now time.Time) {
+	hello := connect.GetHeartbeat()
+	if path, ok := c.owner.Transport().(transport.Path); ok {
+		path.LetIdle()
+	}
+	if silence := fromMS(hello.GetTrialMs()); silence > 0 {
+		c.probe = min(silence, heartbeat.MaxCap)
+		c.owner.Schedule(now.Add(c.probe))
+		return
+	}
+	a := &adaptive{foreground: !hello.GetBackground(), probes: hello.GetTrials(), source: maphash.String(c.mon.seed, source), at: c.remote()}
+	c.adaptive = a
+	known := hello.GetMemory()
+	e := c.enterNetwork(accessOf(connect.GetNetwork()), heartbeat.Saved{
+		Proven: fromMS(known.GetProvenMs()), Dead: fromMS(known.GetDeadMs()), State: known.GetState(),
+	}, now)
+	if f, ok := c.mon.failureOf(hello.GetLost()); ok {
+		c.failed(f, now)
+	}
+	c.setMode()
+	c.plan(e, now)
+	a.early = c.mon.phase(a.tracker.Interval(), connections, now)
+	c.owner.Schedule(now.Add(a.early))
+}
+
+// enterNetwork starts to measure the network that the client is in.
+func (c *Conn) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.Time) heartbeat.Estimate {
+	info := c.owner.Transport().Info()
+	a, kind := c.adaptive, idle.TransportNamed(info.Kind().Class)
+	a.rules = &c.mon.rules[kind]
+	if kind == idle.WebTransport && info.Origin != "" {
+		a.rules = &c.mon.browserRules
+	}
+	a.class = c.mon.networks.class(kind, a.at.ip, access)
+	a.class.Network = unique.Make(a.class.Network).Value() // all sessions share one string, which stays in the CPU cache
+	a.granted = c.mon.met.intervals.WithLabelValues(c.mon.networks.label(a.class)...)
+	e, prober := c.mon.classes.Join(a.class, now, rand.Float64())
+	a.tracker, a.mode = heartbeat.Begin(*a.rules, e, saved, prober, now), 0
+	return e
+}
+
+// Close removes the connection from its class.
+func (c *Conn) Close(now time.Time) {
+	if c.adaptive != nil {
+		c.mon.classes.Leave(c.adaptive.class, now)
+		c.adaptive = nil
+	}
+}
+
+// SwitchMode handles the application's change between foreground and background.
+func (c *Conn) SwitchMode(m *wire.HeartbeatMode, now time.Time) {
+	a := c.adaptive
+	if a == nil {
+		return
+	}
+	if a.foreground = !m.GetBackground(); c.setMode() {
+		c.plan(c.mon.classes.Estimate(a.class, now), now)
+	}
+	c.Wake(now.Add(c.mon.interval))
+}
+
+// setMode passes the needs of the client and its rooms to the tracker, and reports whether
+// they have changed.
+func (c *Conn) setMode() bool {
+	var mode heartbeat.Mode
+	if c.adaptive.foreground {
+		mode |= heartbeat.Foreground
+	}
+	if c.adaptive.probes {
+		mode |= heartbeat.SideFlow
+	}
+	if c.owner.ShowsPresence() {
+		mode |= heartbeat.Presence
+	}
+	if mode == c.adaptive.mode {
+		return false
+	}
+	c.adaptive.mode = mode
+	c.adaptive.tracker.SetMode(mode)
+	return true
+}
+
+// Wake schedules a visit that checks the connection's rooms and class again, because they may
+// have changed.
+func (c *Conn) Wake(at time.Time) {
+	if c.adaptive != nil {
+		c.adaptive.rests = false
+		c.owner.Schedule(at)
+	}
+}
+
+// applyChanges applies changes of the client's rooms, class and address. It returns the
+// class's estimate.
+func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
+	a := c.adaptive
+	changed := c.setMode()
+	if at := c.currentAddress(); at != a.at {
+		same := at.ip == a.at.ip
+		a.at = at
+		if same {
+			if a.wake > 0 {
+				o := a.tracker.Rebound(*a.rules, a.wake, now)
+				c.mon.met.losses.WithLabelValues("rebound").Inc()
+				c.mon.observe(a, o, now)
+			}
+		} else {
+			c.mon.classes.Leave(a.class, now)
+			c.enterNetwork(a.class.Access, heartbeat.Saved{}, now)
+			c.setMode()
+		}
+		changed = true
+	}
+	a.wake = 0
+	e := c.mon.classes.Estimate(a.class, now)
+	if !changed && !e.Probe && e.Version == a.version {
+		return e
+	}
+	// The client learns the new interval from the next heartbeat, because a push would
+	// wake up its radio. Until then, no silence may be longer than the interval that the
+	// client knows.
+	told := a.tracker.Interval()
+	if c.plan(e, now); a.early == 0 && a.tracker.Interval() > told {
+		a.early = told
+	}
+	return e
+}
+
+// currentAddress returns the client's address. It can change only over UDP.
+func (c *Conn) currentAddress() address {
+	if !c.udp {
+		return c.adaptive.at
+	}
+	return c.remote()
+}
+
+func (c *Conn) remote() address {
+	conn := c.owner.Transport()
+	if path, ok := conn.(transport.Path); ok {
+		return addressOf(path.Remote())
+	}
+	return addressOf(conn.Info().Remote)
+}
+
+// SilenceEnded records a silence that ended with a frame from the client. If the network
+// had dropped the connection's state during the silence, the client has a new port. QUIC
+// reports the new port a moment later, so the session is visited a second later.
+func (c *Conn) SilenceEnded(now int64) {
+	if c.adaptive == nil {
+		return
+	}
+	silence := time.Duration(now - max(c.before, c.Sent.Load()))
+	if c.asked != 0 {
+		silence = c.adaptive.silence // the heartbeat and frames after it may have been lost
+	}
+	c.adaptive.wake = max(c.adaptive.wake, silence)
+	if silence >= c.adaptive.rules.Floor {
+		c.owner.Schedule(steady.Time(now).Add(time.Second))
+	}
+}

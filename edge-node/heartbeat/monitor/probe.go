@@ -1,0 +1,47 @@
+package monitor
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A probe connection tests whether the client's network keeps a connection open
+// during a long silence. Its only traffic after the handshake is one heartbeat at the end
+// of that silence. This way the client's main connection is not put at risk by the test.
+
+// visitProbe does the work of Visit for a probe connection.
+func (c *Conn) visitProbe(now time.Time) (next time.Time) {
+	timeout := c.mon.timeout
+	silence := now.Sub(steady.Time(max(c.seen.Load(), c.Sent.Load())))
+	switch {
+	case c.queued:
+	case c.asked != 0 && now.Sub(steady.Time(c.asked)) >= timeout:
+		c.owner.End(protocol.Errorf(protocol.CloseHeartbeat, "the probe has ended"))
+	case c.asked == 0 && silence < c.probe:
+		return now.Add(c.probe - silence)
+	case c.asked == 0:
+		c.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(c.probe), Seq: 1})
+	}
+	return now.Add(timeout)
+}
+
+// Probed handles the result of a probe, which the client reports on its main connection.
+func (c *Conn) Probed(t *wire.HeartbeatTrial, now time.Time) {
+	if a := c.adaptive; a != nil {
+		c.mon.observe(a, a.tracker.Probed(*a.rules, fromMS(t.GetSilenceMs()), t.GetOutlived(), now), now)
+		c.plan(c.mon.classes.Estimate(a.class, now), now)
+		c.Wake(now.Add(c.mon.interval))
+	}
+}
+
+// nextProbeMS returns the silence that the client should test next, in milliseconds; 0: none.
+func (c *Conn) nextProbeMS(now time.Time) uint32 {
+	silence, ok := c.adaptive.tracker.Probe(*c.adaptive.rules, now)
+	if !ok {
+		return 0
+	}
+	return ms(silence)
+}

@@ -1,0 +1,136 @@
+package rooms
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// clockSlack is how much the clocks of an application's server and of core may differ.
+	clockSlack = 15 * time.Second
+	// maxSearches is how many rooms a request searches at the same time.
+	maxSearches = 16
+	// searchAgain and searchFor say how long a search waits for a room's leader: an election
+	// takes about a second.
+	searchAgain = 100 * time.Millisecond
+	searchFor   = 5 * time.Second
+)
+
+// oldestMade is the earliest possible Post.Made. A time in seconds would be before it.
+var oldestMade = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// findEarlier settles the messages that were made so long ago that core no longer remembers
+// their keys. They may have been published already: then the room's history has them. Keys
+// of the last minutes are left to core, which also sees what is published meanwhile.
+func (r *posts) findEarlier(ctx context.Context) {
+	rooms := make(map[string][]*post)
+	for i := range r.list {
+		p := &r.list[i]
+		if p.settled || p.Made.IsZero() {
+			continue
+		}
+		if err := r.checkMade(p.Made); err != nil {
+			r.settle(p, Outcome{Err: err})
+		} else if r.now.Sub(p.Made) > protocol.KeyWindow-clockSlack {
+			rooms[p.Room] = append(rooms[p.Room], p)
+		}
+	}
+	var searches sync.WaitGroup
+	turn := make(chan struct{}, maxSearches)
+	for room, list := range rooms {
+		turn <- struct{}{}
+		searches.Go(func() {
+			defer func() { <-turn }()
+			r.findIn(ctx, room, list)
+		})
+	}
+	searches.Wait()
+}
+
+func (r *posts) checkMade(made time.Time) *protocol.Error {
+	switch {
+	case made.Before(oldestMade):
+		return protocol.Errorf(protocol.BadArgument, "sent_ms is before the year 2000: it counts milliseconds since 1970, not seconds")
+	case made.After(r.now.Add(clockSlack)):
+		return protocol.Errorf(protocol.BadArgument, "sent_ms is in the future: check the clock of your server")
+	}
+	return nil
+}
+
+// findIn searches the history of one room.
+func (r *posts) findIn(ctx context.Context, room string, list []*post) {
+	req := &rpc.FindKeysRequest{Room: room}
+	for _, p := range list {
+		req.Keys = append(req.Keys, &rpc.SoughtKey{User: p.message.User, Key: string(p.Key), SinceMs: p.Made.Add(-clockSlack).UnixMilli()})
+	}
+	found, err := findKeys(ctx, r.sender.svc.core, req)
+	code := protocol.Code(found.GetCode())
+	switch {
+	case err == nil && code == protocol.NotFound:
+		r.missing(list)
+		return
+	case err != nil || code != protocol.OK || len(found.GetKeys()) != len(list):
+		refusal := &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be asked at the moment whether the message was published before; try again", RetryAfter: 1000}
+		if status.Code(err) == codes.Unimplemented {
+			refusal.Message = "core nodes of an older version cannot find out whether the message was published before; try again when all are upgraded"
+		}
+		for _, p := range list {
+			r.settle(p, Outcome{Err: refusal})
+		}
+		return
+	}
+	for i, p := range list {
+		k, m := found.GetKeys()[i], &p.message
+		switch {
+		case k.GetLost():
+			r.settle(p, Outcome{Err: tooLate()})
+		case k.GetSeq() == 0:
+		case k.GetBody() != protocol.BodyHash(protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data)):
+			r.settle(p, Outcome{Err: publishError(protocol.KeyConflict, &rpc.Result{Seq: k.GetSeq()})})
+		default:
+			r.settle(p, Outcome{Seq: k.GetSeq(), TimeMS: k.GetTimeMs(), Epoch: found.GetEpoch(), Survive: r.sender.svc.survive(room), Duplicate: true})
+		}
+	}
+}
+
+// findKeys asks core, and retries while the room has no leader.
+func findKeys(ctx context.Context, core *upstream.Client, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, searchFor)
+	defer cancel()
+	for {
+		found, err := core.FindKeys(ctx, req)
+		code := protocol.Code(found.GetCode())
+		settled := code == protocol.OK || code == protocol.NotFound || code == protocol.BadArgument
+		if err == nil && settled || status.Code(err) == codes.Unimplemented {
+			return found, err
+		}
+		select {
+		case <-ctx.Done():
+			return found, err
+		case <-time.After(searchAgain):
+		}
+	}
+}
+
+// missing handles the messages to a room that does not exist. A room is not dropped while it
+// has a message within the retention age, so a message younger than that was never published.
+func (r *posts) missing(list []*post) {
+	for _, p := range list {
+		keeps := time.Duration(p.policy.GetRetainAgeMs()) * time.Millisecond
+		if r.now.Sub(p.Made)+clockSlack > keeps {
+			r.settle(p, Outcome{Err: tooLate()})
+		}
+	}
+}
+
+func tooLate() *protocol.Error {
+	return protocol.Errorf(protocol.Expired, "the room's history does not go back to sent_ms, so the message may have been published before")
+}

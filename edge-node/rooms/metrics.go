@@ -1,0 +1,75 @@
+package rooms
+
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+type metrics struct {
+	published    prometheus.Counter
+	reactions    prometheus.Counter
+	panics       prometheus.Counter
+	publishing   prometheus.Histogram
+	refused      *prometheus.CounterVec
+	moderated    *prometheus.CounterVec
+	items        *prometheus.CounterVec
+	itemsDropped *prometheus.CounterVec
+}
+
+func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, error) {
+	m := &metrics{
+		published: prometheus.NewCounter(prometheus.CounterOpts{Name: "barrage_edge_published_total", Help: "Publishes that were acknowledged."}),
+		reactions: prometheus.NewCounter(prometheus.CounterOpts{Name: "barrage_edge_reactions_total", Help: "Reactions that were counted."}),
+		panics:    prometheus.NewCounter(prometheus.CounterOpts{Name: "barrage_edge_session_panics_total", Help: "Panics that ended a session or a request."}),
+		publishing: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "barrage_edge_publish_seconds", Help: "Time from the arrival of a publish to its acknowledgement.",
+			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
+		}),
+		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_edge_refused_total", Help: "Commands that were refused, by reason.",
+		}, []string{"reason"}),
+		moderated: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_edge_moderated_total", Help: "Moderators' commands that were carried out, by action.",
+		}, []string{"action"}),
+		items: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_filter_feed_total", Help: "Items for moderation feeds, by kind.",
+		}, []string{"kind"}),
+		itemsDropped: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_filter_feed_dropped_total", Help: "Items that did not reach moderation feeds, by reason.",
+		}, []string{"reason"}),
+	}
+	// Prometheus does not count the first value of a series as an increase.
+	m.itemsDropped.WithLabelValues("flood")
+	for _, action := range []string{protocol.Retract, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Purge} {
+		m.moderated.WithLabelValues(action)
+	}
+	for _, kind := range []string{kindFlagged, kindShadowed, kindBlocked, kindReported, protocol.KindHeld} {
+		m.items.WithLabelValues(kind)
+	}
+	for _, code := range protocol.Codes() {
+		if code >= protocol.CloseDraining {
+			continue
+		}
+		m.refused.WithLabelValues(code.Name())
+		if code.Temporary() {
+			m.itemsDropped.WithLabelValues(code.Name())
+		}
+	}
+	if reg == nil {
+		return m, nil
+	}
+	for _, c := range []prometheus.Collector{
+		m.published, m.reactions, m.panics, m.publishing, m.refused, m.moderated, m.items, m.itemsDropped,
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "barrage_filter_waiting", Help: "Messages that are waiting for the moderation hook or for a moderation feed, and the messages queued behind them.",
+		}, func() float64 { return float64(waiting.Load()) }),
+	} {
+		if err := reg.Register(c); err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
+}

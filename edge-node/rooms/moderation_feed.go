@@ -1,0 +1,152 @@
+package rooms
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/rules"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Limits of a moderation feed.
+const (
+	// itemRate and itemBurst bound the items that one moderation feed receives about
+	// messages that need no decision: blocked ones, and reports of rules in report mode. A
+	// user who floods a room must not flood its moderators.
+	itemRate  = 1 // items per second
+	itemBurst = 20
+	// minText is the length, in bytes, below which a text is not cut.
+	minText = 64
+)
+
+// Kinds of items in a moderation feed, in addition to protocol.KindHeld.
+const (
+	kindFlagged  = "flagged"
+	kindShadowed = "shadowed"
+	kindBlocked  = "blocked"
+	kindReported = "reported" // rules in report mode matched; nothing was done
+)
+
+// A moderationItem is the data of an item in a moderation feed: what happened to a
+// message, and the parts of the message other than its text.
+type moderationItem struct {
+	Room       string   `json:"room"`
+	Key        string   `json:"key"`
+	Kind       string   `json:"kind,omitempty"`
+	Action     string   `json:"action"`
+	Severity   uint8    `json:"severity,omitempty"`
+	Categories []string `json:"categories,omitempty"`
+	Set        string   `json:"set"`
+	Rules      uint64   `json:"rules,omitempty"`
+	Reason     string   `json:"reason,omitempty"`
+	Data       []byte   `json:"data,omitempty"`
+	Cut        bool     `json:"cut,omitempty"` // the text, the reason or the data was shortened or left out
+}
+
+// A moderationFeed reports messages to moderators, in the room mod:NAME. It is the
+// upstream.Owner of items whose outcome no publish waits for.
+type moderationFeed struct {
+	core     *upstream.Client
+	policies *policies
+	met      *metrics
+	timeout  time.Duration // of an item
+	rates    *limit.Table
+}
+
+// item returns a message's item for the moderation feed, or nil if moderators need not see
+// it. It reports the action that was taken or, if there was none, what rules in report mode
+// would have done.
+func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict) *upstream.Message {
+	kind, finding := "", &v.Finding
+	switch v.Action {
+	case filter.Flag:
+		kind = kindFlagged
+	case filter.Shadow:
+		kind = kindShadowed
+	case filter.Hold:
+		kind = protocol.KindHeld
+	case filter.Block:
+		kind = kindBlocked
+	case filter.Pass, filter.Mask: // every member sees the same text, so only reports count
+		if v.Reported.Action == filter.Pass {
+			return nil
+		}
+		kind, finding = kindReported, &v.Reported
+	}
+	if kind == kindBlocked || kind == kindReported {
+		if ok, _ := f.rates.Allow(room, time.Now()); !ok {
+			f.met.itemsDropped.WithLabelValues("flood").Inc()
+			return nil
+		}
+	}
+	n := &moderationItem{
+		Room: room, Key: string(m.Key), Kind: string(m.Kind), Action: finding.Action.String(), Severity: finding.Severity,
+		Categories: finding.Categories, Set: finding.Set, Rules: finding.Rules, Reason: v.reason, Data: m.Data,
+	}
+	text, data := n.fit(string(m.Text), f.size(room))
+	// The item has the message's key, so that a retry by the sender does not add a second
+	// item.
+	return &upstream.Message{User: m.User, Name: m.Name, Key: []byte(n.Key), Kind: []byte(kind), Text: []byte(text), Data: data}
+}
+
+// size returns the largest message that a room's moderation feed accepts, in bytes.
+func (f *moderationFeed) size(room string) int {
+	return int(f.policies.of(protocol.FeedRoom(room)).GetMessageBytes())
+}
+
+// fit shortens the item to the size of one message. It drops the data first, because
+// people cannot read it, then the reason, and then cuts the text.
+func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
+	encode := func() int {
+		data, _ = json.Marshal(n) // strings and numbers always encode
+		return len(text) + len(data) - limit
+	}
+	over := encode()
+	if over > 0 && len(n.Data) > 0 {
+		n.Data, n.Cut = nil, true
+		over = encode()
+	}
+	if over > 0 && len(text)-over < minText && n.Reason != "" {
+		n.Reason, n.Cut = "", true
+		over = encode()
+	}
+	if over > 0 {
+		n.Cut = true
+		over = encode()
+		text = rules.CutText(text, max(len(text)-over, min(minText, len(text))))
+	}
+	return text, data
+}
+
+// report writes an item to a room's moderation feed, without waiting for the outcome.
+func (f *moderationFeed) report(room string, item *upstream.Message) {
+	if item == nil {
+		return
+	}
+	out := upstream.Publish{
+		Room: protocol.FeedRoom(room), Deadline: time.Now().Add(f.timeout), Owner: f,
+	}
+	if err := f.core.Publish(out, item); err != nil {
+		f.lost(err.Code)
+		return
+	}
+	f.met.items.WithLabelValues(string(item.Kind)).Inc()
+}
+
+// Answered implements upstream.Owner.
+func (f *moderationFeed) Answered(_ *upstream.Publish, r *rpc.Result) {
+	if code := protocol.Code(r.GetCode()); code != protocol.OK && code != protocol.KeyConflict {
+		f.lost(code)
+	}
+}
+
+// Flush implements upstream.Owner.
+func (f *moderationFeed) Flush() {}
+
+func (f *moderationFeed) lost(code protocol.Code) {
+	f.met.itemsDropped.WithLabelValues(code.Name()).Inc()
+}

@@ -1,0 +1,155 @@
+package rooms
+
+import (
+	"context"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// A Post is a message that is published without a connection, by an application's server.
+type Post struct {
+	Room            string
+	Key, Kind, Text []byte
+	Data            []byte
+	As, Name        string    // the author and its display name, if it is not the user of the token
+	Made            time.Time // when the message was made; zero: now
+	Traceparent     []byte
+}
+
+// A post is a Post that is on its way.
+type post struct {
+	*Post
+	draft
+	outcome Outcome
+	settled bool // the outcome is known
+}
+
+// posts are the messages of one request, and their Publisher. Messages to one room stay in order:
+// if one is refused temporarily, so are those behind it.
+type posts struct {
+	// Set by Post, never changed.
+	request
+	sender Sender
+	now    time.Time
+	done   chan struct{} // closed when every outcome is known
+
+	// Guarded by sender.mu.
+	list  []post
+	open  int             // outcomes that are awaited, and 1 while messages are being sent
+	stuck map[string]bool // rooms in which a message was refused temporarily
+}
+
+// Post publishes messages, and returns when all outcomes are known. That takes a little
+// longer than Limits.PublishTimeout at most.
+func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
+	r := &posts{request: request{claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), open: 1}
+	r.sender = Sender{svc: b.svc, to: r, request: true, maxWaiting: maxWaitingPosts}
+	for i := range list {
+		p := &r.list[i]
+		p.Post = &list[i]
+		fields := p.fields(i)
+		fields.Room = []byte(p.Room)
+		var err *protocol.Error
+		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name}); err != nil {
+			r.settle(p, Outcome{Err: err})
+		}
+	}
+	r.findEarlier(ctx)
+	for i := range r.list {
+		if p := &r.list[i]; !p.settled {
+			fields := p.fields(i)
+			if err := r.sender.send(&fields, &p.draft, r.now); err != nil { //nolint:contextcheck // a publish continues after its caller has disconnected
+				r.settle(p, Outcome{Err: err})
+			}
+		}
+	}
+	r.sender.mu.Lock()
+	r.countAnswer()
+	r.sender.mu.Unlock()
+	select {
+	case <-r.done:
+	case <-b.svc.ctx.Done():
+	}
+	return r.outcomes()
+}
+
+// fields returns the message without its room, with its index in the request as the id.
+func (p *Post) fields(index int) protocol.Publish {
+	return protocol.Publish{ID: uint64(index), Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Traceparent: p.Traceparent}
+}
+
+func (r *posts) outcomes() []Outcome {
+	r.sender.mu.Lock()
+	defer r.sender.mu.Unlock()
+	out := make([]Outcome, len(r.list))
+	for i := range r.list {
+		if out[i] = r.list[i].outcome; !r.list[i].settled {
+			out[i].Err = publishError(protocol.Timeout, nil)
+		}
+	}
+	return out
+}
+
+// settle stores the outcome of a message that was not sent.
+func (r *posts) settle(p *post, o Outcome) {
+	r.sender.mu.Lock()
+	defer r.sender.mu.Unlock()
+	r.store(p, o)
+	if o.Err == nil {
+		return
+	}
+	r.sender.svc.CountRefusal(o.Err)
+	if o.Err.Code.Temporary() {
+		r.sender.refuseQueue(p.Room)
+	}
+}
+
+// store stores an outcome. Caller holds sender.mu.
+func (r *posts) store(p *post, o Outcome) {
+	p.outcome, p.settled = o, true
+	if o.Err != nil && o.Err.Code.Temporary() {
+		if r.stuck == nil {
+			r.stuck = make(map[string]bool)
+		}
+		r.stuck[p.Room] = true
+	}
+}
+
+// countAnswer counts an outcome, and wakes Post after the last one. Caller holds sender.mu.
+func (r *posts) countAnswer() {
+	if r.open--; r.open == 0 {
+		close(r.done)
+	}
+}
+
+// Expect implements Publisher.
+func (r *posts) Expect(room string, _ uint64) *protocol.Error {
+	if r.stuck[room] {
+		return publishError(protocol.OutOfOrder, nil)
+	}
+	return nil
+}
+
+// Sent implements Publisher.
+func (r *posts) Sent(string, uint64) { r.open++ }
+
+// Settled implements Publisher.
+func (r *posts) Settled(id uint64, _ string, _ uint64, o Outcome) {
+	r.store(&r.list[id], o)
+	r.countAnswer()
+}
+
+// Flush implements Publisher. Post returns all outcomes at once, so there is nothing to send.
+func (r *posts) Flush() {}
+
+// Abort implements Publisher. A message whose outcome was lost counts as timed out.
+func (r *posts) Abort() {
+	r.sender.mu.Lock()
+	defer r.sender.mu.Unlock()
+	if r.open > 0 {
+		r.open = 0
+		close(r.done)
+	}
+}

@@ -1,0 +1,308 @@
+package rooms
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// A Publisher is the source of a Sender's messages: a connection, or a request. It keeps its
+// messages in order, and receives their outcomes. The Sender calls Expect, Sent and Settled with
+// its own lock held, so they do not overlap, and must neither block nor call the Sender.
+type Publisher interface {
+	Caller
+	// Expect is the last check of a message. It refuses one that would overtake an earlier
+	// message to the room, which was refused temporarily.
+	Expect(room string, order uint64) *protocol.Error
+	// Sent follows Expect if the message is on its way. Settled will report its outcome.
+	Sent(room string, order uint64)
+	Settled(id uint64, room string, order uint64, o Outcome)
+	// Flush follows a series of outcomes, so that the replies can be sent in one write.
+	Flush()
+	// Abort is called after a panic. Outcomes may have been lost.
+	Abort()
+}
+
+// An Outcome is the result of a publish.
+type Outcome struct {
+	Seq       uint64
+	TimeMS    int64
+	Epoch     uint64
+	Survive   string
+	Duplicate bool
+	Masked    string          // the stored text, if the filter has changed it
+	Err       *protocol.Error // the message is not stored, or the outcome is unknown
+}
+
+// A Sender takes the messages of one publisher to core. Each message passes these steps:
+//
+//	admit       rights, fields, sanctions
+//	send        rate limit, filter rules, order
+//	forward     moderation hook or moderation feed, if the message needs them
+//	sendToCore  masks the text, and queues the message for its shard
+//	Answered    reports core's answer to the publisher
+//
+// One goroutine at a time may call Publish and Close.
+type Sender struct {
+	// Set when made, never changed.
+	svc        *Service
+	to         Publisher
+	request    bool // the publisher is a request, not a connection
+	maxWaiting int  // bounds waiting
+
+	// The room of the last message, because publishers rarely change rooms. Owned by Publish.
+	room    string // a valid name, or empty
+	rateKey string
+
+	// mu is held from the check of a message's order until the message is in its lane, or in the
+	// room's check queue. Upstream continues with a room's later publishes only after Answered has
+	// returned for a refused one, so no publish can overtake that one.
+	mu      sync.Mutex
+	queued  []*checkQueue // of those rooms in which messages wait
+	waiting int           // bytes in queued
+}
+
+// NewSender returns the Sender for a connection.
+func (s *Service) NewSender(p Publisher) *Sender {
+	return &Sender{svc: s, to: p, maxWaiting: maxWaiting}
+}
+
+// A draft is a message that has been admitted.
+type draft struct {
+	room    string
+	message upstream.Message
+	policy  *rpc.Policy
+}
+
+// An author is the user that a message is published as. The zero value is the caller.
+type author struct{ user, name string }
+
+// Room checks the name of a room and returns it as a string. It does not allocate if the last
+// message went to the same room.
+func (s *Sender) Room(name []byte) (string, *protocol.Error) {
+	if string(name) != s.room || len(name) == 0 {
+		room := string(name)
+		if _, err := protocol.CanonicalRoom(room); err != nil {
+			return "", AsError(err)
+		}
+		s.room, s.rateKey = room, rateKey(s.to.Claims().User, room)
+	}
+	return s.room, nil
+}
+
+// Publish checks a message and sends it on its way. If it returns nil, the publisher's Settled
+// gets the outcome. p is not used after the call.
+func (s *Sender) Publish(p *protocol.Publish) *protocol.Error {
+	now := time.Now()
+	d, err := s.admit(p, author{})
+	if err != nil {
+		return err
+	}
+	return s.send(p, &d, now)
+}
+
+// admit checks whether the user may publish a message, and the message's form.
+func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.Error) {
+	if d.room, err = s.Room(p.Room); err != nil {
+		return d, err
+	}
+	claims, verb := s.to.Claims(), token.Publish
+	if s.request && claims.May(token.Speak, d.room) {
+		verb = token.Speak
+	}
+	may, err := s.svc.allowed(s.to, verb, d.room)
+	if err != nil {
+		return d, err
+	}
+	d.policy = may.Policy
+	m := &d.message
+	*m = upstream.Message{User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(may.Rank)}
+	if as.user != "" {
+		if verb != token.Speak {
+			return d, protocol.Errorf(protocol.Forbidden, "the token does not allow speak in this room, so it can only publish as its own user")
+		}
+		if err := protocol.CheckUser(as.user); err != nil {
+			return d, protocol.Errorf(protocol.BadArgument, "as: %s", AsError(err).Message)
+		}
+		m.User, m.Name = as.user, protocol.CleanName(as.name)
+		m.Rank = uint32(roleIn(&auth.Claims{User: as.user}, d.policy, d.room).Rank)
+	}
+	if err := checkFields(p, d.policy); err != nil {
+		return d, err
+	}
+	return d, s.svc.checkSanctions(m.User, d.room, rpc.Rank(m.Rank))
+}
+
+// checkFields validates the fields of a publish.
+func checkFields(p *protocol.Publish, policy *rpc.Policy) *protocol.Error {
+	if err := protocol.CheckKey(p.Key); err != nil {
+		return AsError(err)
+	}
+	if err := protocol.CheckKind(p.Kind); err != nil {
+		return AsError(err)
+	}
+	limit := int(policy.GetMessageBytes())
+	switch size := len(p.Text) + len(p.Data); {
+	case size > limit:
+		return protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit)
+	case size == 0 && len(p.Kind) == 0:
+		return protocol.Errorf(protocol.BadArgument, "a message must have a text, data or a kind")
+	case p.TimeoutMS > uint32(protocol.MaxPublishTimeout.Milliseconds()):
+		return protocol.Errorf(protocol.BadArgument, "timeout_ms must be at most %d", protocol.MaxPublishTimeout.Milliseconds())
+	}
+	return nil
+}
+
+// send applies the rate limits and the filter rules to an admitted message, and forwards it. The
+// message arrived at now.
+func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Error {
+	svc, claims := s.svc, s.to.Claims()
+	if err := s.limitRate(claims, d, now); err != nil {
+		return err
+	}
+	v := verdict{Outcome: svc.rules.Judge(d.room, d.policy, p.Text)}
+	if v.Action == filter.Block {
+		svc.moderationFeed.report(d.room, svc.moderationFeed.item(d.room, &d.message, &v))
+		return blocked()
+	}
+	timeout := cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, svc.limits.PublishTimeout)
+	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout), Owner: s, ID: p.ID, Order: p.Order, Taken: now}
+	if p.Order != 0 || s.request {
+		out.Line = s
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.to.Expect(d.room, p.Order); err != nil {
+		return err
+	}
+	if parent, chosen := svc.tracer.choose(claims, d.room, p.Traceparent, now); chosen {
+		out.Trace = beginTrace(parent, &out, d.policy)
+		out.Trace.Set(trace.AttrSize, len(p.Text)+len(p.Data))
+	}
+	if err := s.forward(&out, &d.message, d.policy, &v); err != nil {
+		return err
+	}
+	s.to.Sent(d.room, p.Order)
+	return nil
+}
+
+// limitRate counts a message. An application's server speaks for many users, so the limits of a
+// single user do not apply to its requests.
+func (s *Sender) limitRate(claims *auth.Claims, d *draft, now time.Time) *protocol.Error {
+	if s.request && token.ForServers(claims.Rooms) {
+		return s.svc.rates.allowService(claims)
+	}
+	key := s.rateKey
+	if d.room != s.room { // a request admits all its messages first
+		key = rateKey(claims.User, d.room)
+	}
+	return s.svc.rates.allowPublish(key, d.room, rpc.Rank(d.message.Rank), d.policy, now)
+}
+
+// sendToCore sends a message to core in the form that its verdict requires. Caller holds mu.
+func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdict) *protocol.Error {
+	if out.Trace != nil {
+		traceChecked(out.Trace, v, time.Now())
+	}
+	m.Rules = v.Rules
+	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
+		return s.svc.core.Publish(*out, m)
+	}
+	item := s.svc.moderationFeed.item(out.Room, m, v) // made before the text is masked
+	switch v.Action {
+	case filter.Flag:
+		m.Verdict = relayedFlag
+	case filter.Mask:
+		m.Verdict = relayedMask
+		m.Origin = protocol.BodyHash(protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data))
+		m.Text = v.masked(m.Text)
+		out.Masked = string(m.Text)
+	case filter.Shadow:
+		m.Verdict = relayedShadow // the sender gets the usual answer
+	case filter.Pass, filter.Hold, filter.Block: // a passed message is unchanged; held and blocked ones are not sent from here
+	}
+	if item != nil {
+		out.Owner = &reportedPublish{Sender: s, room: out.Room, item: item}
+	}
+	return s.svc.core.Publish(*out, m)
+}
+
+// Answered implements upstream.Owner: core has answered.
+func (s *Sender) Answered(p *upstream.Publish, r *rpc.Result) {
+	defer s.guard()
+	svc, code := s.svc, protocol.Code(r.GetCode())
+	svc.noteSlowMode(p.Room, r.GetSlowModeMs())
+	if code != protocol.OK {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.refuseLocked(p, publishError(code, r))
+		return
+	}
+	svc.met.published.Inc()
+	took := time.Since(p.Taken)
+	trace.Observe(svc.met.publishing, took.Seconds(), svc.tracer.end(p, r, code, took))
+	o := Outcome{Seq: r.GetSeq(), TimeMS: r.GetTimeMs(), Epoch: r.GetEpoch(), Survive: svc.survive(p.Room), Duplicate: r.GetDuplicate(), Masked: p.Masked}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.to.Settled(p.ID, p.Room, p.Order, o)
+}
+
+// refuseLocked reports that this edge or core has refused a message after Sent. Caller holds mu.
+func (s *Sender) refuseLocked(p *upstream.Publish, err *protocol.Error) {
+	if s.request && err.Code == protocol.Expired {
+		// A request sets no timeout, so it is not too late for another try. To its caller
+		// "expired" means that the message may have been stored long ago.
+		err = &protocol.Error{Code: protocol.Unavailable, Message: "the message could not be stored in time; send it again", RetryAfter: 1000}
+	}
+	s.svc.CountRefusal(err)
+	s.svc.tracer.end(p, nil, err.Code, time.Since(p.Taken))
+	s.to.Settled(p.ID, p.Room, p.Order, Outcome{Err: err})
+	if err.Code.Temporary() {
+		s.refuseQueue(p.Room)
+	}
+}
+
+// Flush implements upstream.Owner.
+func (s *Sender) Flush() {
+	defer s.guard()
+	s.to.Flush()
+}
+
+// Close drops the messages that are still being checked, because the publisher is gone. A client
+// that reconnects sends them again under the same keys.
+func (s *Sender) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.queued {
+		for _, j := range l.publishes {
+			j.forget()
+		}
+	}
+	s.queued = nil
+}
+
+// guard recovers from a panic, and ends only this publisher.
+func (s *Sender) guard() {
+	if p := recover(); p != nil {
+		s.svc.ReportPanic(p)
+		s.to.Abort()
+	}
+}
+
+// survive returns which failures a room's messages survive.
+func (s *Service) survive(room string) string {
+	if r := s.hub.Room(room); r != nil {
+		if survive := r.Survive(); survive != "" {
+			return survive
+		}
+	}
+	return s.core.Survive()
+}

@@ -1,0 +1,149 @@
+package rooms
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// rates are the rate limits of users and of applications' servers.
+type rates struct {
+	pages     *limit.Table // by user
+	services  *limit.Table // calls of applications' servers, by user
+	reactions *limit.Table // by user and room
+	slow      slowRooms
+
+	// Each publish rate that a policy sets has its own table, so a policy can change while its
+	// rooms are in use.
+	mu     sync.Mutex // guards tables
+	tables map[rate]*limit.Table
+}
+
+type rate struct {
+	perSecond float64
+	burst     int
+}
+
+func newRates(l Limits) *rates {
+	return &rates{
+		pages:     limit.NewTable(float64(l.ReadRate), l.ReadBurst, maxRateKeys),
+		services:  limit.NewTable(float64(l.ServiceRate), l.ServiceBurst, maxRateKeys),
+		reactions: limit.NewTable(reactionRate, reactionBurst, maxRateKeys),
+		tables:    make(map[rate]*limit.Table),
+	}
+}
+
+// allowService counts a message or another call of an application's server.
+func (r *rates) allowService(claims *auth.Claims) *protocol.Error {
+	if ok, wait := r.services.Allow(claims.User, time.Now()); !ok {
+		return rateLimited("too many calls from this service; slow down, or ask the operator to raise limits.service_rate", wait)
+	}
+	return nil
+}
+
+// allowCall counts a page or another call. Requests with a token for servers have the higher
+// limit of a service.
+func (r *rates) allowCall(c Caller) *protocol.Error {
+	claims := c.Claims()
+	if _, is := c.(request); is && token.ForServers(claims.Rooms) {
+		return r.allowService(claims)
+	}
+	if ok, wait := r.pages.Allow(claims.User, time.Now()); !ok {
+		return rateLimited("too many requests; slow down", wait)
+	}
+	return nil
+}
+
+func rateLimited(message string, wait time.Duration) *protocol.Error {
+	return &protocol.Error{Code: protocol.RateLimited, Message: message, RetryAfter: ceilMS(wait)}
+}
+
+func (r *rates) table(key rate) *limit.Table {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.tables[key]
+	if t == nil {
+		if len(r.tables) >= maxUserTables {
+			clear(r.tables) // some belong to old policies; every user starts again with a full bucket
+		}
+		t = limit.NewTable(key.perSecond, key.burst, maxRateKeys)
+		r.tables[key] = t
+	}
+	return t
+}
+
+// rateKey is the key of a user's rate limit in a room.
+func rateKey(user, room string) string { return user + "\x00" + room }
+
+// allowPublish counts one message of a user against the room's user rate and slow mode. key
+// is from rateKey. Slow mode does not apply to moderators.
+func (r *rates) allowPublish(key, room string, rank rpc.Rank, policy *rpc.Policy, now time.Time) *protocol.Error {
+	perUser := rate{float64(policy.GetUserRate()), int(policy.GetUserBurst())}
+	if ok, wait := r.table(perUser).Allow(key, now); !ok {
+		return rateLimited("too many messages from you in this room; slow down", wait)
+	}
+	if slow := r.slow.of(room, policy); slow > 0 && rank < rpc.Rank_MODERATOR {
+		if ok, wait := r.table(rate{1000 / float64(slow), 1}).Allow(key, now); !ok {
+			return &protocol.Error{Code: protocol.SlowMode, Message: "this room is in slow mode", RetryAfter: ceilMS(wait)}
+		}
+	}
+	return nil
+}
+
+// slowRooms are rooms without members here whose slow mode was set by moderators. It is
+// not in the table of policies, but core's answer to every publish includes it.
+type slowRooms struct {
+	some atomic.Bool // set is not empty; lets publishes skip the lock
+
+	mu  sync.Mutex // guards the field below
+	set map[string]uint32
+}
+
+func (l *slowRooms) note(room string, ms uint32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch _, known := l.set[room]; {
+	case ms == 0:
+		delete(l.set, room)
+	case !known && len(l.set) >= maxSlowRooms:
+		clear(l.set) // core's answer to the next publish in each room includes it again
+		fallthrough
+	default:
+		if l.set == nil {
+			l.set = make(map[string]uint32)
+		}
+		l.set[room] = ms
+	}
+	l.some.Store(len(l.set) > 0)
+}
+
+// of returns the time that must pass between two messages of a user, in milliseconds.
+func (l *slowRooms) of(room string, policy *rpc.Policy) uint32 {
+	if !l.some.Load() {
+		return policy.GetSlowModeMs()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return cmp.Or(l.set[room], policy.GetSlowModeMs())
+}
+
+// noteSlowMode stores the slow mode from core's answer. A room with members here gets it from
+// its feed instead.
+func (s *Service) noteSlowMode(room string, ms uint32) {
+	if ms == 0 && !s.rates.slow.some.Load() {
+		return
+	}
+	if r := s.hub.Room(room); r != nil && r.Policy() != nil {
+		ms = 0
+	}
+	s.rates.slow.note(room, ms)
+}
+
+func ceilMS(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }

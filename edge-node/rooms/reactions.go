@@ -1,0 +1,48 @@
+package rooms
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// Limits of one user's reactions in a room, on all its connections to this edge.
+const (
+	reactionRate  = 20               // per second: faster than people tap
+	reactionBurst = 5 * reactionRate // a stalled network delivers several seconds at once
+)
+
+// React counts n reactions, without waiting for core. The caller must be a member of the room:
+// core sees no users in a sum, and the edge knows sanctions only of rooms with members.
+func (s *Service) React(c Caller, room, kind string, n uint32) *protocol.Error {
+	may, err := s.allowed(c, token.Publish, room)
+	if err != nil {
+		return err
+	}
+	user := c.Claims().User
+	if err := s.checkSanctions(user, room, may.Rank); err != nil {
+		return err
+	}
+	switch kinds := rpc.ReactionKinds(may.Policy); {
+	case len(kinds) == 0:
+		return protocol.Errorf(protocol.Forbidden, "the policy of this room allows no reactions")
+	case !slices.Contains(kinds, kind): // so users cannot send words of their own past the filter
+		return protocol.Errorf(protocol.BadArgument, "this room does not allow that kind of reaction; use one of: %s", strings.Join(kinds, ", "))
+	case n > protocol.MaxReactionCount:
+		return protocol.Errorf(protocol.BadArgument, "count must be at most %d", protocol.MaxReactionCount)
+	case s.core.State().GetLevel() < rpc.LevelReactions:
+		return protocol.Errorf(protocol.Unsupported, "reactions need level %d of the cluster; try again when its upgrade is finished", rpc.LevelReactions)
+	}
+	if ok, wait := s.rates.reactions.AllowN(rateKey(user, room), int(n), time.Now()); !ok {
+		return rateLimited("too many reactions from you in this room; slow down", wait)
+	}
+	if err := s.core.React(room, kind, n); err != nil {
+		return err
+	}
+	s.met.reactions.Add(float64(n))
+	return nil
+}

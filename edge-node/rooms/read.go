@@ -1,0 +1,138 @@
+package rooms
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A Read gets a result from core. It has passed the checks of rights and limits, which do not
+// block, and holds one of the edge's Limits.Reads slots. It must be called exactly once.
+type Read[T any] func(context.Context) (T, *protocol.Error)
+
+// A Page is a page of history, without the messages that the user may not see.
+type Page struct {
+	Reply   *wire.Messages // without its messages
+	Records []byte
+}
+
+// History prepares to read a page of a room's messages.
+func (s *Service) History(c Caller, h *wire.History) (Read[Page], *protocol.Error) {
+	may, err := s.Allowed(c, token.History, h.GetRoom())
+	if err != nil {
+		return nil, err
+	}
+	req, err := historyRequest(h, c.Claims().User, may.Rank)
+	if err != nil {
+		return nil, err
+	}
+	return limited(s, c, func(ctx context.Context) (Page, *protocol.Error) { return s.readHistory(ctx, c, req) })
+}
+
+// Members prepares to read a page of a room's members.
+func (s *Service) Members(c Caller, m *wire.Members) (Read[*wire.MembersPage], *protocol.Error) {
+	may, err := s.Allowed(c, token.Members, m.GetRoom())
+	if err != nil {
+		return nil, err
+	}
+	req, err := membersRequest(m, c.Claims().User, may.Rank)
+	if err != nil {
+		return nil, err
+	}
+	return limited(s, c, func(ctx context.Context) (*wire.MembersPage, *protocol.Error) { return s.readMembers(ctx, c, req) })
+}
+
+// limited counts a read against the caller's rate limit, and takes a slot until it has ended.
+func limited[T any](s *Service, c Caller, read Read[T]) (Read[T], *protocol.Error) {
+	if err := s.rates.allowCall(c); err != nil {
+		return nil, err
+	}
+	select {
+	case s.reading <- struct{}{}:
+	default:
+		return nil, &protocol.Error{Code: protocol.Overloaded, Message: "too many pages are being read; try again", RetryAfter: 500}
+	}
+	return func(ctx context.Context) (T, *protocol.Error) {
+		defer func() { <-s.reading }()
+		return read(ctx)
+	}, nil
+}
+
+// historyRequest checks a request for a page of history.
+func historyRequest(h *wire.History, user string, rank rpc.Rank) (*rpc.HistoryRequest, *protocol.Error) {
+	req := &rpc.HistoryRequest{
+		Room: h.GetRoom(), From: h.GetFrom(), Limit: cmp.Or(h.GetLimit(), protocol.MaxHistory), Reverse: h.GetReverse(), MaxBytes: pageBytes,
+		User: user, Rank: uint32(rank),
+	}
+	if req.Limit > protocol.MaxHistory {
+		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxHistory)
+	}
+	if h.GetEpoch() != "" {
+		epoch, err := protocol.ParseEpoch(h.GetEpoch())
+		if err != nil {
+			return nil, AsError(err)
+		}
+		req.Epoch = epoch
+	}
+	return req, nil
+}
+
+// membersRequest checks a request for a page of members.
+func membersRequest(m *wire.Members, user string, rank rpc.Rank) (*rpc.MembersRequest, *protocol.Error) {
+	req := &rpc.MembersRequest{Room: m.GetRoom(), Cursor: m.GetCursor(), Limit: cmp.Or(m.GetLimit(), protocol.MaxMembers), User: user, Rank: uint32(rank)}
+	if req.Limit > protocol.MaxMembers {
+		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxMembers)
+	}
+	return req, nil
+}
+
+// pageBytes bounds the records of a history page. In JSON one byte can become six, and
+// the page must stay smaller than protocol.MaxServerFrame.
+const pageBytes = 128 << 10
+
+// readHistory reads a page, without the messages that the user may not see. The rights are
+// checked again after the read, because they may have changed meanwhile.
+func (s *Service) readHistory(ctx context.Context, c Caller, req *rpc.HistoryRequest) (Page, *protocol.Error) {
+	page, err := s.core.ReadHistory(ctx, req)
+	if err != nil {
+		return Page{}, AsError(err)
+	}
+	if code := protocol.Code(page.GetCode()); code != protocol.OK {
+		return Page{}, pageError(code, page)
+	}
+	may, denied := s.allowed(c, token.History, req.GetRoom())
+	if denied != nil {
+		return Page{}, denied
+	}
+	records, err := hub.VisibleTo(page.GetRecords(), req.GetUser(), may.moderates())
+	if err != nil {
+		return Page{}, DamagedPage()
+	}
+	return Page{&wire.Messages{
+		Room: req.GetRoom(), Epoch: protocol.FormatEpoch(page.GetEpoch()), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
+	}, records}, nil
+}
+
+// readMembers reads a page. The rights are checked again, as in readHistory.
+func (s *Service) readMembers(ctx context.Context, c Caller, req *rpc.MembersRequest) (*wire.MembersPage, *protocol.Error) {
+	page, err := s.core.ListMembers(ctx, req)
+	if err != nil {
+		return nil, AsError(err)
+	}
+	if code := protocol.Code(page.GetCode()); code != protocol.OK {
+		return nil, pageError(code, &rpc.HistoryPage{Epoch: page.GetEpoch()})
+	}
+	if _, denied := s.allowed(c, token.Members, req.GetRoom()); denied != nil {
+		return nil, denied
+	}
+	reply := &wire.MembersPage{Room: req.GetRoom(), Cursor: page.GetCursor(), Total: page.GetTotal(), CountsOnly: page.GetCountsOnly()}
+	for _, u := range page.GetUsers() {
+		reply.Members = append(reply.Members, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions()})
+	}
+	return reply, nil
+}

@@ -1,0 +1,100 @@
+package rooms
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// firstInternalCode is the lowest code that is not for clients. They get Unavailable
+// instead.
+const firstInternalCode = 300
+
+// What clients are told when core refuses a publish, a moderator's command or a page.
+var (
+	publishRefusals = map[protocol.Code]string{
+		protocol.KeyConflict: "this key was used for a different message; use a new key for each message",
+		protocol.Expired:     "the message was not stored before its timeout",
+		protocol.Timeout:     "core did not answer in time, so it is unknown whether the message was stored; send it again with the same key",
+		protocol.RateLimited: "this room has reached its message rate limit; try again later",
+		protocol.OutOfOrder:  "an earlier message was refused temporarily; send that one first",
+		protocol.KeysFull:    "the room has reached its limit of message keys; try again later",
+		protocol.Muted:       "you are muted in this room",
+		protocol.Banned:      "you are banned from this room",
+		protocol.TooLarge:    "the message is larger than this room allows",
+		protocol.Unavailable: "core cannot be reached at the moment; send the message again",
+	}
+	moderateRefusals = map[protocol.Code]string{
+		protocol.Forbidden:   "a user with a higher role made this decision; ask an owner or the operator",
+		protocol.NotFound:    "the room does not exist at the moment",
+		protocol.Trimmed:     "the room's history does not have this message",
+		protocol.Future:      "the room's history does not have this message",
+		protocol.BadArgument: "this action is not possible; for example, a retraction cannot be retracted",
+		protocol.Expired:     "the command was not carried out before its timeout",
+		protocol.Timeout:     "core did not answer in time, so the outcome is unknown; it is safe to repeat the command",
+		protocol.Overloaded:  "the room has reached its limit of sanctions; lift some first",
+		protocol.Unavailable: "core cannot be reached at the moment; try again",
+	}
+	pageRefusals = map[protocol.Code]string{
+		protocol.NotFound:     "the room does not exist at the moment",
+		protocol.Trimmed:      "history no longer has these messages; first is the oldest one that it has",
+		protocol.Future:       "no message with this number has been published yet",
+		protocol.Banned:       "you are banned from this room",
+		protocol.EpochChanged: "the room has been re-created since then",
+	}
+)
+
+// coreRefusal returns the error for a code from core. If messages has no text for the
+// code, the argument otherwise is used.
+func coreRefusal(code protocol.Code, messages map[protocol.Code]string, otherwise string) *protocol.Error {
+	e := &protocol.Error{Code: code, Message: cmp.Or(messages[code], otherwise)}
+	if code >= firstInternalCode {
+		e.Code = protocol.Unavailable
+	}
+	return e
+}
+
+// publishError returns the error for a client whose publish core refused.
+func publishError(code protocol.Code, r *rpc.Result) *protocol.Error {
+	e := coreRefusal(code, publishRefusals, "core refused the message")
+	e.RetryAfter = int64(r.GetRetryAfterMs())
+	if code == protocol.KeyConflict {
+		e.Seq = r.GetSeq()
+	}
+	return e
+}
+
+// moderateError returns the error for a moderator whose command core did not carry out.
+func moderateError(code protocol.Code, r *rpc.Result) *protocol.Error {
+	e := coreRefusal(code, moderateRefusals, "core refused the command")
+	e.RetryAfter = int64(r.GetRetryAfterMs())
+	return e
+}
+
+func pageError(code protocol.Code, page *rpc.HistoryPage) *protocol.Error {
+	e := coreRefusal(code, pageRefusals, "history cannot be read at the moment")
+	e.First, e.Head = page.GetFirst(), page.GetHead()
+	switch {
+	case code == protocol.EpochChanged:
+		e.Epoch = protocol.FormatEpoch(page.GetEpoch())
+	case pageRefusals[code] == "":
+		e.RetryAfter = 1000
+	}
+	return e
+}
+
+// DamagedPage is the error for a page whose records cannot be decoded.
+func DamagedPage() *protocol.Error {
+	return protocol.Errorf(protocol.Corrupt, "the page from core is damaged; try again")
+}
+
+// AsError converts err to an error for clients. Errors that are not for clients become
+// Unavailable.
+func AsError(err error) *protocol.Error {
+	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code < firstInternalCode {
+		return e
+	}
+	return &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be reached at the moment; try again", RetryAfter: 1000}
+}

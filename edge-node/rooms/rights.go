@@ -1,0 +1,136 @@
+package rooms
+
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// A Caller is a user who acts in rooms: over a connection, or with a request.
+type Caller interface {
+	// Claims returns the user's current claims. A connection may replace them at any time.
+	Claims() *auth.Claims
+	// RoomOfFeed returns the room whose moderation feed has this name, if the caller has joined
+	// that room, and "" otherwise.
+	RoomOfFeed(feed string) string
+}
+
+// Allowed checks a room's name, and whether the caller may use verb in the room.
+func (s *Service) Allowed(c Caller, verb, room string) (Permission, *protocol.Error) {
+	if _, err := protocol.CanonicalRoom(room); err != nil {
+		return Permission{}, AsError(err)
+	}
+	return s.allowed(c, verb, room)
+}
+
+// allowed is Allowed for a name that is known to be valid.
+func (s *Service) allowed(c Caller, verb, room string) (Permission, *protocol.Error) {
+	if !protocol.IsFeed(room) {
+		return s.allowedInRoom(c.Claims(), verb, room)
+	}
+	of := ModeratedRoom(c, room)
+	if of == "" {
+		return Permission{}, protocol.Errorf(protocol.Forbidden, "join the room first: the moderation feed of a room with such a long name is only for connections that have joined the room")
+	}
+	return s.AllowedInFeed(c.Claims(), verb, room, of)
+}
+
+// ModeratedRoom returns the room that a moderation feed belongs to, or "" if it is unknown. A
+// short name contains the room's name. For a long one, the caller's rooms are searched.
+func ModeratedRoom(c Caller, feed string) string {
+	if room, ok := protocol.FeedOf(feed); ok {
+		return room
+	}
+	return c.RoomOfFeed(feed)
+}
+
+// A Role is the role and the rank of a user in a room.
+type Role struct {
+	Name string // one of protocol.Roles
+	Rank rpc.Rank
+}
+
+func (r Role) moderates() bool { return r.Rank >= rpc.Rank_MODERATOR }
+
+// roleIn returns the highest role that the user's claims or the room's policy give it in
+// a room. A member that either of them mutes may not publish; muting has no effect on
+// moderators and owners.
+func roleIn(claims *auth.Claims, policy *rpc.Policy, room string) Role {
+	role, named := claims.Role(room), named(policy, claims.User)
+	switch {
+	case role == protocol.RoleOwner || named == protocol.RoleOwner:
+		return Role{protocol.RoleOwner, rpc.Rank_OWNER}
+	case role == protocol.RoleModerator || named == protocol.RoleModerator:
+		return Role{protocol.RoleModerator, rpc.Rank_MODERATOR}
+	case role == protocol.RoleMuted || policy.GetRole() == protocol.RoleMuted:
+		return Role{protocol.RoleMuted, rpc.Rank_MEMBER}
+	}
+	return Role{protocol.RoleMember, rpc.Rank_MEMBER}
+}
+
+// named returns the role that a policy gives to a user by name, or "".
+func named(policy *rpc.Policy, user string) string {
+	switch {
+	case slices.Contains(policy.GetOwners(), user):
+		return protocol.RoleOwner
+	case slices.Contains(policy.GetModerators(), user):
+		return protocol.RoleModerator
+	}
+	return ""
+}
+
+// A Permission is the result of a successful check: the user's role in the room and the
+// room's policy.
+type Permission struct {
+	Role
+	Policy *rpc.Policy
+}
+
+// allowedInRoom checks whether a user may use verb in a room that is not a moderation feed. The
+// user's claims, its role or the room's policy can allow it. Muted users may not publish.
+func (s *Service) allowedInRoom(claims *auth.Claims, verb, room string) (Permission, *protocol.Error) {
+	policy := s.policies.of(room)
+	p := Permission{roleIn(claims, policy, room), policy}
+	switch {
+	case p.Name == protocol.RoleMuted && (verb == token.Publish || verb == token.Speak):
+		return p, protocol.Errorf(protocol.Muted, "you may read this room, but not publish in it")
+	case claims.May(verb, room), slices.Contains(policy.GetVerbs(), verb), slices.Contains(token.Implied(named(policy, claims.User)), verb):
+		return p, nil
+	}
+	return p, protocol.Errorf(protocol.Forbidden, "the token does not allow %s in this room", verb)
+}
+
+// AllowedInFeed is Allowed for the moderation feed of a known room: only the room's moderators may
+// read the feed, and no client may publish to it.
+func (s *Service) AllowedInFeed(claims *auth.Claims, verb, moderationFeed, room string) (Permission, *protocol.Error) {
+	p := Permission{roleIn(claims, s.policies.of(room), room), s.policies.of(moderationFeed)}
+	switch {
+	case !p.moderates():
+		return p, protocol.Errorf(protocol.Forbidden, "this is the moderation feed of a room; it is for the room's moderators")
+	case verb == token.Publish || verb == token.Speak:
+		return p, protocol.Errorf(protocol.Forbidden, "clients cannot publish to a moderation feed; publish to the room instead")
+	case verb == token.Moderate || verb == token.Manage:
+		return p, protocol.Errorf(protocol.Forbidden, "a moderation feed cannot be moderated; moderate the room instead")
+	}
+	return p, nil
+}
+
+// checkSanctions returns the refusal that core would give to a muted or banned user, if this
+// edge knows of the sanction. The message is then neither filtered nor sent to core.
+func (s *Service) checkSanctions(user, room string, rank rpc.Rank) *protocol.Error {
+	r := s.hub.Room(room)
+	if r == nil {
+		return nil
+	}
+	moderation := r.Moderation()
+	for _, action := range []string{protocol.Ban, protocol.Mute} {
+		if sanction := hub.Sanction(moderation, action, user, rank); sanction != nil {
+			return hub.Refusal(sanction)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+// Package rooms does what a user asks for in a room, with or without a connection: it checks
+// rights and rate limits, publishes, reads pages and passes on moderators' commands. Package
+// session calls it for connections, and package api for HTTP requests. It knows neither frames
+// nor HTTP, and it does not deliver messages: the hub does that.
+//
+// Every message takes the same path, which begins at [Sender.Publish].
+package rooms
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/rules"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
+)
+
+// Options are the parts of the edge that a Service uses.
+type Options struct {
+	Core   *upstream.Client
+	Hub    *hub.Hub
+	Rules  *rules.Enforcer // nil: messages are not filtered
+	Hook   *rules.Hook     // nil: there is no moderation hook
+	Trace  *trace.Tracer   // nil: no tracing
+	Region string
+	// Leeway is how far the clocks of token issuers may differ from this cluster's.
+	Leeway   time.Duration
+	Log      *slog.Logger
+	Registry prometheus.Registerer // nil: no metrics
+}
+
+// A Service acts in rooms for all users of an edge. Any goroutine may use it.
+type Service struct {
+	// Set by New, never changed.
+	limits Limits
+	core   *upstream.Client
+	hub    *hub.Hub
+	rules  *rules.Enforcer
+	hook   *rules.Hook
+	region string
+	leeway time.Duration
+	log    *slog.Logger
+	met    *metrics
+
+	policies       *policies
+	rates          *rates
+	tracer         *tracer
+	moderationFeed *moderationFeed
+	reading        chan struct{} // has one element for each page being read
+
+	waitingPublishes atomic.Int64 // publishes in all check queues, and one for each running release
+	waitingBytes     atomic.Int64
+
+	ctx    context.Context //nolint:containedctx // the service's lifetime, for calls that outlive their caller
+	cancel context.CancelFunc
+}
+
+// New returns a Service. It has no goroutines.
+func New(limits Limits, o Options) (*Service, error) {
+	limits = limits.withDefaults()
+	s := &Service{
+		limits: limits, core: o.Core, hub: o.Hub, rules: o.Rules, hook: o.Hook, region: o.Region, leeway: o.Leeway, log: o.Log,
+		policies: &policies{core: o.Core, hub: o.Hub}, rates: newRates(limits), reading: make(chan struct{}, limits.Reads),
+	}
+	var err error
+	if s.met, err = newMetrics(o.Registry, &s.waitingPublishes); err != nil {
+		return nil, fmt.Errorf("register room metrics: %w", err)
+	}
+	s.tracer = &tracer{spans: o.Trace, policies: s.policies, log: o.Log}
+	s.moderationFeed = &moderationFeed{
+		core: o.Core, policies: s.policies, met: s.met, timeout: limits.PublishTimeout, rates: limit.NewTable(itemRate, itemBurst, maxRateKeys),
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s, nil
+}
+
+// Close cancels the calls of the moderation hook, and ends the requests that wait for core.
+func (s *Service) Close() { s.cancel() }
+
+// Idle reports whether no publish is being checked and core has answered everything.
+func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.Unanswered() == 0 }
+
+// CountRefusal counts a command that the caller has refused. A Sender counts the outcomes that
+// it reports to its Publisher itself.
+func (s *Service) CountRefusal(err *protocol.Error) {
+	s.met.refused.WithLabelValues(err.Code.Name()).Inc()
+}
+
+// ReportPanic logs and counts a recovered panic, which has ended one session or request.
+func (s *Service) ReportPanic(p any) {
+	s.met.panics.Inc()
+	s.log.Error("panic in a session", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+}

@@ -1,0 +1,90 @@
+package rooms
+
+import (
+	"github.com/barrage-im/barrage/edge-node/rules"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A verdict is the decision about a message: the outcome of the rules, combined with the
+// hook's answer.
+type verdict struct {
+	rules.Outcome
+	text   []byte // from the hook: the text that replaces the message's
+	reason string // from the hook
+}
+
+// Values of rpc.Publish.verdict.
+const (
+	relayedFlag   = 1
+	relayedMask   = 2
+	relayedShadow = 3
+)
+
+// masked returns the masked text. A replacement text from the hook is masked by the
+// edge's own rules too.
+func (v *verdict) masked(text []byte) []byte {
+	if len(v.text) > 0 {
+		text = v.text
+	}
+	return v.AppendMasked(nil, text)
+}
+
+// apply applies the hook's answer if it is stricter than the rules' verdict. It returns
+// false if the answer cannot be applied: it asks to mask, but has no text or one longer
+// than limit bytes.
+func (v *verdict) apply(a rules.Answer, limit int) bool {
+	own := &v.Finding
+	if v.Report {
+		own = &v.Reported
+	}
+	if a.Action == filter.Mask && (len(a.Text) > limit || len(a.Text) == 0 && own.Action < filter.Mask) {
+		return false
+	}
+	if a.Action == filter.Pass {
+		return true
+	}
+	if a.Action == filter.Mask && own.Action <= filter.Mask {
+		v.text = a.Text
+	}
+	if a.Action > own.Action {
+		*own = rules.Finding{Action: a.Action, Set: rules.HookSet, Categories: a.Categories}
+	}
+	v.reason = a.Reason
+	return true
+}
+
+// A reportedPublish is the upstream.Owner of a publish that is reported to moderators
+// once it is committed.
+type reportedPublish struct {
+	*Sender
+	room string
+	item *upstream.Message
+}
+
+// Answered implements upstream.Owner.
+func (w *reportedPublish) Answered(p *upstream.Publish, r *rpc.Result) {
+	w.Sender.Answered(p, r)
+	if protocol.Code(r.GetCode()) == protocol.OK {
+		defer w.guard()
+		w.svc.moderationFeed.report(w.room, w.item)
+	}
+}
+
+func blocked() *protocol.Error {
+	return protocol.Errorf(protocol.Blocked, "the message breaks the rules of this room")
+}
+
+func held() *protocol.Error {
+	return protocol.Errorf(protocol.Held, "the message is waiting for approval by a moderator")
+}
+
+func (s *Service) unchecked() *protocol.Error {
+	e := &protocol.Error{Code: protocol.Unchecked, Message: "the message could not be checked because the moderation hook is not responding; send it again", RetryAfter: uncheckedWait}
+	if s.hook != nil {
+		e.RetryAfter = ceilMS(s.hook.Wait())
+	}
+	return e
+}

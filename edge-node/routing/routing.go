@@ -1,0 +1,191 @@
+// Package routing tells clients where else they can connect, and when. It reads the edges and
+// regions from the cluster's state; package session passes the result on to its clients.
+package routing
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+const (
+	// MinWait is the shortest time over which reconnecting clients are spread.
+	MinWait = time.Second
+	// The time grows by waitPerClose for each connection closed in the last closeWindow, up to
+	// maxWait.
+	waitPerClose = 2 * time.Millisecond
+	closeWindow  = 10 * time.Second
+	maxWait      = time.Minute
+	// maxHints is the number of other endpoints that a client is given.
+	maxHints = 8
+)
+
+// Cluster is this edge's view of the cluster.
+type Cluster interface {
+	State() *rpc.ControlState
+	Incarnation() uint64 // identifies this edge in State
+}
+
+// A Router knows where the clients of one edge can go. Any goroutine may use it.
+type Router struct {
+	// Set by New, never changed.
+	cluster Cluster
+	region  string
+
+	last   atomic.Pointer[routes] // result for the last state that was checked
+	closes closeRate
+}
+
+// New returns the Router of an edge in region. reg may be nil.
+func New(cluster Cluster, region string, reg prometheus.Registerer) (*Router, error) {
+	r := &Router{cluster: cluster, region: region}
+	if reg == nil {
+		return r, nil
+	}
+	if err := reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barrage_edge_region_left", Help: "1 while clients are sent to other regions, because this one is not active.",
+	}, func() float64 {
+		if r.RedirectsClients() {
+			return 1
+		}
+		return 0
+	})); err != nil {
+		return nil, fmt.Errorf("register routing metrics: %w", err)
+	}
+	return r, nil
+}
+
+// RedirectsClients reports whether clients must go to other regions: operators have taken
+// this region out of service, and another region can accept clients.
+func (r *Router) RedirectsClients() bool { return r.routes().left }
+
+// OtherEndpoints lists URLs of other edges, first those in this region. The order starts
+// at a random URL for each client, so that the clients of a drained region do not all
+// connect to one edge. Clients that connected over TCP get no UDP endpoints, because UDP
+// may be blocked in their network.
+func (r *Router) OtherEndpoints(udp bool) []string {
+	o := r.routes()
+	urls := make([]string, 0, min(len(o.own)+len(o.others), maxHints))
+	for _, list := range [][]string{o.own, o.others} {
+		if len(list) == 0 {
+			continue
+		}
+		start := rand.N(len(list))
+		for i := range list {
+			url := list[(start+i)%len(list)]
+			if len(urls) < maxHints && (udp || !transport.OverUDP(url)) {
+				urls = append(urls, url)
+			}
+		}
+	}
+	return urls
+}
+
+// Balanced reports whether this edge is behind a load balancer.
+func (r *Router) Balanced() bool { return r.routes().balanced }
+
+// Hint says where a disconnected client should reconnect, and how long it should wait first. The
+// more clients were disconnected recently, the longer the range, so that they do not all
+// reconnect at once.
+func (r *Router) Hint(udp bool, reason string, atLeastMS int64) *wire.Reconnect {
+	wait := MinWait + time.Duration(r.closes.add(time.Now()))*waitPerClose
+	least := uint64(max(atLeastMS, 0))
+	return &wire.Reconnect{
+		Reason: reason, WaitMinMs: least, WaitMaxMs: least + uint64(min(wait, maxWait).Milliseconds()), Endpoints: r.OtherEndpoints(udp),
+	}
+}
+
+// routes are the result of one control state: where the clients of this edge can
+// connect.
+type routes struct {
+	state    *rpc.ControlState
+	left     bool     // the clients must move to other regions
+	own      []string // URLs of other edges in this region
+	others   []string // URLs of edges in other regions
+	balanced bool     // this edge shares a URL with others, so it is behind a load balancer
+}
+
+// routes returns the routes for the newest control state.
+func (r *Router) routes() *routes {
+	state := r.cluster.State()
+	if o := r.last.Load(); o != nil && o.state == state {
+		return o
+	}
+	o := newRoutes(state, r.region, r.cluster.Incarnation())
+	r.last.Store(o)
+	return o
+}
+
+// newRoutes finds the edges that clients can use. Edges in regions that are not active
+// are left out, unless no active region has an edge: then all are used, because any edge
+// is better than none. Every edge gets the same result from the same state.
+func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
+	o := &routes{state: state}
+	anywhere := !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
+		return !e.GetDraining() && rpc.InActiveRegion(state, e.GetRegion())
+	})
+	o.left = !anywhere && !rpc.InActiveRegion(state, region)
+	var me *rpc.Edge
+	for _, e := range state.GetEdges() {
+		if e.GetIncarnation() == self {
+			me = e
+		}
+	}
+	for _, e := range state.GetEdges() {
+		if e.GetDraining() || sameEdge(e, me) || !anywhere && !rpc.InActiveRegion(state, e.GetRegion()) {
+			continue
+		}
+		urls := e.GetEndpoints()
+		if balanced := rpc.RegionOf(state, e.GetRegion()).GetEndpoints(); len(balanced) > 0 {
+			urls = balanced
+		}
+		list := &o.others
+		if e.GetRegion() == region {
+			list = &o.own
+		}
+		*list = append(*list, urls...)
+	}
+	o.own, o.others = distinct(o.own), distinct(o.others)
+	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(me.GetEndpoints(), func(url string) bool {
+		return slices.Contains(o.own, url) || slices.Contains(o.others, url)
+	})
+	return o
+}
+
+// sameEdge reports whether e is me, or was me before a restart: a killed edge is listed until its lease ends.
+func sameEdge(e, me *rpc.Edge) bool {
+	return e == me || me.GetName() != "" && e.GetName() == me.GetName() && e.GetRegion() == me.GetRegion() &&
+		slices.Equal(e.GetEndpoints(), me.GetEndpoints())
+}
+
+// distinct removes duplicates: all edges behind a load balancer advertise its URL.
+func distinct(urls []string) []string {
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+// closeRate counts recent closes.
+type closeRate struct {
+	mu    sync.Mutex // guards the fields below
+	count int64
+	since time.Time
+}
+
+func (c *closeRate) add(now time.Time) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now.Sub(c.since) > closeWindow {
+		c.count, c.since = 0, now
+	}
+	c.count++
+	return c.count
+}

@@ -1,0 +1,77 @@
+package session
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// beginHeartbeat starts the heartbeat of a new connection and returns its policy.
+func (s *Session) beginHeartbeat(c *wire.Connect, user string) *wire.HeartbeatPolicy {
+	adapts := s.srv.Heartbeats.Adapts(c)
+	if adapts && c.GetHeartbeat().GetLost() != nil {
+		s.srv.users.closeLost(user, c.GetResume())
+	}
+	source := user
+	if _, guests := s.srv.Verifier.(Host); guests && s.address != "" {
+		source = s.address // one client can be any number of guests
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if adapts {
+		s.beat.Begin(c, source, s.srv.Count(), s.srv.now())
+	}
+	return s.beat.Policy(s.srv.now())
+}
+
+// withBeat calls f, which uses s.beat, with mu held.
+func (s *Session) withBeat(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+// changeHeartbeat applies a command that concerns the heartbeat, and replies with the new policy.
+func (s *Session) changeHeartbeat(id uint64, change func(now time.Time)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.phase != connected {
+		return
+	}
+	now := s.srv.now()
+	change(now)
+	s.pushLocked(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: s.beat.Policy(now)}})
+	s.flush()
+}
+
+// A beatOwner is a Session as the monitor.Owner of its heartbeat. All its methods are called with
+// mu held.
+type beatOwner Session
+
+func (o *beatOwner) Push(frame *wire.ServerFrame) {
+	s := (*Session)(o)
+	s.pushLocked(frame)
+	s.flush()
+}
+
+func (o *beatOwner) End(err *protocol.Error) { (*Session)(o).endLocked(err) }
+
+func (o *beatOwner) Schedule(at time.Time) { o.srv.wheel.add((*Session)(o), at) }
+
+func (o *beatOwner) Transport() transport.Conn {
+	if wrapped, ok := o.conn.(outageConn); ok {
+		return wrapped.Conn
+	}
+	return o.conn
+}
+
+func (o *beatOwner) ShowsPresence() bool {
+	for i := range o.rooms {
+		if r := &o.rooms[i]; r.joined && r.member.Room().Policy().GetPresenceEvents() {
+			return true
+		}
+	}
+	return false
+}

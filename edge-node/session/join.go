@@ -1,0 +1,212 @@
+package session
+
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/edge-node/admission"
+	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// join starts to join a room. The hub calls Joined or JoinFailed.
+func (s *Session) join(id uint64, j *wire.Join) {
+	room := j.GetRoom()
+	may, err := s.srv.Rooms.Allowed(s, token.Join, room)
+	if err != nil {
+		s.refuse(id, err)
+		return
+	}
+	if !s.afford(joinCost) {
+		s.refuse(id, &protocol.Error{Code: protocol.RateLimited, Message: "too many joins; slow down", RetryAfter: 200})
+		return
+	}
+	req := hub.JoinRequest{ID: id, Since: j.GetSince(), Resume: j.Since != nil, Recent: j.GetRecent(), Rank: may.Rank, Role: may.Name}
+	if req.Recent > protocol.MaxRecent {
+		s.refuse(id, protocol.Errorf(protocol.BadArgument, "recent must be at most %d; read more with history", protocol.MaxRecent))
+		return
+	}
+	if err := protocol.CheckDeliverRate(j.GetDeliverRate()); err != nil {
+		s.refuse(id, rooms.AsError(err))
+		return
+	}
+	if j.GetEpoch() != "" {
+		epoch, err := protocol.ParseEpoch(j.GetEpoch())
+		if err != nil {
+			s.refuse(id, rooms.AsError(err))
+			return
+		}
+		req.Epoch = epoch
+	}
+	moderatedRoom := ""
+	if protocol.IsFeed(room) {
+		moderatedRoom = rooms.ModeratedRoom(s, room)
+	}
+	m := hub.NewMember(s, s.conn, &s.beat.Sent, req)
+	if s.srv.samples(j) {
+		m.AcceptSamples(j.GetDeliverRate())
+	}
+	s.mu.Lock()
+	if s.phase != connected {
+		s.mu.Unlock()
+		return
+	}
+	if s.roomIndex(room) >= 0 {
+		err = protocol.Errorf(protocol.AlreadyJoined, "this connection is in the room already")
+	} else if len(s.rooms) >= s.srv.cfg.Rooms {
+		err = protocol.Errorf(protocol.TooManyRooms, "a connection may be in %d rooms; leave one first", s.srv.cfg.Rooms)
+	} else {
+		s.rooms = append(s.rooms, joinedRoom{room: room, moderatedRoom: moderatedRoom, member: m, current: may.Role})
+	}
+	s.mu.Unlock()
+	if err != nil {
+		s.refuse(id, err)
+		return
+	}
+	s.enter(m, room, may.Policy)
+}
+
+// samples reports whether a join may get samples. A moderation feed is always complete. So is
+// every room below rpc.LevelSamples, because moderators' messages have no mark there.
+func (s *Server) samples(j *wire.Join) bool {
+	return (j.GetSamples() || j.GetDeliverRate() != 0) && !protocol.IsFeed(j.GetRoom()) && s.Core.State().GetLevel() >= rpc.LevelSamples
+}
+
+// enter joins a room in the hub, after the application's back end has admitted the user
+// if the room's policy asks for that. The client's other commands do not wait.
+func (s *Session) enter(m *hub.Member, room string, policy *rpc.Policy) {
+	asks := policy.GetAdmission()
+	if protocol.IsFeed(room) {
+		asks = "" // the room's own moderators may always read its moderation feed
+	}
+	user, name := s.Identity()
+	s.srv.Admission.Join(s.srv.ctx, asks, admission.Question{User: user, Name: name, Room: room}, func(err *protocol.Error) {
+		defer s.guard()
+		if err != nil {
+			s.JoinFailed(m, err)
+			return
+		}
+		if s.is(connected) { // a client that disconnects now leaves again with the hub's answer
+			s.srv.Hub.Join(m, room)
+		}
+	})
+}
+
+// RoomOfFeed implements rooms.Caller.
+func (s *Session) RoomOfFeed(feed string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range s.rooms {
+		if seat := &s.rooms[i]; seat.joined && protocol.FeedRoom(seat.room) == feed {
+			return seat.room
+		}
+	}
+	return ""
+}
+
+// roomIndex finds a room; -1 if the session is not in it. Caller holds mu.
+func (s *Session) roomIndex(room string) int {
+	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.room == room })
+}
+
+// memberIndex finds the room of a member; -1 if the session has left it. Caller holds mu.
+func (s *Session) memberIndex(m *hub.Member) int {
+	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.member == m })
+}
+
+func (s *Session) removeRoom(i int) {
+	end := len(s.rooms) - 1
+	s.rooms[i] = s.rooms[end]
+	s.rooms[end] = joinedRoom{}
+	s.rooms = s.rooms[:end]
+}
+
+// Identity implements hub.Owner.
+func (s *Session) Identity() (user, name string) {
+	c := s.Claims()
+	return c.User, c.Name
+}
+
+// Joined implements hub.Owner.
+func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
+	defer s.guard()
+	may, err := s.srv.Rooms.Allowed(s, token.Join, reply.GetRoom())
+	if is := may.Role; err == nil && (is.Name != m.Join.Role || is.Rank != m.Join.Rank) {
+		err = &protocol.Error{Code: protocol.Unavailable, Message: "your role in the room has changed meanwhile; join again", RetryAfter: 100}
+	}
+	if err != nil { // the reply was made for the client's role at the time of the request
+		s.srv.Hub.Leave(m)
+		s.JoinFailed(m, err)
+		return
+	}
+	if !s.admitted(m, reply, records) {
+		s.srv.Hub.Leave(m) // the client has disconnected or left in the meantime
+	}
+}
+
+// admitted sends the reply, and reports whether the session is still in the room.
+func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := s.memberIndex(m)
+	if s.phase != connected || i < 0 {
+		return false
+	}
+	out, err := protocol.AppendJoined(s.out, s.format.Encoding(), m.Join.ID, reply, records)
+	if err != nil {
+		// The tail's records were checked when they arrived, so memory must be corrupt.
+		s.endLocked(protocol.Errorf(protocol.CloseInternal, "the room's messages cannot be encoded; connect again"))
+		return false
+	}
+	s.out = out
+	seat := &s.rooms[i]
+	seat.joined = true
+	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter interval
+	s.admit = append(s.admit, m)
+	banned := false
+	for _, told := range seat.pendingSanctions { // those that arrived during the join
+		s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: told}})
+		banned = banned || told.GetAction() == protocol.Ban
+	}
+	seat.pendingSanctions = nil
+	if seat.current.Name != m.Join.Role && !banned { // the role has changed during the join
+		s.pushLocked(roleFrame(m, seat.current.Name))
+	}
+	if banned {
+		s.admit = s.admit[:len(s.admit)-1]
+		s.removeRoom(i)
+	}
+	s.flush()
+	return !banned
+}
+
+// JoinFailed implements hub.Owner.
+func (s *Session) JoinFailed(m *hub.Member, err *protocol.Error) {
+	defer s.guard()
+	s.mu.Lock()
+	if i := s.memberIndex(m); i >= 0 {
+		s.removeRoom(i)
+	}
+	s.mu.Unlock()
+	s.refuse(m.Join.ID, err)
+}
+
+// leave handles a request to leave a room. A room that is still being joined cannot be
+// left yet.
+func (s *Session) leave(id uint64, l *wire.Leave) {
+	s.mu.Lock()
+	i := s.roomIndex(l.GetRoom())
+	if i < 0 || !s.rooms[i].joined {
+		s.mu.Unlock()
+		s.refuse(id, protocol.Errorf(protocol.NotJoined, "this connection is not in the room"))
+		return
+	}
+	m := s.rooms[i].member
+	s.removeRoom(i)
+	s.mu.Unlock()
+	s.srv.Hub.Leave(m)
+	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Left{Left: &wire.Left{Room: l.GetRoom()}}})
+}
