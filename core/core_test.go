@@ -172,7 +172,7 @@ func TestAnIdleEdgeReceivesHeartbeats(t *testing.T) {
 	eventually(t, "the edge receives three heartbeats", func() bool { e.mu.Lock(); defer e.mu.Unlock(); return e.beats >= 3 })
 }
 
-func TestExpiredDeadlinesAreNotAppended(t *testing.T) { // B61
+func TestExpiredDeadlinesAreNotAppended(t *testing.T) {
 	c := startCluster(t, 1)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")

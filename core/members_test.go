@@ -99,7 +99,7 @@ func TestRemovingANodeKeepsAMajority(t *testing.T) {
 	}
 }
 
-func TestDataOfAnotherClusterIsRefused(t *testing.T) { // B76
+func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 	c, other := startCluster(t, 1), startCluster(t, 1)
 	stray := c.add()
 	stray.kill(t)
@@ -122,7 +122,7 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) { // B76
 	}
 }
 
-func TestTwoProcessesOnOneDirectoryAreRefused(t *testing.T) { // B76
+func TestTwoProcessesOnOneDirectoryAreRefused(t *testing.T) {
 	c := startCluster(t, 1)
 	cfg := c.nodes[0].cfg
 	cfg.Listen, cfg.Advertise = "127.0.0.1:0", ""

@@ -23,7 +23,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestListenerRefusesStrangers(t *testing.T) { // B72
+func TestListenerRefusesStrangers(t *testing.T) {
 	c := startCluster(t, 1)
 	address := c.nodes[0].cfg.Advertise
 	closes := func(name string, conn net.Conn, send string) {
@@ -54,7 +54,7 @@ func TestListenerRefusesStrangers(t *testing.T) { // B72
 	_ = e.published()
 }
 
-func TestRolesMayCallWhatTheyNeed(t *testing.T) { // B71
+func TestRolesMayCallWhatTheyNeed(t *testing.T) {
 	c := startCluster(t, 1)
 	call := func(role pki.Role, method string) codes.Code {
 		t.Helper()
@@ -111,7 +111,7 @@ func TestRolesMayCallWhatTheyNeed(t *testing.T) { // B71
 	}
 }
 
-func TestBadCallsAreRefusedAndBounded(t *testing.T) { // B70
+func TestBadCallsAreRefusedAndBounded(t *testing.T) {
 	c := startCluster(t, 1)
 	conn := c.dial(c.nodes[0], pki.Edge, "edge")
 	client := rpc.NewCoreClient(conn)
@@ -169,7 +169,7 @@ func TestBadCallsAreRefusedAndBounded(t *testing.T) { // B70
 	_ = e.published()
 }
 
-func TestHistoryReadsAreBoundedAndTyped(t *testing.T) { // B62, B63
+func TestHistoryReadsAreBoundedAndTyped(t *testing.T) {
 	c := startCluster(t, 1)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
@@ -219,7 +219,7 @@ func TestHistoryReadsAreBoundedAndTyped(t *testing.T) { // B62, B63
 	}
 }
 
-func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) { // B63
+func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) {
 	c := startCluster(t, 1)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")

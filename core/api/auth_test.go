@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestEveryMethodHasItsRoles(t *testing.T) { // B71
+func TestEveryMethodHasItsRoles(t *testing.T) {
 	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc} {
 		for _, m := range d.Methods {
 			if method := "/" + d.ServiceName + "/" + m.MethodName; len(allowed[method]) == 0 {
@@ -33,7 +33,7 @@ func TestEveryMethodHasItsRoles(t *testing.T) { // B71
 	}
 }
 
-func TestCallsAreDeniedByDefaultAndWhenTooLate(t *testing.T) { // B61, B71
+func TestCallsAreDeniedByDefaultAndWhenTooLate(t *testing.T) {
 	s := startAlone(t, prometheus.NewRegistry())
 	edge := peer.NewContext(t.Context(), &peer.Peer{AuthInfo: call.AuthInfo{ID: pki.Identity{Cluster: "c", Role: pki.Edge, Name: "e"}}})
 	late, cancel := context.WithDeadline(edge, time.Now().Add(-time.Second))
@@ -55,7 +55,7 @@ func TestCallsAreDeniedByDefaultAndWhenTooLate(t *testing.T) { // B61, B71
 	}
 }
 
-func TestEveryStreamHasItsRoles(t *testing.T) { // B71
+func TestEveryStreamHasItsRoles(t *testing.T) {
 	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc} {
 		for _, m := range d.Streams {
 			if method := "/" + d.ServiceName + "/" + m.StreamName; len(allowed[method]) == 0 {

@@ -61,7 +61,7 @@ func TestTheLevelRisesWhenEveryNodeUnderstandsIt(t *testing.T) {
 	}
 }
 
-func TestALevelThatIsNotUnderstoodStopsTheReplica(t *testing.T) { // B74
+func TestALevelThatIsNotUnderstoodStopsTheReplica(t *testing.T) {
 	r := newReplica()
 	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level+1, nil)))
 	entry, err := control.AppendEntry(nil, 1000, removeNode("n1"), raiseLevel(rpc.Level+1))

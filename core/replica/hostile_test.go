@@ -28,7 +28,7 @@ func (i impostor) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 func (i impostor) Close() error              { return nil }
 func (i impostor) Addr() net.Addr            { return address("impostor") }
 
-// B72, B73: valid requests with an old term, from a node that is not a member. The snapshot claims to have 1 TB and
+// Valid requests with an old term, from a node that is not a member. The snapshot claims to have 1 TB and
 // is then held open. The shard must keep working.
 func TestRequestsOfAnOldTermChangeNothing(t *testing.T) {
 	t.Parallel()
@@ -66,7 +66,7 @@ func TestRequestsOfAnOldTermChangeNothing(t *testing.T) {
 	c.put(1, "still here")
 }
 
-// B73: a snapshot that is announced as large and then truncated must leave nothing behind. It is received next to the
+// A snapshot that is announced as large and then truncated must leave nothing behind. It is received next to the
 // state, and never becomes the state.
 func TestASnapshotThatIsCutLeavesNothing(t *testing.T) {
 	t.Parallel()

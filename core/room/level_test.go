@@ -37,7 +37,7 @@ func TestTheLeaderRaisesTheLevel(t *testing.T) {
 	}
 }
 
-func TestALevelThatIsNotUnderstoodStopsTheReplica(t *testing.T) { // B74
+func TestALevelThatIsNotUnderstoodStopsTheReplica(t *testing.T) {
 	r := newReplica()
 	r.must(1000, section(0, 0, 1, raiseLevel(2)))
 	before := r.store.Clone()

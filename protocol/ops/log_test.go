@@ -30,7 +30,7 @@ var hostile = []string{
 	"日本語 and é stay",
 }
 
-// B80: whatever a value holds, a record is one line of printable characters.
+// Whatever a value holds, a record is one line of printable characters.
 func TestOneRecordIsOnePrintableLine(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		for _, value := range hostile {
@@ -92,7 +92,7 @@ func TestLevels(t *testing.T) {
 	}
 }
 
-// B84: no way of printing reveals a secret.
+// No way of printing reveals a secret.
 func TestSecretIsRedactedEverywhere(t *testing.T) {
 	const value = "hunter2"
 	s := config.Secret(value)

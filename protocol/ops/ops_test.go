@@ -158,7 +158,7 @@ func TestMetricsAndProfiles(t *testing.T) {
 	}
 }
 
-// B82: there is no ops listener unless it is configured.
+// There is no ops listener unless it is configured.
 func TestOffByDefault(t *testing.T) {
 	o, err := ops.Start(ops.Config{}, slog.New(slog.DiscardHandler))
 	if err != nil {

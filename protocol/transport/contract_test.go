@@ -15,8 +15,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// These tests check the contract of Conn and Handler for every transport. Numbers such as
-// B26 name rows of the table in docs/reference/security.md.
+// These tests check the contract of Conn and Handler for every transport.
 
 func TestFramesArriveInOrderHoweverTheyAreCut(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
@@ -259,7 +258,7 @@ func TestClosingTheListenerEndsItsConnections(t *testing.T) {
 	})
 }
 
-// B26: a client that connects and sends nothing.
+// A client that connects and sends nothing.
 func TestASilentClientIsClosed(t *testing.T) {
 	everyTransportAtOnce(t, Options{HandshakeTimeout: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
@@ -267,7 +266,7 @@ func TestASilentClientIsClosed(t *testing.T) {
 	})
 }
 
-// B7: a frame that arrives slowly, byte by byte. The deadline applies to the whole frame.
+// A frame that arrives slowly, byte by byte. The deadline applies to the whole frame.
 func TestATrickledFrameIsClosed(t *testing.T) {
 	skipIfShort(t)
 	everyTransport(t, Options{FrameTimeout: 300 * time.Millisecond}, func(t *testing.T, r *rig) {
@@ -313,7 +312,7 @@ func TestAnIdleClientIsNotClosed(t *testing.T) {
 	})
 }
 
-// B8: frames that the handler delays arrive later and in order, and the connection can be
+// Frames that the handler delays arrive later and in order, and the connection can be
 // closed meanwhile.
 func TestAHeldConnectionGoesOnLater(t *testing.T) {
 	skipIfShort(t)
@@ -354,7 +353,7 @@ func (h *holder) OnFrame(f []byte) {
 	h.conn.Hold(40 * time.Millisecond)
 }
 
-// B1 to B5, on a byte stream and inside WebSocket messages.
+// Broken framing, on a byte stream and inside WebSocket messages.
 func TestBrokenFramingIsClosed(t *testing.T) {
 	cases := []struct {
 		name  string
@@ -383,7 +382,7 @@ func TestBrokenFramingIsClosed(t *testing.T) {
 	}
 }
 
-// B4: the buffer grows with the bytes received, not with the announced length.
+// The buffer grows with the bytes received, not with the announced length.
 func TestAnAnnouncedLengthTakesNoMemory(t *testing.T) {
 	p := new(streamParser)
 	c := &conn{opts: Options{}.withDefaults()}

@@ -60,7 +60,7 @@ func sent(t *testing.T, address, what string) string {
 	return back.String()
 }
 
-// B22, B23, B24, B27: connections without a valid HTTP/1 request are closed and counted.
+// Connections without a valid HTTP/1 request are closed and counted.
 func TestInvalidRequestsAreCounted(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -115,7 +115,7 @@ func serve(t *testing.T, srv *http.Server) (address string) {
 	return ln.Addr().String()
 }
 
-// B27: invalid clients of a TLS listener.
+// Invalid clients of a TLS listener.
 func TestTLSRules(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -173,7 +173,7 @@ func TestTLSRules(t *testing.T) {
 	refused.expect(t, "tls", len(bad)+5)
 }
 
-// B21: the server does not wait for ever for a client that does not close its side.
+// The server does not wait for ever for a client that does not close its side.
 func TestACloseThatIsNotAnsweredEnds(t *testing.T) {
 	skipIfShort(t)
 	everyTransport(t, Options{CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {

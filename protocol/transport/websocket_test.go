@@ -50,7 +50,7 @@ func handshake(headers string) string {
 
 const wantProto = "Sec-WebSocket-Protocol: barrage.v1.proto\r\n"
 
-// B14, B19, B22, B23, and other handshakes that must be refused or accepted.
+// Handshakes that must be refused or accepted.
 func TestHandshakes(t *testing.T) {
 	good := Options{Origins: []string{"https://good.example", SameHost}}
 	for _, c := range []struct {
@@ -201,7 +201,7 @@ func readWS(t *testing.T, br *bufio.Reader) (opcode byte, payload []byte) {
 
 func raw(first, second byte, rest ...byte) []byte { return append([]byte{first, second}, rest...) }
 
-// B15 to B18, B21, B25: after each violation the server sends a close frame with this
+// After each violation the server sends a close frame with this
 // status.
 func TestWebSocketBreaches(t *testing.T) {
 	fragments := func(n int, payload string) (b []byte) {

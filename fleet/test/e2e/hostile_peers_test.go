@@ -57,23 +57,23 @@ func TestHostilePeers(t *testing.T) {
 		send   string
 		reason string // of the refusal; empty: refused after the handshake
 	}{
-		{"B72 random bytes", nil, random(), "handshake"},
-		{"B72 HTTP", nil, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n", "handshake"},
-		{"B28 TLS 1.1", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11 }), "", "handshake"},
-		{"B28 TLS 1.2", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12 }), "", "handshake"},
-		{"B28 no certificate", &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}, "", "handshake"},
-		{"B28 a foreign certificate", change(issue(t, foreign, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
-		{"B28 a certificate of another cluster", change(issue(t, other, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
-		{"B72 a foreign certificate that speaks raft", change(issue(t, foreign, pki.Core, "c2", "").ClientConfig(pki.Core, alpnRaft), trusting), "\x01\x00", "handshake"},
-		{"B72 an edge that speaks raft", own(pki.Edge, "e1", alpnRaft), "\x01\x00", "role"},
-		{"B72 an operator that speaks raft", own(pki.Operator, "op", alpnRaft), "\x01\x00", "role"},
-		{"B28 no protocol", own(pki.Edge, "e1"), "x", "protocol"},
-		{"B72 raft that names no cluster", own(pki.Core, "c1", alpnRaft), "\x01\x02c1", "unnamed_cluster"},
-		{"B72 raft of an unknown shard", own(pki.Core, "c9", named), "\xff\xff\x03", ""},
-		{"B72 raft for another node", own(pki.Core, "c9", named), "\x01\x02c2", ""},
-		{"B72 raft that is none", own(pki.Core, "c9", named), "\x01\x02c1" + random(), ""},
-		{"B72 HTTP inside raft", own(pki.Core, "c9", named), "\x01\x02c1GET / HTTP/1.1\r\n\r\n", ""},
-		{"B72 noise inside HTTP/2", own(pki.Edge, "e1", "h2"), random(), ""},
+		{"random bytes", nil, random(), "handshake"},
+		{"HTTP", nil, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n", "handshake"},
+		{"TLS 1.1", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11 }), "", "handshake"},
+		{"TLS 1.2", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12 }), "", "handshake"},
+		{"no certificate", &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}, "", "handshake"},
+		{"a foreign certificate", change(issue(t, foreign, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
+		{"a certificate of another cluster", change(issue(t, other, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
+		{"a foreign certificate that speaks raft", change(issue(t, foreign, pki.Core, "c2", "").ClientConfig(pki.Core, alpnRaft), trusting), "\x01\x00", "handshake"},
+		{"an edge that speaks raft", own(pki.Edge, "e1", alpnRaft), "\x01\x00", "role"},
+		{"an operator that speaks raft", own(pki.Operator, "op", alpnRaft), "\x01\x00", "role"},
+		{"no protocol", own(pki.Edge, "e1"), "x", "protocol"},
+		{"raft that names no cluster", own(pki.Core, "c1", alpnRaft), "\x01\x02c1", "unnamed_cluster"},
+		{"raft of an unknown shard", own(pki.Core, "c9", named), "\xff\xff\x03", ""},
+		{"raft for another node", own(pki.Core, "c9", named), "\x01\x02c2", ""},
+		{"raft that is none", own(pki.Core, "c9", named), "\x01\x02c1" + random(), ""},
+		{"HTTP inside raft", own(pki.Core, "c9", named), "\x01\x02c1GET / HTTP/1.1\r\n\r\n", ""},
+		{"noise inside HTTP/2", own(pki.Edge, "e1", "h2"), random(), ""},
 	}
 	refused := func(reason string) float64 {
 		return metric(t, core, fmt.Sprintf(`barrage_core_connections_refused_total{reason=%q}`, reason))
@@ -94,7 +94,7 @@ func TestHostilePeers(t *testing.T) {
 			await.True(t, "it is counted as "+s.reason, func() bool { return s.reason == "" || refused(s.reason) > before })
 		})
 	}
-	t.Run("B26 silence", func(t *testing.T) {
+	t.Run("silence", func(t *testing.T) {
 		var all []*socket
 		for range 40 {
 			all = append(all, dialSocket(t, g.addresses[0]))
@@ -111,7 +111,7 @@ func TestHostilePeers(t *testing.T) {
 			}
 		}
 	})
-	t.Run("B70 calls", func(t *testing.T) { badCalls(t, g, own(pki.Edge, "e1", "h2")) })
+	t.Run("calls", func(t *testing.T) { badCalls(t, g, own(pki.Edge, "e1", "h2")) })
 	release(60)
 	everybody.end(t)
 	log := core.tail(1_000_000)

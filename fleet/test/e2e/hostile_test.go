@@ -60,28 +60,28 @@ func handshakeRefused(reason string) string {
 
 // patientAttacks wait for one of the edge's timeouts. They run concurrently.
 var patientAttacks = []attack{
-	{"B4 a length announced and held open", 200, closedAs("malformed"), announceAndWait},
-	{"B7 a frame in single bytes", 50, closedAs("malformed"), trickle},
-	{"B22 a request that never ends", 200, handshakeRefused("request"), neverAsk},
-	{"B26 silence", 1000, closedAs("handshake_timeout"), sayNothing},
-	{"B27 half a TLS hello", 50, handshakeRefused("tls"), halfAHello},
-	{"B29 the hottest room unread", 30, closedAs("slow_consumer"), neverRead},
+	{"a length announced and held open", 200, closedAs("malformed"), announceAndWait},
+	{"a frame in single bytes", 50, closedAs("malformed"), trickle},
+	{"a request that never ends", 200, handshakeRefused("request"), neverAsk},
+	{"silence", 1000, closedAs("handshake_timeout"), sayNothing},
+	{"half a TLS hello", 50, handshakeRefused("tls"), halfAHello},
+	{"the hottest room unread", 30, closedAs("slow_consumer"), neverRead},
 }
 
 // quickAttacks run one after another.
 var quickAttacks = []attack{
-	{"B1 a length of 0", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
+	{"a length of 0", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.tcp)
 		s.connect(g, "zero")
 		s.put([]byte{0})
 		s.closes(protocol.CloseMalformed)
 	}},
-	{"B2 a length of 2^63", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
+	{"a length of 2^63", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.tcp)
 		s.put(binary.AppendUvarint(nil, 1<<63)) // before authentication too
 		s.closes(protocol.CloseTooLarge)
 	}},
-	{"B56 100 MiB in one publish", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
+	{"100 MiB in one publish", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.tcp)
 		s.connect(g, "huge")
 		go func() {
@@ -94,7 +94,7 @@ var quickAttacks = []attack{
 		}()
 		s.closes(protocol.CloseTooLarge)
 	}},
-	{"B8 10,000 frames in one segment", 1, "barrage_edge_held_total", func(t *testing.T, g *target, _ attack) {
+	{"10,000 frames in one segment", 1, "barrage_edge_held_total", func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.tcp)
 		s.connect(g, "burst")
 		var all []byte
@@ -112,13 +112,13 @@ var quickAttacks = []attack{
 			t.Errorf("10,000 frames were taken in %v", took)
 		}
 	}},
-	{"B15 an unmasked frame", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
+	{"an unmasked frame", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
 		breach(t, g, []byte{0x82, 1, 'x'}, 1002)
 	}},
-	{"B18 a length with its top bit", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
+	{"a length with its top bit", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
 		breach(t, g, []byte{0x82, 0xff, 0x80, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0}, 1002)
 	}},
-	{"B19 compression", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
+	{"compression", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.http)
 		if answer := s.upgrade("Sec-WebSocket-Extensions: permessage-deflate; client_no_context_takeover\r\n"); strings.Contains(answer, "Extensions") {
 			t.Fatalf("an extension was agreed on: %s", answer)
@@ -128,7 +128,7 @@ var quickAttacks = []attack{
 			t.Errorf("closed with %d", got)
 		}
 	}},
-	{"B21 a flood of pings", 1, closedAs("flood"), func(t *testing.T, g *target, _ attack) {
+	{"a flood of pings", 1, closedAs("flood"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.http)
 		s.upgrade("")
 		s.put(bytes.Repeat(webSocketFrame(0x89, ""), 100_000))
@@ -136,26 +136,26 @@ var quickAttacks = []attack{
 			t.Errorf("closed with %v", got)
 		}
 	}},
-	{"B14 a foreign page", 1, handshakeRefused("origin"), func(t *testing.T, g *target, _ attack) {
+	{"a foreign page", 1, handshakeRefused("origin"), func(t *testing.T, g *target, _ attack) {
 		if answer := dialSocket(t, g.http).upgrade("Origin: http://" + g.http + ".evil.example\r\n"); !strings.HasPrefix(answer, "HTTP/1.1 403") {
 			t.Error(answer)
 		}
 	}},
-	{"B22 a megabyte of headers", 1, handshakeRefused("request"), func(t *testing.T, g *target, _ attack) {
+	{"a megabyte of headers", 1, handshakeRefused("request"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.http)
 		s.put([]byte("GET /v1/ws HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 1<<20) + "\r\n\r\n"))
 		if back := s.all(); !strings.HasPrefix(back, "HTTP/1.1 431") {
 			t.Errorf("answered %.100q", back)
 		}
 	}},
-	{"B23 a request inside a request", 1, handshakeRefused("request"), func(t *testing.T, g *target, _ attack) {
+	{"a request inside a request", 1, handshakeRefused("request"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.http)
 		s.put([]byte("POST /v1/ws HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /v1/ws HTTP/1.1\r\nHost: x\r\n\r\n"))
 		if back := s.all(); !strings.HasPrefix(back, "HTTP/1.1 400") || strings.Count(back, "HTTP/1.1") != 1 {
 			t.Errorf("answered %q", back)
 		}
 	}},
-	{"B24 HTTP/2", 2, handshakeRefused("request"), func(t *testing.T, g *target, _ attack) {
+	{"HTTP/2", 2, handshakeRefused("request"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.http)
 		s.put([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"))
 		if back := s.all(); !strings.HasPrefix(back, "HTTP/1.1 400") {
@@ -167,7 +167,7 @@ var quickAttacks = []attack{
 			t.Error("h2 was agreed on")
 		}
 	}},
-	{"B27 TLS 1.1 from clients", 1, handshakeRefused("tls"), func(t *testing.T, g *target, _ attack) {
+	{"TLS 1.1 from clients", 1, handshakeRefused("tls"), func(t *testing.T, g *target, _ attack) {
 		old := &tls.Config{RootCAs: g.roots, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11, NextProtos: []string{transport.ALPN}}
 		for _, address := range []string{g.tls, g.https} {
 			if nc, err := (&tls.Dialer{Config: old}).DialContext(t.Context(), "tcp", address); err == nil {

@@ -26,23 +26,23 @@ import (
 
 // abuses come from users with a valid token, except for the first ones.
 var abuses = []attack{
-	{"B43 tokens that are none", 6, "barrage_auth_refused_total", badTokens},
-	{"B43 a token of 1 MiB", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
+	{"tokens that are none", 6, "barrage_auth_refused_total", badTokens},
+	{"a token of 1 MiB", 1, closedAs("too_large"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.tcp)
 		go s.put(command(1, tokenFrame(strings.Repeat("x", 1<<20))))
 		s.closes(protocol.CloseTooLarge)
 	}},
-	{"B48 rooms of others", 5, refusedAs("forbidden"), roomsOfOthers},
-	{"B51 one user twice", 0, "barrage_edge_connects_total", oneUserTwice},
-	{"B53 one key a thousand times", 0, "barrage_edge_published_total", oneKey},
-	{"B54 one key for two messages", 1, refusedAs("key_conflict"), func(t *testing.T, g *target, _ attack) {
+	{"rooms of others", 5, refusedAs("forbidden"), roomsOfOthers},
+	{"one user twice", 0, "barrage_edge_connects_total", oneUserTwice},
+	{"one key a thousand times", 0, "barrage_edge_published_total", oneKey},
+	{"one key for two messages", 1, refusedAs("key_conflict"), func(t *testing.T, g *target, _ attack) {
 		c := g.caller(t, 0, "fickle")
 		first := c.call(publishFrame("keys", "k", "one")).GetPublished()
 		if e := refused(t, "another message", c.call(publishFrame("keys", "k", "two")), protocol.KeyConflict); e.GetSeq() != first.GetSeq() || first.GetSeq() == 0 {
 			t.Errorf("%v after %v", e, first)
 		}
 	}},
-	{"B55 keys that are none", 4, refusedAs("bad_key"), func(t *testing.T, g *target, _ attack) {
+	{"keys that are none", 4, refusedAs("bad_key"), func(t *testing.T, g *target, _ attack) {
 		c := g.caller(t, 0, "keyless")
 		for _, key := range []string{"", strings.Repeat("k", protocol.MaxKey+1), "a b", "é"} {
 			refused(t, fmt.Sprintf("key %.10q", key), c.call(publishFrame("keys", key, "text")), protocol.BadKey)
@@ -51,7 +51,7 @@ var abuses = []attack{
 			t.Errorf("the longest key: %v", f)
 		}
 	}},
-	{"B56 sizes", 1, refusedAs("too_large"), func(t *testing.T, g *target, _ attack) {
+	{"sizes", 1, refusedAs("too_large"), func(t *testing.T, g *target, _ attack) {
 		c := g.caller(t, 0, "sizes")
 		refused(t, "nothing", c.call(publishFrame("sizes", "0", "")), protocol.BadArgument)
 		for i, size := range []int{1, protocol.MaxMessage} {
@@ -61,10 +61,10 @@ var abuses = []attack{
 		}
 		refused(t, "one byte too many", c.call(publishFrame("sizes", "k2", strings.Repeat("x", protocol.MaxMessage+1))), protocol.TooLarge)
 	}},
-	{"B57 a crowd in one room", 50, refusedAs(""), crowd}, // after the first refusal the others are out of order
-	{"B60 time by the client", 0, "barrage_edge_published_total", timeByTheClient},
-	{"B62 history that is not there", 4, refusedAs(""), historyThatIsNotThere},
-	{"B63 a thousand pages at once", 900, refusedAs("rate_limited"), func(t *testing.T, g *target, _ attack) {
+	{"a crowd in one room", 50, refusedAs(""), crowd}, // after the first refusal the others are out of order
+	{"time by the client", 0, "barrage_edge_published_total", timeByTheClient},
+	{"history that is not there", 4, refusedAs(""), historyThatIsNotThere},
+	{"a thousand pages at once", 900, refusedAs("rate_limited"), func(t *testing.T, g *target, _ attack) {
 		c := g.caller(t, 0, "reader")
 		c.call(publishFrame("read", "k", "text"))
 		for range 1000 {
@@ -83,8 +83,8 @@ var abuses = []attack{
 			t.Error("not one page")
 		}
 	}},
-	{"B65 joining and leaving", 1, refusedAs("rate_limited"), joinAndLeave},
-	{"B65 rooms without end", 1, refusedAs("too_many_rooms"), func(t *testing.T, g *target, _ attack) {
+	{"joining and leaving", 1, refusedAs("rate_limited"), joinAndLeave},
+	{"rooms without end", 1, refusedAs("too_many_rooms"), func(t *testing.T, g *target, _ attack) {
 		c := g.caller(t, 0, "collector")
 		for i := range protocol.MaxRooms {
 			if f := c.call(joinFrame(fmt.Sprint("collected-", i))); f.GetJoined() == nil {
@@ -93,13 +93,13 @@ var abuses = []attack{
 		}
 		refused(t, "one room too many", c.call(joinFrame("one-more")), protocol.TooManyRooms)
 	}},
-	{"B12 names that are none", 8, refusedAs("bad_room"), func(t *testing.T, g *target, _ attack) {
+	{"names that are none", 8, refusedAs("bad_room"), func(t *testing.T, g *target, _ attack) {
 		c := g.caller(t, 0, "namer")
 		for _, room := range []string{"", "../etc", "a*", "a>b", "a\x00b", "%2e", "e\u0301clair", strings.Repeat("x", protocol.MaxRoomName+1)} {
 			refused(t, fmt.Sprintf("room %.20q", room), c.call(joinFrame(room)), protocol.BadRoom)
 		}
 	}},
-	{"B6 a command of the future", 0, "barrage_edge_connects_total", func(t *testing.T, g *target, _ attack) {
+	{"a command of the future", 0, "barrage_edge_connects_total", func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.tcp)
 		s.connect(g, "futurist")
 		s.put([]byte{5, 0x08, 7, 0xa2, 0x06, 0})
@@ -109,7 +109,7 @@ var abuses = []attack{
 			t.Errorf("the connection did not go on: %v", f)
 		}
 	}},
-	{"B80 lines and escapes", 0, "barrage_edge_connects_total", linesAndEscapes},
+	{"lines and escapes", 0, "barrage_edge_connects_total", linesAndEscapes},
 }
 
 func refusedAs(name string) string {
@@ -138,8 +138,8 @@ func TestHostileUsers(t *testing.T) {
 	}
 	release(0)
 	everybody.end(t)
-	t.Run("B81 what metrics do not hold", func(t *testing.T) { metricsAreBounded(t, g) })
-	t.Run("B82 what the public port does not serve", func(t *testing.T) { publicPort(t, g) })
+	t.Run("what metrics do not hold", func(t *testing.T) { metricsAreBounded(t, g) })
+	t.Run("what the public port does not serve", func(t *testing.T) { publicPort(t, g) })
 	if n := metric(t, g.edges[0], "barrage_edge_session_panics_total"); n != 0 {
 		t.Errorf("%v panics", n)
 	}

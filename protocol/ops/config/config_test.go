@@ -98,7 +98,7 @@ peers:
 	}
 }
 
-// B83: a process refuses to start with any of these, and says where the fault is and what
+// A process refuses to start with any of these, and says where the fault is and what
 // it is.
 func TestBadConfigurationIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -185,7 +185,7 @@ func TestValuesThatAreFine(t *testing.T) {
 	}
 }
 
-// B84: a secret can come from any source except a flag, and is never printed.
+// A secret can come from any source except a flag, and is never printed.
 func TestSecretsAreReadAndNotShown(t *testing.T) {
 	const value = "hunter2-hunter2"
 	secret := write(t, "secret", value+"\n")
