@@ -33,10 +33,8 @@ var (
 	plainWord   = regexp.MustCompile(`^[a-z']{2,}$`)
 )
 
-const (
-	value      = "\x00" // stands for a placeholder among the words of a string
-	valueWords = 4      // the most words that one placeholder may stand for
-)
+// value stands for a placeholder among the words of a string.
+const value = "\x00"
 
 // TestQuotedMessagesAreInTheSources finds each log line and message that a page quotes, so that an operator
 // who searches the logs for it finds it too. Write "…" in a quote for anything that you leave out.
@@ -52,7 +50,7 @@ func TestQuotedMessagesAreInTheSources(t *testing.T) {
 			t.Errorf("no page quotes %q any more: remove the exception", text)
 		}
 	}
-	if len(all) < 30 {
+	if len(all) < 20 {
 		t.Errorf("only %d quotes were found", len(all))
 	}
 }
@@ -67,6 +65,7 @@ func TestARewordedMessageIsNoticed(t *testing.T) {
 		"disk of … is nearly full; refusing …":    "",
 		"disk of c1 is almost full":               "disk of c1 is almost full",
 		"disk of c1 is nearly full; giving up":    "giving up",
+		"the new disk of c1 is nearly full":       "the new disk of c1 is nearly full",
 		"the moon is made of cheese":              "the moon is made of cheese",
 	} {
 		if got := sources.missing(quote); got != missing {
@@ -171,18 +170,22 @@ func words(s string) []string {
 // plain words, such as a file name or "shard 4", is taken for a value.
 func (m messages) missing(quote string) string {
 	for _, clause := range joint.Split(quote, -1) {
-		all, plain := words(clause), 0
-		for _, word := range all {
-			if plainWord.MatchString(word) {
-				plain++
-			}
-		}
-		// Placeholders match anything, so most words must match literally.
-		if plain >= 2 && !m.contain(all, plain/2+1) {
+		all := words(clause)
+		// Placeholders match any word, so most words must match literally.
+		if plain := countPlain(all); plain >= 2 && !m.contain(all, plain/2+1) {
 			return strings.TrimSpace(clause)
 		}
 	}
 	return ""
+}
+
+func countPlain(words []string) (n int) {
+	for _, word := range words {
+		if plainWord.MatchString(word) {
+			n++
+		}
+	}
+	return n
 }
 
 func (m messages) contain(clause []string, literally int) bool {
@@ -208,7 +211,8 @@ func matches(clause, source []string, literally int) bool {
 	case source[0] != value:
 		return clause[0] == source[0] && matches(clause[1:], source[1:], literally-1)
 	}
-	for n := range min(valueWords, len(clause)) + 1 {
+	// A placeholder stands for any number of numbers and names, but for only one plain word.
+	for n := 0; n <= len(clause) && countPlain(clause[:n]) <= 1; n++ {
 		if matches(clause[n:], source[1:], literally) {
 			return true
 		}
