@@ -70,7 +70,7 @@ func TestABackEndDecidesWhoEnters(t *testing.T) {
 	slow := ann.send(joining("slow"))
 	<-waits
 	ann.join("lobby") // other commands do not wait
-	for room, want := range map[string]string{"vip": "buy a ticket first", "backstage": "the application does not admit you"} {
+	for room, want := range map[string]string{"vip": "buy a ticket first", "backstage": "the application has denied access"} {
 		if f := ann.call(joining(room)); code(f) != protocol.Forbidden || f.GetError().GetMessage() != want {
 			t.Errorf("%s: %v", room, f)
 		}

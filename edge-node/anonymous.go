@@ -30,7 +30,7 @@ func isGuest(user string) bool {
 
 // anonymous admits clients without a signed token as members of every room: their token
 // is empty or "anonymous:NAME". Moderators need the room's policy or a signed token.
-// Signed tokens are still verified. Anonymous access is for trials on one machine, so
+// Signed tokens are still verified. Anonymous access is for development on one machine, so
 // Config.Validate requires that every listener is on loopback.
 type anonymous struct{ verified session.Verifier }
 

@@ -297,7 +297,7 @@ func TestTokensOfBackEndsOpenNoConnections(t *testing.T) {
 	refused(t, c.call(refresh(b.token)), protocol.TokenInvalid)
 }
 
-// Messages of a back end wait for the external check like others, in their order.
+// Messages of a back end wait for the moderation hook like others, in their order.
 func TestManyBackEndsAtOnce(t *testing.T) {
 	core := startCore(t)
 	b, _ := startAPI(t, core)
@@ -322,7 +322,7 @@ func TestManyBackEndsAtOnce(t *testing.T) {
 	callers.Wait()
 }
 
-// Messages of a back end go through the external check, and waiting ones keep their order.
+// Messages of a back end go through the moderation hook, and waiting ones keep their order.
 func TestMessagesOfBackEndsAreChecked(t *testing.T) {
 	sign, trust := signer(t)
 	_, e := checked(t, "closed", func(_ context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {

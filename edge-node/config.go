@@ -24,15 +24,15 @@ import (
 
 // Config of an edge.
 type Config struct {
-	Name      string   `yaml:"name" help:"name of this edge, the same as in its certificate, or that name followed by -SUFFIX"`
+	Name      string   `yaml:"name" help:"name of this edge: the name in its certificate, optionally followed by -SUFFIX"`
 	Region    string   `yaml:"region" help:"region that this edge is in"`
-	Core      []string `yaml:"core" help:"addresses of core nodes, those of this region first; or xds:///NAME, where a control plane chooses the node"`
-	TLS       string   `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key of role edge, for core"`
-	Advertise []string `yaml:"advertise" help:"URLs under which clients reach this edge (ws://…, wss://…, tcp://…, tcps://…, quic://…, and https://… for WebTransport); empty: derived from the listeners"`
+	Core      []string `yaml:"core" help:"addresses of core nodes, with this region's first; or xds:///NAME to let a control plane choose the node"`
+	TLS       string   `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key (role edge) for connections to core"`
+	Advertise []string `yaml:"advertise" help:"URLs at which clients reach this edge (ws://…, wss://…, tcp://…, tcps://…, quic://…, and https://… for WebTransport); empty: derived from the listeners"`
 	Anonymous bool     `yaml:"anonymous" help:"accept clients without a token, as members of every room; only when every listener is on loopback"`
 
 	Lease      time.Duration `yaml:"lease" help:"core removes this edge's members from their rooms after this long without contact"`
-	Hold       time.Duration `yaml:"hold" help:"how long publishes wait for a lost connection to core before they are refused"`
+	Hold       time.Duration `yaml:"hold" help:"how long publishes are buffered while the connection to core is down; then they are refused"`
 	CoreAge    time.Duration `yaml:"core_age" help:"replace the connection to core after about this long, so that new addresses and weights take effect; 0: never"`
 	Drain      time.Duration `yaml:"drain" help:"time over which clients are asked to move when this edge stops, or its region is drained"`
 	WriteStall time.Duration `yaml:"write_stall" help:"close a connection that accepts no bytes for this long"`
@@ -63,10 +63,10 @@ type Listen struct {
 	TCP     string   `yaml:"tcp" help:"address for raw TCP"`
 	TCPS    string   `yaml:"tcps" help:"address for raw TCP over TLS"`
 	QUIC    string   `yaml:"quic" help:"address (UDP) for QUIC and WebTransport"`
-	API     string   `yaml:"api" help:"address of the HTTP API for applications' servers, such as 127.0.0.1:8070; with cert it speaks HTTPS, and without one it must be on loopback or in a private network"`
-	Cert    string   `yaml:"cert" help:"certificate file of https, tcps, quic and api"`
-	Key     string   `yaml:"key" help:"its key file"`
-	Origins []string `yaml:"origins" help:"web pages that may connect: https://example.com, https://*.example.com, same-host, loopback for any port of this machine, or * for any; empty: same-host"`
+	API     string   `yaml:"api" help:"address for the server API, such as 127.0.0.1:8070; HTTPS if cert is set, otherwise it must be on loopback or in a private network"`
+	Cert    string   `yaml:"cert" help:"certificate file for https, tcps, quic and api"`
+	Key     string   `yaml:"key" help:"private key file for cert"`
+	Origins []string `yaml:"origins" help:"origins of web pages that may connect: https://example.com, https://*.example.com, same-host, loopback for any port of this machine, or * for any; empty: same-host"`
 	// RequireOrigin refuses programs that are not browsers; tokens do that better.
 	RequireOrigin bool `yaml:"require_origin" help:"refuse WebSocket requests without an Origin"`
 }

@@ -1,6 +1,3 @@
-// Package edgenode is the edge process: the gateway that clients connect to. It connects
-// the listeners, the sessions, the room tails and the link to core; the packages below do
-// the work.
 package edgenode
 
 import (
@@ -394,7 +391,7 @@ func (e *Edge) Close() {
 		}
 		if e.hook != nil {
 			if err := e.hook.Close(); err != nil {
-				e.log.Warn("could not close the connection to the external check", "error", err)
+				e.log.Warn("could not close the connection to the moderation hook", "error", err)
 			}
 		}
 		if e.rules != nil {

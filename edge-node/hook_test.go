@@ -20,7 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A checker is an external check that calls a function of the test.
+// A checker is a moderation hook that calls a function of the test.
 type checker struct {
 	rpc.UnimplementedHookServer
 	check func(context.Context, *rpc.CheckRequest) (*rpc.CheckResponse, error)
@@ -34,7 +34,7 @@ func says(verdict string) (*rpc.CheckResponse, error) {
 	return &rpc.CheckResponse{Verdict: verdict}, nil
 }
 
-// checked starts an edge with an external check. mode is the hook policy of the rooms.
+// checked starts an edge with a moderation hook. mode is the hook policy of the rooms.
 func checked(t *testing.T, mode string, check func(context.Context, *rpc.CheckRequest) (*rpc.CheckResponse, error), change ...func(*Config)) (*coretest.Core, *Edge) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -344,7 +344,7 @@ func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
 	}
 }
 
-// The external check answers late, wrongly or not at all, at random. Publishers that use
+// The moderation hook answers late, wrongly or not at all, at random. Publishers that use
 // the SDK must lose no message, and their messages must stay in order.
 func TestAnUnreliableHookKeepsPublishersInOrder(t *testing.T) {
 	skipIfShort(t, "waits for timers")

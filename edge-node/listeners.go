@@ -88,9 +88,9 @@ type acceptor interface {
 	Close() error
 }
 
-// closeImage returns the function that makes the close frames of a listener.
-func (l *listeners) closeImage(udp bool) func(transport.Format, *protocol.Error) []byte {
-	return func(f transport.Format, err *protocol.Error) []byte { return l.edge.sessions.CloseImage(f, udp, err) }
+// closeFrame returns the function that makes the close frames of a listener.
+func (l *listeners) closeFrame(udp bool) func(transport.Format, *protocol.Error) []byte {
+	return func(f transport.Format, err *protocol.Error) []byte { return l.edge.sessions.CloseFrame(f, udp, err) }
 }
 
 func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listeners, err error) {
@@ -104,7 +104,7 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
 		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
-		Close:   l.closeImage(false),
+		Close:   l.closeFrame(false),
 	}
 	defer func() {
 		if err != nil {
@@ -155,7 +155,7 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 		secure = l.cert.Config()
 	}
 	options := l.options
-	options.Close = l.closeImage(at.kinds[0].UDP)
+	options.Close = l.closeFrame(at.kinds[0].UDP)
 	ln, err := p.listen(p.address, secure, options)
 	if err != nil {
 		return err

@@ -197,4 +197,3 @@ func TestReadersOfEventsMoveWithADrain(t *testing.T) {
 		t.Error("the edge waits for a reader that has gone")
 	}
 }
-

@@ -131,11 +131,11 @@ func (c *Check) ask(ctx context.Context, policy string, q question, then func(*p
 		case ok && *a.Allow, !ok && policy == Open:
 			then(nil)
 		case ok:
-			reason := rules.CutText(cmp.Or(a.Reason, "the application does not admit you"), maxReason)
+			reason := rules.CutText(cmp.Or(a.Reason, "the application has denied access"), maxReason)
 			then(&protocol.Error{Code: protocol.Forbidden, Message: reason})
 		default:
 			then(&protocol.Error{
-				Code: protocol.Unavailable, Message: "the application does not say whether you may enter; try again",
+				Code: protocol.Unavailable, Message: "the admission service did not respond; try again",
 				RetryAfter: c.calls.RetryAfter().Milliseconds(),
 			})
 		}
@@ -161,7 +161,7 @@ func (c *Check) Failed(reason string, err error) {
 	c.met.failures.WithLabelValues(reason).Inc()
 	if err != nil {
 		c.complaint.Do(func() {
-			c.log.Warn("no valid answer to whether a client may enter, so admission.connect or the room's policy decides", "reason", reason, "error", err)
+			c.log.Warn("no valid answer from the admission check; admission.connect or the room's policy decides", "reason", reason, "error", err)
 		})
 	}
 }

@@ -18,11 +18,11 @@ const (
 
 // Config describes the service that is asked.
 type Config struct {
-	Address  string        `yaml:"address" help:"URL that is asked who may connect, and join rooms whose policy says so; empty: tokens and policies decide alone"`
+	Address  string        `yaml:"address" help:"URL of the admission service, which decides who may connect, and who may join rooms whose policy requires it; empty: tokens and policies alone decide"`
 	Secret   string        `yaml:"secret" help:"file with the secret (whsec_…) that signs the requests"`
-	Connect  string        `yaml:"connect" help:"whether it is asked when a client connects: off; open: without an answer the client may connect; closed: it may not"`
-	Deadline time.Duration `yaml:"deadline" help:"longest time that a client waits for the answer"`
-	InFlight int           `yaml:"in_flight" help:"clients that it may be asked about at the same time; further ones count as unanswered"`
+	Connect  string        `yaml:"connect" help:"check clients when they connect: off, open (allow if the service does not respond) or closed (refuse if it does not respond)"`
+	Deadline time.Duration `yaml:"deadline" help:"timeout of a request to the admission service"`
+	InFlight int           `yaml:"in_flight" help:"concurrent requests to the admission service; further ones count as unanswered"`
 }
 
 // Default has no admission check.

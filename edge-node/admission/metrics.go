@@ -21,7 +21,7 @@ func newMetrics() metrics {
 	return metrics{
 		all:      all,
 		answers:  map[bool]prometheus.Counter{true: all.WithLabelValues("allow"), false: all.WithLabelValues("refuse")},
-		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_admission_failures_total", Help: "Clients that the admission check gave no answer about, by reason."}, []string{"reason"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_admission_failures_total", Help: "Admission checks that got no valid answer, by reason."}, []string{"reason"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "barrage_admission_seconds", Help: "Time until the admission check answered.", Buckets: prometheus.ExponentialBuckets(1e-3, 3, 9), // to 6.6 s
 		}),

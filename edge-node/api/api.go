@@ -54,7 +54,7 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, re
 	a := &API{
 		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), turns: make(chan struct{}, maxRequests),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "barrage_edge_api_requests_total", Help: "Requests of applications' servers, by operation and HTTP status.",
+			Name: "barrage_edge_api_requests_total", Help: "Server API requests, by operation and HTTP status.",
 		}, []string{"operation", "status"}),
 	}
 	if err := reg.Register(a.requests); err != nil {

@@ -58,13 +58,13 @@ func (a *API) takeOut(ctx context.Context, in *takeOutIn) (*takenOut, error) {
 type disconnectIn struct {
 	User     string `path:"user"`
 	Reason   string `json:"reason,omitempty" doc:"shown to the user"`
-	Revoke   bool   `json:"revoke,omitempty" doc:"refuse the tokens that the user has, for 24 hours"`
-	BeforeMS int64  `json:"before_ms,omitempty" doc:"with revoke: refuse the tokens that were made before this time, in milliseconds since 1970, by the clock that they are signed by; absent: now, less auth.leeway of the edge"`
+	Revoke   bool   `json:"revoke,omitempty" doc:"refuse the user's existing tokens for 24 hours"`
+	BeforeMS int64  `json:"before_ms,omitempty" doc:"with revoke: refuse tokens issued before this time, in Unix milliseconds by the issuer's clock; default: now minus the edge's auth.leeway"`
 }
 
 type disconnected struct {
 	User    string `json:"user"`
-	Revoked bool   `json:"revoked,omitempty" doc:"the user needs a new token, made after this"`
+	Revoked bool   `json:"revoked,omitempty" doc:"the user needs a newly issued token"`
 }
 
 func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, error) {

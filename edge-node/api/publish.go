@@ -17,15 +17,15 @@ type content struct {
 	Text   string `json:"text,omitempty"`
 	Kind   string `json:"kind,omitempty" doc:"for your clients, such as gift"`
 	Data   []byte `json:"data,omitempty" doc:"bytes for your clients, in base64"`
-	Key    string `json:"key,omitempty" doc:"identifies the message when you repeat it; without one, a repetition is a new message"`
-	As     string `json:"as,omitempty" doc:"the user who says it, if it is not the one of the token; needs the verb speak"`
+	Key    string `json:"key,omitempty" doc:"identifies the message when you retry; without a key, a retry is a new message"`
+	As     string `json:"as,omitempty" doc:"the author, if it is not the token's user; needs the verb speak"`
 	Name   string `json:"name,omitempty" doc:"display name of the user in as"`
-	SentMS int64  `json:"sent_ms,omitempty" doc:"when the message was made, in milliseconds since 1970; with it, a key holds for as long as the room's history"`
+	SentMS int64  `json:"sent_ms,omitempty" doc:"when the message was created, in Unix milliseconds; with it, the key prevents duplicates for as long as the room's history lasts"`
 }
 
 type publishIn struct {
 	Room        string `path:"room"`
-	Idempotency string `header:"Idempotency-Key" doc:"the same as key"`
+	Idempotency string `header:"Idempotency-Key" doc:"alternative to the field key"`
 	Traceparent string `header:"Traceparent" doc:"trace to which the message belongs; needs the verb trace"`
 	content
 }
@@ -36,11 +36,11 @@ type published struct {
 	Seq       uint64 `json:"seq,omitempty"`
 	TimeMS    int64  `json:"time_ms,omitempty"`
 	Epoch     string `json:"epoch,omitempty"`
-	Survive   string `json:"survive,omitempty" doc:"what the message survives the loss of"`
+	Survive   string `json:"survive,omitempty" doc:"the largest failure that the message survives"`
 	Duplicate bool   `json:"duplicate,omitempty" doc:"the message was stored before, under this key"`
 	Verdict   string `json:"verdict,omitempty" doc:"mask: the filter has changed the text"`
 	Text      string `json:"text,omitempty" doc:"the text as it is stored, if the filter has changed it"`
-	Key       string `json:"key,omitempty" doc:"the key that the edge has made, if you gave none"`
+	Key       string `json:"key,omitempty" doc:"the key that the edge generated, if you sent none"`
 }
 
 func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
@@ -68,13 +68,13 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 // complete makes a key for a message without one, and returns it.
 func (c *content) complete() (made string, err error) {
 	if c.Name != "" && c.As == "" {
-		return "", protocol.Errorf(protocol.BadArgument, "name is the display name of the user in as, which is missing; that of the token's user is in the token")
+		return "", protocol.Errorf(protocol.BadArgument, "name is the display name of the user in as, so it needs as; the token's user has its name in the token")
 	}
 	if c.Key != "" {
 		return "", nil
 	}
 	if c.SentMS != 0 {
-		return "", protocol.Errorf(protocol.BadArgument, "sent_ms needs a key, by which the message is found if it was published before")
+		return "", protocol.Errorf(protocol.BadArgument, "sent_ms needs a key, to find the message if it was published before")
 	}
 	c.Key = rand.Text()
 	return c.Key, nil
@@ -99,7 +99,7 @@ func outcome(room string, p *rooms.Outcome, key string) published {
 }
 
 type batchIn struct {
-	Idempotency string  `header:"Idempotency-Key" doc:"makes the keys of messages that have none"`
+	Idempotency string  `header:"Idempotency-Key" doc:"base for the keys of messages that have none"`
 	Messages    []entry `json:"messages"`
 }
 

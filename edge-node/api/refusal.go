@@ -22,7 +22,7 @@ type Refusal struct {
 	First        uint64        `json:"first,omitempty" doc:"trimmed, future: the oldest message of the history"`
 	Head         uint64        `json:"head,omitempty" doc:"trimmed, future: the newest"`
 	Epoch        string        `json:"epoch,omitempty" doc:"epoch_changed: the room's epoch now"`
-	Key          string        `json:"key,omitempty" doc:"the key that the edge made for a message without one; repeat the message with it"`
+	Key          string        `json:"key,omitempty" doc:"the key that the edge generated for a message without one; retry with it"`
 }
 
 // An answer says how a code is reported over HTTP.
@@ -63,7 +63,7 @@ var answers = map[protocol.Code]answer{
 	protocol.DiskFull:     {http.StatusServiceUnavailable, again},
 	protocol.Corrupt:      {http.StatusServiceUnavailable, again},
 	protocol.Unchecked:    {http.StatusServiceUnavailable, again},
-	protocol.Timeout:      {http.StatusGatewayTimeout, "the outcome is open: repeat the request under the same key"},
+	protocol.Timeout:      {http.StatusGatewayTimeout, "the outcome is unknown: retry with the same key"},
 }
 
 // Error makes a Refusal an error.

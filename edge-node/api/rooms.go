@@ -10,9 +10,9 @@ import (
 type historyIn struct {
 	Room    string `path:"room"`
 	From    uint64 `query:"from" doc:"seq of the first message; absent: the oldest or, with reverse, the newest"`
-	Limit   uint32 `query:"limit" doc:"1000 at most, and unless given"`
-	Reverse bool   `query:"reverse" doc:"read backward from from; the messages of the answer are in ascending order nevertheless"`
-	Epoch   string `query:"epoch" doc:"of an earlier page; refused with epoch_changed if the room has been created again"`
+	Limit   uint32 `query:"limit" doc:"default and maximum: 1000"`
+	Reverse bool   `query:"reverse" doc:"read backward, starting at from; the messages in the response are still in ascending order"`
+	Epoch   string `query:"epoch" doc:"epoch of an earlier page; refused with epoch_changed if the room has been re-created"`
 }
 
 type historyOut struct {
@@ -32,8 +32,8 @@ type message struct {
 	Kind     string `json:"kind,omitempty"`
 	Text     string `json:"text,omitempty"`
 	Data     []byte `json:"data,omitempty"`
-	Retracts uint64 `json:"retracts,omitempty" doc:"takes back the message with this seq"`
-	Purge    string `json:"purge,omitempty" doc:"takes back all earlier messages of this user"`
+	Retracts uint64 `json:"retracts,omitempty" doc:"retracts the message with this seq"`
+	Purge    string `json:"purge,omitempty" doc:"retracts all earlier messages of this user"`
 	Gone     string `json:"gone,omitempty" doc:"why there is no content: retracted or withheld"`
 	Shadow   bool   `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
 }
@@ -55,7 +55,7 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
 type membersIn struct {
 	Room   string `path:"room"`
 	Cursor string `query:"cursor" doc:"cursor of the previous page"`
-	Limit  uint32 `query:"limit" doc:"1000 at most, and unless given"`
+	Limit  uint32 `query:"limit" doc:"default and maximum: 1000"`
 }
 
 type membersOut struct {

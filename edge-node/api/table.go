@@ -30,7 +30,7 @@ func (a *API) table() []route {
 		op(token.Members, "GET /v1/rooms", "The newest message and the number of members of up to 500 rooms.", a.rooms),
 
 		op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract a message, mute or ban a user, or set slow mode.", a.moderate),
-		op(token.Manage, "DELETE /v1/rooms/{room}/members/{user}", "Take a user out of a room, on all edges, for ten seconds at least.", a.takeOut),
-		op(token.Manage, "POST /v1/users/{user}/disconnect", "End the user's connections to all edges and, with revoke, refuse the user's tokens from before.", a.disconnect),
+		op(token.Manage, "DELETE /v1/rooms/{room}/members/{user}", "Remove a user from a room, on all edges, for at least ten seconds.", a.takeOut),
+		op(token.Manage, "POST /v1/users/{user}/disconnect", "End the user's connections to all edges and, with revoke, refuse the user's existing tokens.", a.disconnect),
 	}
 }

@@ -23,8 +23,8 @@ const (
 // Config lists the issuers whose tokens are accepted.
 type Config struct {
 	Issuer        `yaml:",inline"`
-	Issuers       []Issuer      `yaml:"issuers" help:"further issuers, each with issuer, audience, keys, jwks_file, jwks_url"`
-	Leeway        time.Duration `yaml:"leeway" help:"how far the clocks of an issuer and this edge may differ"`
+	Issuers       []Issuer      `yaml:"issuers" help:"additional issuers, each with issuer, audience, keys, jwks_file, jwks_url"`
+	Leeway        time.Duration `yaml:"leeway" help:"allowed clock skew between a token issuer and this edge"`
 	AllowNoExpiry bool          `yaml:"allow_no_expiry" help:"accept tokens that never expire"`
 }
 
@@ -38,7 +38,7 @@ type Issuer struct {
 	// JWKSAllow permits addresses that the fetcher would refuse otherwise.
 	JWKSAllow   []string      `yaml:"jwks_allow" help:"networks (CIDR) that jwks_url may be in, in addition to public addresses; for example the services of a cluster"`
 	JWKSRefresh time.Duration `yaml:"jwks_refresh" help:"how often jwks_url is fetched; 0s means 15m"`
-	JWKSMaxAge  time.Duration `yaml:"jwks_max_age" help:"how long its keys are used if it cannot be fetched; 0s means 24h"`
+	JWKSMaxAge  time.Duration `yaml:"jwks_max_age" help:"how long cached keys are used while jwks_url cannot be fetched; 0s means 24h"`
 }
 
 // Default returns a configuration without issuers.

@@ -61,7 +61,7 @@ func (f *fetcher) permit(ip netip.Addr) error {
 	case ip.IsLoopback() && f.loopback:
 		return nil
 	case slices.Contains(metadata, ip), dialer.ScopeOf(ip) != dialer.Public:
-		return fmt.Errorf("jwks_url leads to %s, which is not a public address; if that is intended, add its network to jwks_allow", ip)
+		return fmt.Errorf("jwks_url resolves to %s, which is not a public address; if that is intended, add its network to jwks_allow", ip)
 	}
 	return nil
 }

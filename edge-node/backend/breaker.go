@@ -21,7 +21,7 @@ type breaker struct {
 
 // allow reports whether a call may be made now, and whether it tries out a service after a
 // pause. The caller must call done or gaveUp after each allowed call.
-func (b *breaker) allow(now time.Time) (allowed, trial bool) {
+func (b *breaker) allow(now time.Time) (allowed, halfOpen bool) {
 	if b.pause == 0 {
 		return true, false
 	}
@@ -33,7 +33,7 @@ func (b *breaker) allow(now time.Time) (allowed, trial bool) {
 }
 
 // done records the result of a call. It returns true if the breaker has opened or closed.
-func (b *breaker) done(answered, trial bool, now time.Time) (changed bool) {
+func (b *breaker) done(answered, halfOpen bool, now time.Time) (changed bool) {
 	if answered {
 		changed = b.pause != 0
 		*b = breaker{}
@@ -43,7 +43,7 @@ func (b *breaker) done(answered, trial bool, now time.Time) (changed bool) {
 	switch {
 	case b.pause == 0 && b.failures >= breakAfter:
 		b.pause, changed = minBreak, true
-	case b.pause != 0 && trial:
+	case b.pause != 0 && halfOpen:
 		b.pause = min(2*b.pause, maxBreak)
 	default: // still closed, or the call started before the breaker opened
 		return false
@@ -54,8 +54,8 @@ func (b *breaker) done(answered, trial bool, now time.Time) (changed bool) {
 
 // gaveUp records that a call was cancelled by its caller. That says nothing about the
 // service.
-func (b *breaker) gaveUp(trial bool) {
-	if trial {
+func (b *breaker) gaveUp(halfOpen bool) {
+	if halfOpen {
 		b.trying = false
 	}
 }

@@ -85,7 +85,7 @@ func (c *Calls) Go(ctx context.Context, call func(context.Context) error, then f
 		return false
 	}
 	c.mu.Lock()
-	allowed, trial := c.breaker.allow(time.Now())
+	allowed, halfOpen := c.breaker.allow(time.Now())
 	c.mu.Unlock()
 	if !allowed {
 		<-c.places
@@ -93,7 +93,7 @@ func (c *Calls) Go(ctx context.Context, call func(context.Context) error, then f
 		return false
 	}
 	c.done.Go(func() {
-		answered := c.run(ctx, trial, call)
+		answered := c.run(ctx, halfOpen, call)
 		<-c.places
 		then(answered)
 	})
@@ -110,7 +110,7 @@ func (c *Calls) RetryAfter() time.Duration {
 	return max(c.breaker.wait(time.Now()), minWait)
 }
 
-func (c *Calls) run(ctx context.Context, trial bool, call func(context.Context) error) (answered bool) {
+func (c *Calls) run(ctx context.Context, halfOpen bool, call func(context.Context) error) (answered bool) {
 	limited, cancel := context.WithTimeout(ctx, c.limits.Deadline)
 	defer cancel()
 	err := call(limited)
@@ -121,14 +121,14 @@ func (c *Calls) run(ctx context.Context, trial bool, call func(context.Context) 
 		reason = "garbage"
 	case ctx.Err() != nil: // the client has disconnected
 		c.mu.Lock()
-		c.breaker.gaveUp(trial)
+		c.breaker.gaveUp(halfOpen)
 		c.mu.Unlock()
 		return false
 	case status.Code(err) == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
 		reason = "timeout"
 	}
 	c.mu.Lock()
-	changed := c.breaker.done(err == nil, trial, time.Now())
+	changed := c.breaker.done(err == nil, halfOpen, time.Now())
 	c.mu.Unlock()
 	switch {
 	case changed && err == nil:

@@ -128,7 +128,7 @@ func (c *Client) statusError(status int) error {
 	text := fmt.Sprintf("the service answered %d %s", status, http.StatusText(status))
 	switch {
 	case status >= 300 && status < 400:
-		return fmt.Errorf("%s, a redirect, which is not followed; set %s.address to the URL to which it leads", text, c.settings)
+		return fmt.Errorf("%s, a redirect, which is not followed; set %s.address to the redirect's target", text, c.settings)
 	case status == http.StatusBadRequest, status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return fmt.Errorf("%s; check that it has the secret of %s.secret, and that the clocks agree", text, c.settings)
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed:

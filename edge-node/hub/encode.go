@@ -6,8 +6,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// frameImage encodes one frame for connections of this format.
-func frameImage(f transport.Format, frame *wire.ServerFrame) []byte {
+// encodeFrame encodes one frame for connections of this format.
+func encodeFrame(f transport.Format, frame *wire.ServerFrame) []byte {
 	return f.AppendImage(nil, protocol.AppendServer(nil, f.Encoding(), frame))
 }
 
@@ -16,8 +16,8 @@ type omitted struct{ merged, dropped uint64 }
 
 func (o omitted) count() uint64 { return o.merged + o.dropped }
 
-// batchImage encodes a batch of records for connections of this format. An error means
+// encodeBatch encodes a batch of records for connections of this format. An error means
 // that the records are damaged.
-func batchImage(f transport.Format, room string, epoch uint64, records []byte, o omitted) ([]byte, error) {
+func encodeBatch(f transport.Format, room string, epoch uint64, records []byte, o omitted) ([]byte, error) {
 	return f.EncodeBatch(room, protocol.FormatEpoch(epoch), o.merged, o.dropped, records)
 }

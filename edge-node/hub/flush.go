@@ -18,7 +18,7 @@ const maxBatch = 128 << 10
 // schedule flushes the room now, or when its flush window ends. Caller holds mu, and
 // flushing is false.
 func (r *Room) schedule(now time.Time) {
-	window := r.pace.window()
+	window := r.rate.window()
 	wait := r.lastFlush.Add(window).Sub(now)
 	if wait <= 0 {
 		r.queueFlush()
@@ -47,15 +47,15 @@ type flush struct {
 	room     *Room
 	epoch    uint64
 	from, to uint64
-	images   [transport.AllFormats][]byte
-	push     bool  // the images are not messages, and go to every member whatever its cursor
+	byFormat [transport.AllFormats][]byte
+	push     bool  // the frames are not messages, and go to every member whatever its cursor
 	what     stale // if push: the state that busy and joining members are sent later
 	cut      bool  // more messages wait than fit into one batch: flush again immediately
 	groups   []*memberGroup
 	next     atomic.Int32 // index of the next group to handle
 	left     atomic.Int32 // groups that are not finished
 
-	// The shadow messages among the records, and the images for the members that may see
+	// The shadow messages among the records, and the batches for the members that may see
 	// them.
 	records []byte
 	shadows []shadow
@@ -66,10 +66,10 @@ type flush struct {
 
 	samples *samples // nil: every member gets this batch
 	omitted omitted
-	lazy    bool // perhaps no member needs images, so they are made on demand and kept in private
+	lazy    bool // perhaps no member needs this batch, so it is encoded on demand and kept in private
 }
 
-// A privateKey identifies the members that share a private image: the sessions of one
+// A privateKey identifies the members that share a private batch: the sessions of one
 // user, or all moderators (user is empty).
 type privateKey struct {
 	format transport.Format
@@ -77,32 +77,32 @@ type privateKey struct {
 	public bool // the key is for the members of a lazy flush that see no shadow message; user is empty
 }
 
-// imageFor returns the image for a member. If the batch has shadow messages that the
-// member may see, it is a private image. The member shares it with the other sessions of
+// encodedFor returns the encoded batch for a member. If the batch has shadow messages that the
+// member may see, the batch is private. The member shares it with the other sessions of
 // its user or, if it is a moderator, with the other moderators.
-func (f *flush) imageFor(m *Member) []byte {
+func (f *flush) encodedFor(m *Member) []byte {
 	if len(f.shadows) == 0 && !f.lazy {
-		return f.images[m.format]
+		return f.byFormat[m.format]
 	}
 	v := m.view()
 	key := privateKey{format: m.format, public: !v.seesAny(f.shadows)}
 	if key.public && !f.lazy {
-		return f.images[m.format]
+		return f.byFormat[m.format]
 	}
 	if !key.public && !v.moderates {
 		key.user = v.user
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	image, made := f.private[key]
+	encoded, made := f.private[key]
 	if !made {
-		image, _ = batchImage(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted) // if nil, sendBacklog serves the member instead
+		encoded, _ = encodeBatch(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted) // if nil, sendBacklog serves the member instead
 		if f.private == nil {
 			f.private = make(map[privateKey][]byte)
 		}
-		f.private[key] = image
+		f.private[key] = encoded
 	}
-	return image
+	return encoded
 }
 
 // flush sends the tail's new messages. A room has only one flush at a time, so messages
@@ -134,12 +134,12 @@ func (r *Room) flush() {
 			if n == 0 {
 				continue
 			}
-			image, err := batchImage(transport.Format(format), r.name, f.epoch, records, omitted{})
+			encoded, err := encodeBatch(transport.Format(format), r.name, f.epoch, records, omitted{})
 			if err != nil { // sendBacklog serves each member of this format instead
 				r.hub.log.Error("could not encode records", "error", err)
 				continue
 			}
-			f.images[format] = image
+			f.byFormat[format] = encoded
 		}
 	}
 	r.hub.met.flushes.Inc()
@@ -204,19 +204,19 @@ func (f *flush) send(s *memberGroup) {
 		if b.from == b.to {
 			continue
 		}
-		image := b.imageFor(m)
-		if image == nil { // the first member with this format joined while the batch was encoded
+		encoded := b.encodedFor(m)
+		if encoded == nil { // the first member with this format joined while the batch was encoded
 			m.sendBacklog()
 			continue
 		}
-		switch err := m.conn.Send(image); {
+		switch err := m.conn.Send(encoded); {
 		case err == nil:
 			m.cursor = b.to
 			covered += b.to - b.from
 			leftOut += b.omitted.count()
 			m.sent.Store(clock)
 			writes++
-			size += len(image)
+			size += len(encoded)
 		case errors.Is(err, transport.ErrBusy):
 			m.state = lagging
 			busy++
@@ -267,7 +267,7 @@ func (r *Room) push(frame *wire.ServerFrame, what stale) {
 	}
 	for format, n := range formats {
 		if n > 0 {
-			f.images[format] = frameImage(transport.Format(format), frame)
+			f.byFormat[format] = encodeFrame(transport.Format(format), frame)
 		}
 	}
 	f.left.Store(int32(len(f.groups)))
@@ -283,12 +283,12 @@ func (f *flush) pushTo(s *memberGroup) {
 		if f.what == staleReactions && !m.watches {
 			continue
 		}
-		image := f.images[m.format]
-		if m.state == joining || image == nil {
+		encoded := f.byFormat[m.format]
+		if m.state == joining || encoded == nil {
 			m.stale |= f.what
 			continue
 		}
-		switch err := m.conn.Send(image); {
+		switch err := m.conn.Send(encoded); {
 		case err == nil:
 			m.sent.Store(clock)
 			m.stale &^= f.what

@@ -43,13 +43,13 @@ type Config struct {
 	// Trace records the spans of deliveries; nil: no tracing.
 	Trace *trace.Tracer
 
-	TailBytes      int           `yaml:"tail_bytes" help:"bytes of one room's tail"`
-	TailMessages   int           `yaml:"tail_messages" help:"messages of one room's tail"`
-	TotalTailBytes int64         `yaml:"total_tail_bytes" help:"bytes of all tails; above it, every new block shortens its room's tail"`
-	Behind         int           `yaml:"behind" help:"a member that is more than this number of messages behind gets a gap"`
+	TailBytes      int           `yaml:"tail_bytes" help:"maximum bytes in a room's tail, its recent messages in memory"`
+	TailMessages   int           `yaml:"tail_messages" help:"maximum messages in a room's tail"`
+	TotalTailBytes int64         `yaml:"total_tail_bytes" help:"total bytes in all tails; above this, every new block shortens its room's tail"`
+	Behind         int           `yaml:"behind" help:"a member that falls more than this many messages behind gets a gap"`
 	Linger         time.Duration `yaml:"linger" help:"how long an empty room keeps its tail"`
 	JoinTimeout    time.Duration `yaml:"join_timeout" help:"how long a join waits for core"`
-	Readers        int           `yaml:"readers" help:"history pages that are read at the same time, for members that are behind"`
+	Readers        int           `yaml:"readers" help:"history pages that are read concurrently for members that have fallen behind"`
 	Workers        int           `yaml:"workers" help:"goroutines that write to connections; 0: one for each CPU"`
 }
 

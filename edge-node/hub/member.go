@@ -227,14 +227,14 @@ func (m *Member) sendBacklog() {
 // connection did not accept them. Caller holds group.mu.
 func (m *Member) sendBatch(epoch uint64, records []byte, last uint64) bool {
 	records, o := m.thin(records, last)
-	image, err := batchImage(m.format, m.room.name, epoch, records, o)
+	encoded, err := encodeBatch(m.format, m.room.name, epoch, records, o)
 	if err != nil {
 		m.room.hub.met.dropped.WithLabelValues("corrupt").Inc()
 		m.state = reading
 		m.room.hub.retry(m)
 		return false
 	}
-	if !m.send(image) {
+	if !m.send(encoded) {
 		return false
 	}
 	m.room.hub.met.deliveries.Add(float64(last - m.cursor - o.count()))
@@ -244,7 +244,7 @@ func (m *Member) sendBatch(epoch uint64, records []byte, last uint64) bool {
 }
 
 func (m *Member) sendGap(gap *wire.Gap) bool {
-	if !m.send(frameImage(m.format, &wire.ServerFrame{Body: &wire.ServerFrame_Gap{Gap: gap}})) {
+	if !m.send(encodeFrame(m.format, &wire.ServerFrame{Body: &wire.ServerFrame_Gap{Gap: gap}})) {
 		return false
 	}
 	m.room.hub.met.gaps.WithLabelValues(gap.GetReason()).Inc()
@@ -269,21 +269,21 @@ func (m *Member) sendMissedPushes() {
 			frame.Body = &wire.ServerFrame_Presence{Presence: &wire.Presence{Room: r.name, Members: r.members}}
 			r.mu.Unlock()
 		}
-		if m.conn.Send(frameImage(m.format, &frame)) != nil {
+		if m.conn.Send(encodeFrame(m.format, &frame)) != nil {
 			return // if the connection is busy, Writable continues later
 		}
 		m.stale &^= which
 	}
 }
 
-// send writes an image to the connection. If the connection is busy, the member is
+// send writes encoded frames to the connection. If the connection is busy, the member is
 // lagging until Writable is called. Caller holds group.mu.
-func (m *Member) send(image []byte) bool {
+func (m *Member) send(encoded []byte) bool {
 	h := m.room.hub
-	switch err := m.conn.Send(image); {
+	switch err := m.conn.Send(encoded); {
 	case err == nil:
 		h.met.writes.Inc()
-		h.met.bytes.Add(float64(len(image)))
+		h.met.bytes.Add(float64(len(encoded)))
 		m.sent.Store(h.clock.Load())
 		return true
 	case errors.Is(err, transport.ErrBusy):

@@ -33,10 +33,10 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		deliveries: counter("deliveries_total", "Messages sent to members."),
 		omitted:    counter("omitted_total", "Messages that were left out of samples, counted for each member."),
 		writes:     counter("writes_total", "Writes to connections on behalf of rooms."),
-		bytes:      counter("sent_bytes_total", "Bytes of those writes."),
+		bytes:      counter("sent_bytes_total", "Bytes written to connections on behalf of rooms."),
 		flushes:    counter("flushes_total", "Flushes of rooms."),
 		window: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "barrage_edge_flush_window_seconds", Help: "Windows of flushes that waited.", Buckets: []float64{.005, .01, .02, .03, .04, .05},
+			Name: "barrage_edge_flush_window_seconds", Help: "How long flushes were delayed to batch messages.", Buckets: []float64{.005, .01, .02, .03, .04, .05},
 		}),
 		lagged:    counter("members_lagged_total", "Members whose connection was busy during a flush; they get the missed messages later."),
 		feedGaps:  counter("feed_gaps_total", "Gaps in the feeds from core."),

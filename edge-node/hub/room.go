@@ -43,7 +43,7 @@ type Room struct {
 	since    time.Time // when the first of them started to wait
 	joinHead uint64    // the room's head when the feed started: joins wait until the tail has reached it
 
-	pace      rateMeter
+	rate      rateMeter
 	flushing  bool // a flush is under way, or queued
 	sweep     bool // cursors may differ from flushed: check every member
 	lastFlush time.Time
@@ -184,7 +184,7 @@ func (r *Room) Block(b *rpc.Block) {
 	}
 	r.tail.trim(limit, r.hub.cfg.TailMessages, r.flushedToAll())
 	r.hub.tails.Add(int64(r.tail.bytes - size))
-	r.pace.add(added, now)
+	r.rate.add(added, now)
 	waiters := r.ready()
 	if r.flushed < r.tail.head && !r.flushing {
 		r.schedule(now)

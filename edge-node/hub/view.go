@@ -5,7 +5,7 @@ import (
 )
 
 // A shadow is a message that only its sender and the moderators can see. For all other
-// members the tail has a placeholder (the withheld form), so that they share one image.
+// members the tail has a placeholder (the withheld form), so that they share one encoded batch.
 // The full record is kept separately.
 type shadow struct {
 	seq    uint64

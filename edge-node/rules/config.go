@@ -18,24 +18,24 @@ const (
 	maxKeyFile = 64 << 10 // bytes
 )
 
-// Config has the keys that may sign rules, and the external check.
+// Config has the keys that may sign rules, and the moderation hook.
 type Config struct {
 	Dir  string     `yaml:"dir" help:"directory for copies of the rules in force, which are used if core cannot be reached when the edge starts; empty: no copies"`
 	Keys []string   `yaml:"keys" help:"PEM files with the public keys that may sign filter rules; empty: all rules are refused"`
 	Hook HookConfig `yaml:"hook"`
 }
 
-// HookConfig describes the external check. A room's policy decides whether its messages
+// HookConfig describes the moderation hook. A room's policy decides whether its messages
 // are checked.
 type HookConfig struct {
-	Address  string        `yaml:"address" help:"URL to which messages are posted, or host:port of a barrage.hook.v1 service; empty: no external check"`
+	Address  string        `yaml:"address" help:"URL that messages are posted to, or host:port of a barrage.hook.v1 service; empty: no moderation hook"`
 	Secret   string        `yaml:"secret" help:"file with the secret (whsec_…) that signs requests to a URL"`
 	TLS      string        `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key for the connection to a barrage.hook.v1 service; the service needs a certificate of role hook; empty: plaintext, only allowed on loopback"`
-	Deadline time.Duration `yaml:"deadline" help:"longest time that a message waits for the answer"`
-	InFlight int           `yaml:"in_flight" help:"messages that may be checked at the same time; further ones count as unanswered"`
+	Deadline time.Duration `yaml:"deadline" help:"timeout of a request to the moderation hook"`
+	InFlight int           `yaml:"in_flight" help:"concurrent requests to the moderation hook; further ones count as unanswered"`
 }
 
-// Default has no keys and no external check.
+// Default has no keys and no moderation hook.
 func Default() Config {
 	return Config{Hook: HookConfig{Deadline: 300 * time.Millisecond, InFlight: 256}}
 }
@@ -67,7 +67,7 @@ func (c HookConfig) validate() (errs []error) {
 		return append(errs, backend.ValidateURL("hook.", c.Address, c.Secret)...)
 	}
 	if c.Secret != "" {
-		bad("hook.secret is for URLs: remove it, or let hook.address begin with https://")
+		bad("hook.secret is for URLs: remove it, or use a hook.address that begins with https://")
 	}
 	host, _, err := net.SplitHostPort(c.Address)
 	if err != nil {

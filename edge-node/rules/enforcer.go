@@ -1,7 +1,7 @@
 // Package rules has the filter rules in force on an edge. It watches the cluster's state
 // for rule sets, fetches their bundles, verifies and compiles them in the background, and
-// then uses them to judge messages. It also has the client of the external check (the
-// hook). Package session decides what a verdict means for a session.
+// then uses them to judge messages. It also has the client of the moderation
+// hook. Package rooms decides what a verdict means for a message.
 package rules
 
 import (

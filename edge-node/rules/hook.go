@@ -41,7 +41,7 @@ type checkService interface {
 	Close() error // cancels all calls
 }
 
-// A Hook is the client of the external check.
+// A Hook is the client of the moderation hook.
 type Hook struct {
 	// Set by NewHook, never changed.
 	cfg     HookConfig
@@ -95,13 +95,13 @@ func newService(cfg HookConfig, log *slog.Logger) (service checkService, name st
 }
 
 func (h *Hook) measure(reg prometheus.Registerer) error {
-	answers := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_answers_total", Help: "Answers of the external check, by verdict."}, []string{"verdict"})
+	answers := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_answers_total", Help: "Answers of the moderation hook, by verdict."}, []string{"verdict"})
 	h.met = hookMetrics{
-		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_failures_total", Help: "Messages that the external check did not answer, by reason."}, []string{"reason"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_failures_total", Help: "Messages that the moderation hook did not answer, by reason."}, []string{"reason"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "barrage_filter_hook_seconds", Help: "Time until the external check answered.", Buckets: prometheus.ExponentialBuckets(500e-6, 3, 9), // to 3.3 s
+			Name: "barrage_filter_hook_seconds", Help: "Time until the moderation hook answered.", Buckets: prometheus.ExponentialBuckets(500e-6, 3, 9), // to 3.3 s
 		}),
-		open: prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open", Help: "1 while requests to the external check are paused because it does not respond."}),
+		open: prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open", Help: "1 while requests to the moderation hook are paused because it does not respond."}),
 	}
 	for i := range actions {
 		h.met.answers[i] = answers.WithLabelValues(filter.Action(i).String())
@@ -151,7 +151,7 @@ func (h *Hook) Failed(reason string, err error) {
 	h.met.failures.WithLabelValues(reason).Inc()
 	if err != nil {
 		h.complaint.Do(func() {
-			h.log.Warn("a message has no valid answer from the external check, so the room's hook policy decides", "reason", reason, "error", err)
+			h.log.Warn("no valid answer from the moderation hook; the room's hook policy decides", "reason", reason, "error", err)
 		})
 	}
 }
@@ -159,13 +159,13 @@ func (h *Hook) Failed(reason string, err error) {
 // Paused implements backend.Observer.
 func (h *Hook) Paused(err error) {
 	h.met.open.Set(1)
-	h.log.Error("the external check is not responding; pausing requests to it. Until then each room's hook policy decides", "error", err)
+	h.log.Error("the moderation hook is not responding; pausing requests to it. Until then each room's hook policy decides", "error", err)
 }
 
 // Resumed implements backend.Observer.
 func (h *Hook) Resumed() {
 	h.met.open.Set(0)
-	h.log.Info("the external check is responding again")
+	h.log.Info("the moderation hook is responding again")
 }
 
 // parseAnswer checks and converts an answer.

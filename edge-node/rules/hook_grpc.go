@@ -20,7 +20,7 @@ import (
 // longest pause between calls to a service that does not respond.
 const maxReconnect = 5 * time.Second
 
-// A grpcService is an external check that implements barrage.hook.v1.
+// A grpcService is a moderation hook that implements barrage.hook.v1.
 type grpcService struct {
 	conn *grpc.ClientConn
 	call rpc.HookClient

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// An httpService is an external check at a URL.
+// An httpService is a moderation hook at a URL.
 type httpService struct{ *backend.Client }
 
 // A question is a CheckRequest as JSON. All fields are always there, because many

@@ -22,7 +22,7 @@ import (
 
 var secretText = "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
 
-// serveJSON serves an external check over HTTP. It verifies each request with the official
+// serveJSON serves a moderation hook over HTTP. It verifies each request with the official
 // library.
 func serveJSON(t *testing.T, ln net.Listener, check checkFunc) {
 	server := httptest.NewUnstartedServer(jsonCheck(t, check))

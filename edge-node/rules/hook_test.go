@@ -68,7 +68,7 @@ func serveGRPC(t *testing.T, ln net.Listener, check checkFunc, opts ...grpc.Serv
 	t.Cleanup(func() { server.Stop(); <-done })
 }
 
-// A kind of external check, for tests that all kinds have to pass.
+// A kind of moderation hook, for tests that all kinds have to pass.
 type kind struct {
 	scheme string
 	serve  func(t *testing.T, ln net.Listener, check checkFunc)

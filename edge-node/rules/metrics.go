@@ -46,7 +46,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		fetchErrors: fetchErrors.WithLabelValues(),
 		copyErrors:  copyErrors.WithLabelValues(),
 		refused:     counter("refused_total", "Versions of rules that were refused, by reason.", "reason"),
-		words:       gauge("words", "Words of the version in force."),
+		words:       gauge("words", "Words in the version that is in force."),
 		version:     gauge("version", "Version in force."),
 		memory:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_bytes", Help: "Memory of all rules in force."}),
 		build: prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -54,7 +54,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Buckets: prometheus.ExponentialBuckets(1e-3, 4, 8), // to 16 s
 		}),
 		scan: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "barrage_filter_scan_seconds", Help: "Time to judge a message; one of 16 is timed.",
+			Name: "barrage_filter_scan_seconds", Help: "Time to check a message against the rules; one in 16 is timed.",
 			Buckets: prometheus.ExponentialBuckets(250e-9, 4, 9), // to 16 ms
 		}),
 	}

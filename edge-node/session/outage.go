@@ -13,16 +13,16 @@ type outageConn struct {
 	outage *outage.Switch
 }
 
-func (w outageConn) Send(image []byte) error {
+func (w outageConn) Send(encoded []byte) error {
 	if w.outage.Active() {
 		return nil
 	}
-	return w.Conn.Send(image)
+	return w.Conn.Send(encoded)
 }
 
-func (w outageConn) CloseWith(image []byte, code protocol.Code) {
+func (w outageConn) CloseWith(encoded []byte, code protocol.Code) {
 	if !w.outage.Active() {
-		w.Conn.CloseWith(image, code)
+		w.Conn.CloseWith(encoded, code)
 	}
 }
 
@@ -31,6 +31,6 @@ func (w outageConn) CloseWith(image []byte, code protocol.Code) {
 func (s *Server) restored() {
 	err := protocol.Errorf(protocol.CloseInternal, "this edge had lost its network; connect again")
 	for _, c := range s.wheel.all() {
-		c.conn.CloseWith(s.CloseImage(c.format, c.udp, err), err.Code)
+		c.conn.CloseWith(s.CloseFrame(c.format, c.udp, err), err.Code)
 	}
 }

@@ -143,7 +143,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	}
 	if err != nil {
 		s.met.closed.WithLabelValues(err.Code.Name()).Inc()
-		conn.CloseWith(s.CloseImage(info.Format, udp, err), err.Code)
+		conn.CloseWith(s.CloseFrame(info.Format, udp, err), err.Code)
 		return nil
 	}
 	s.count.Add(1)
@@ -179,9 +179,9 @@ func countedAddress(addr net.Addr) string {
 	return limit.AddressKey(addr)
 }
 
-// CloseImage returns a close frame. If the client may reconnect, it says when and where.
+// CloseFrame returns a close frame. If the client may reconnect, it says when and where.
 // udp says whether the client has connected over UDP. The transports use it too.
-func (s *Server) CloseImage(f transport.Format, udp bool, err *protocol.Error) []byte {
+func (s *Server) CloseFrame(f transport.Format, udp bool, err *protocol.Error) []byte {
 	frame := &wire.Close{Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message}
 	if err.Code.Reconnect() {
 		frame.Reconnect = s.Router.Hint(udp, err.Code.Name(), err.RetryAfter)

@@ -197,7 +197,7 @@ func (s *Session) guard() {
 // abort closes the connection without taking mu, which a panic may have left locked.
 func (s *Session) abort() {
 	e := protocol.Errorf(protocol.CloseInternal, "internal server error; connect again")
-	s.conn.CloseWith(s.srv.CloseImage(s.format, s.udp, e), e.Code)
+	s.conn.CloseWith(s.srv.CloseFrame(s.format, s.udp, e), e.Code)
 }
 
 func (s *Session) is(p phase) bool {
@@ -218,12 +218,12 @@ func (s *Session) endLocked(err *protocol.Error) {
 		return
 	}
 	s.phase = closing
-	image := s.srv.CloseImage(s.format, s.udp, err)
+	encoded := s.srv.CloseFrame(s.format, s.udp, err)
 	if len(s.out) > 0 { // send the waiting replies first
-		image = append(s.format.AppendImage(nil, s.out), image...)
+		encoded = append(s.format.AppendImage(nil, s.out), encoded...)
 		s.out = nil
 	}
-	s.conn.CloseWith(image, err.Code)
+	s.conn.CloseWith(encoded, err.Code)
 }
 
 // reply sends a frame, or keeps it until the connection can accept it.
@@ -253,11 +253,11 @@ func (s *Session) flush() {
 	if len(s.out) == 0 {
 		return
 	}
-	image := s.out
+	encoded := s.out
 	if s.format != transport.Stream {
-		image = s.format.AppendImage(make([]byte, 0, len(s.out)+transport.ImageOverhead), s.out)
+		encoded = s.format.AppendImage(make([]byte, 0, len(s.out)+transport.ImageOverhead), s.out)
 	}
-	switch err := s.conn.Send(image); {
+	switch err := s.conn.Send(encoded); {
 	case err == nil:
 		s.out = nil // the connection now owns the buffer
 		s.beat.Flushed(s.srv.clock.Load())

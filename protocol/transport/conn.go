@@ -34,8 +34,8 @@ type conn struct {
 	closed  bool       // the socket is closed: nothing is written or started
 	cause   *protocol.Error
 	busy    bool   // a background goroutine is writing; see writers
-	pong    []byte // newest pong, to be written after the current image
-	last    []byte // last image, to be written after that; then the write side closes
+	pong    []byte // newest pong, to be written after the current write
+	last    []byte // last frames, to be written after that; then the write side closes
 	try     rawWrite
 	// writers counts the goroutine that busy refers to. OnClose is called after it has
 	// ended.
@@ -44,7 +44,7 @@ type conn struct {
 
 func (c *conn) Info() Info { return c.info }
 
-func (c *conn) Send(image []byte) error {
+func (c *conn) Send(encoded []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -53,37 +53,37 @@ func (c *conn) Send(image []byte) error {
 	case c.busy:
 		return ErrBusy
 	}
-	return c.write(image)
+	return c.write(encoded)
 }
 
 // write writes as much as the socket accepts at once and leaves the rest to a goroutine.
 // c.mu is held and c.busy is false.
-func (c *conn) write(image []byte) error {
+func (c *conn) write(encoded []byte) error {
 	if c.raw != nil {
-		n, err := c.try.write(c.raw, image)
+		n, err := c.try.write(c.raw, encoded)
 		if err != nil {
 			c.closed = true
 			c.abort()
 			return err
 		}
-		image = image[n:]
+		encoded = encoded[n:]
 	}
-	if len(image) > 0 {
+	if len(encoded) > 0 {
 		c.busy = true
 		c.writers.Add(1)
-		go c.drain(image)
+		go c.drain(encoded)
 	}
 	return nil
 }
 
-// drain writes the rest of an image, and then any waiting pong and last image.
-func (c *conn) drain(image []byte) {
+// drain writes the rest of a write, and then any waiting pong and last frames.
+func (c *conn) drain(encoded []byte) {
 	defer c.writers.Done()
 	// ending is read together with busy. If CloseWith comes later, it ends the writes itself,
-	// and may have started another goroutine for its image.
+	// and may have started another goroutine for its write.
 	ending := false
-	for image != nil {
-		if err := c.push(image); err != nil {
+	for encoded != nil {
+		if err := c.push(encoded); err != nil {
 			c.mu.Lock()
 			if errors.Is(err, os.ErrDeadlineExceeded) && c.cause == nil {
 				c.cause = protocol.Errorf(protocol.CloseSlow, "nothing could be sent for %s", c.opts.WriteStall)
@@ -96,11 +96,11 @@ func (c *conn) drain(image []byte) {
 		c.mu.Lock()
 		switch {
 		case c.pong != nil:
-			image, c.pong = c.pong, nil
+			encoded, c.pong = c.pong, nil
 		case c.last != nil:
-			image, c.last = c.last, nil
+			encoded, c.last = c.last, nil
 		default:
-			image, c.busy, ending = nil, false, c.closing.Load()
+			encoded, c.busy, ending = nil, false, c.closing.Load()
 			_ = c.nc.SetWriteDeadline(time.Time{}) // otherwise an expired deadline would fail the next Send
 		}
 		c.mu.Unlock()
@@ -135,20 +135,20 @@ func (c *conn) setHandler(handler Handler) {
 // TLS write that times out does not say whether it made progress.
 const tlsChunk = 16 << 10
 
-// push writes the whole image. It gives up only if there is no progress.
-func (c *conn) push(image []byte) error {
-	for len(image) > 0 {
+// push writes all bytes. It gives up only if there is no progress.
+func (c *conn) push(encoded []byte) error {
+	for len(encoded) > 0 {
 		limit := c.opts.WriteStall
 		if c.closing.Load() {
 			limit = c.opts.CloseWait
 		}
-		chunk := image
+		chunk := encoded
 		if c.raw == nil {
-			chunk = image[:min(len(image), tlsChunk)]
+			chunk = encoded[:min(len(encoded), tlsChunk)]
 		}
 		_ = c.nc.SetWriteDeadline(time.Now().Add(limit))
 		n, err := c.nc.Write(chunk)
-		image = image[n:]
+		encoded = encoded[n:]
 		late := errors.Is(err, os.ErrDeadlineExceeded)
 		if err == nil || late && n > 0 && c.raw != nil && !c.closing.Load() {
 			continue
@@ -173,19 +173,19 @@ func (c *conn) sendPong(payload []byte) {
 	}
 }
 
-func (c *conn) CloseWith(image []byte, code protocol.Code) {
-	c.closeWith(image, uint16(code), &protocol.Error{Code: code, Message: "closed by the server"})
+func (c *conn) CloseWith(encoded []byte, code protocol.Code) {
+	c.closeWith(encoded, uint16(code), &protocol.Error{Code: code, Message: "closed by the server"})
 }
 
 // closeWith is CloseWith with a separate WebSocket status. cause is nil if the client
 // closed the connection.
-func (c *conn) closeWith(image []byte, status uint16, cause *protocol.Error) {
+func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 	if c.info.Format != Stream {
 		reason := ""
 		if cause != nil {
 			reason = cause.Code.Name()
 		}
-		image = appendWSClose(image[:len(image):len(image)], status, reason)
+		encoded = appendWSClose(encoded[:len(encoded):len(encoded)], status, reason)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -197,12 +197,12 @@ func (c *conn) closeWith(image []byte, status uint16, cause *protocol.Error) {
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.opts.CloseWait))
 	defer c.wake() // a parked connection would not notice the deadline
 	if c.busy {
-		c.last = image
+		c.last = encoded
 		// The current write gets only this long to finish.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.opts.CloseWait))
 		return
 	}
-	if len(image) > 0 && c.write(image) != nil {
+	if len(encoded) > 0 && c.write(encoded) != nil {
 		return
 	}
 	if !c.busy {

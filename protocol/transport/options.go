@@ -36,7 +36,7 @@ type Options struct {
 	// valid token anyway; they are allowed unless RequireOrigin is set.
 	Origins       []string
 	RequireOrigin bool
-	// Close makes the image of the close frame that the transport sends when a client
+	// Close encodes the close frame that the transport sends when a client
 	// breaks a rule. A server can set it to add a hint where to connect. Default:
 	// Format.CloseImage.
 	Close func(Format, *protocol.Error) []byte

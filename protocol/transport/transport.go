@@ -62,7 +62,7 @@ type Info struct {
 	Since     time.Time
 }
 
-// ErrBusy: the previous image has not been written completely; OnWritable will be called.
+// ErrBusy: the previous bytes have not been written completely; OnWritable will be called.
 var ErrBusy = errors.New("transport: the previous write is not finished")
 
 // Conn is the server's side of one client connection.
@@ -72,21 +72,21 @@ var ErrBusy = errors.New("transport: the previous write is not finished")
 type Conn interface {
 	Info() Info
 
-	// Send accepts a whole image, or returns ErrBusy and accepts nothing. An image is
-	// bytes made by Format.AppendImage; it must not be changed afterwards and may be shared
+	// Send accepts all of encoded, or returns ErrBusy and accepts nothing. encoded is
+	// frames from Format.AppendImage; it must not be changed afterwards and may be shared
 	// by thousands of connections. Send never blocks. If the socket does not accept all
 	// of it at once, the connection keeps a reference to the rest, writes it in the
 	// background and then calls OnWritable. If the rest makes no progress for the
 	// write-stall limit, the connection is closed with CloseSlow. Send may be called by
 	// any goroutine.
-	Send(image []byte) error
+	Send(encoded []byte) error
 
-	// CloseWith sends a last image (nil for none) after everything that is still being
+	// CloseWith sends the last frames (nil for none) after everything that is still being
 	// written and, on WebSocket, code as the close code. Then it closes the connection,
 	// after a bounded time for sending both. It does not block. No OnFrame and no
 	// OnWritable begin after it; OnClose follows with a *protocol.Error that holds code.
 	// It may be called by any goroutine and more than once; only the first call counts.
-	CloseWith(image []byte, code protocol.Code)
+	CloseWith(encoded []byte, code protocol.Code)
 
 	// Hold delays the next OnFrame by d, at most MaxHold. The client's further bytes are
 	// not read meanwhile, so TCP slows the client down. Hold does not block. Only the
@@ -104,7 +104,7 @@ type Handler interface {
 	// call only.
 	OnFrame(frame []byte)
 	// OnWritable: Send can be called again after it returned ErrBusy. It is also called
-	// when the rest of a partly written image has been written.
+	// when the rest of a partial write has been written.
 	OnWritable()
 	// OnClose is the last call. err says why the connection ended: nil or io.EOF if the
 	// client closed it, or a *protocol.Error with a close code if the client broke the

@@ -7,6 +7,8 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -31,6 +33,15 @@ func TestWhatAClientSaysOfItsLoss(t *testing.T) {
 		f, told := s.failureOf(c.lost)
 		if got := f.Judge(); told != (c.want != heartbeat.Alive) || told && got != c.want {
 			t.Errorf("%s: %v, %v; want %v", name, got, told, c.want)
+		}
+	}
+}
+
+// Core nodes refuse measurements of a class that they do not know.
+func TestEveryTransportHasAKnownClass(t *testing.T) {
+	for _, k := range transport.Kinds() {
+		if got := idle.TransportNamed(k.Class).String(); got != k.Class {
+			t.Errorf("%s has the class %q, which is measured as %s", k.Name, k.Class, got)
 		}
 	}
 }

@@ -58,18 +58,18 @@ func (f Format) EncodeBatch(room, epoch string, merged, dropped uint64, records 
 	return f.AppendImage(make([]byte, 0, len(frame)+ImageOverhead), frame), nil
 }
 
-// TextFrames calls f for each JSON frame in images of the format WSText, until f returns an
+// TextFrames calls f for each JSON frame in messages of the format WSText, until f returns an
 // error.
-func TextFrames(images []byte, f func(frame []byte) error) error {
-	for len(images) > 0 {
-		header, size := 2, int(images[1])
+func TextFrames(messages []byte, f func(frame []byte) error) error {
+	for len(messages) > 0 {
+		header, size := 2, int(messages[1])
 		switch size {
 		case 126:
-			header, size = 4, int(binary.BigEndian.Uint16(images[2:]))
+			header, size = 4, int(binary.BigEndian.Uint16(messages[2:]))
 		case 127:
-			header, size = 10, int(binary.BigEndian.Uint64(images[2:]))
+			header, size = 10, int(binary.BigEndian.Uint64(messages[2:]))
 		}
-		for frame := range bytes.SplitSeq(images[header:header+size], []byte{'\n'}) {
+		for frame := range bytes.SplitSeq(messages[header:header+size], []byte{'\n'}) {
 			if len(frame) == 0 {
 				continue
 			}
@@ -77,7 +77,7 @@ func TextFrames(images []byte, f func(frame []byte) error) error {
 				return err
 			}
 		}
-		images = images[header+size:]
+		messages = messages[header+size:]
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func appendWSHeader(dst []byte, opcode byte, size int) []byte {
 	}
 }
 
-// CloseImage returns the image of a close frame for err, for CloseWith.
+// CloseImage returns the encoded close frame for err, for CloseWith.
 func (f Format) CloseImage(err *protocol.Error) []byte {
 	return f.AppendImage(nil, protocol.AppendClose(nil, f.Encoding(), err))
 }
