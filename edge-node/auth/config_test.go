@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/config"
+	opsconfig "github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -71,7 +71,7 @@ func TestConfigurationIsLoadedByFlagsAndFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("auth:\n  audience: [chat]\n  issuers:\n  - issuer: https://b\n    keys: ['EdDSA:"+p.path+"']\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := config.Load(&cfg, []string{"--config", path, "--auth-keys", "EdDSA:" + p.path, "--auth-leeway=10s"}, nil); err != nil {
+	if _, _, err := opsconfig.Load(&cfg, []string{"--config", path, "--auth-keys", "EdDSA:" + p.path, "--auth-leeway=10s"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	v := verifier(t, cfg.Auth)
