@@ -83,7 +83,7 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "sanctions", Args: "ROOM", Summary: "List the mutes and bans in a room", Group: moderation,
-				Examples: "barrage room sanctions lobby\n# List those that were set for patterns:\nbarrage room sanctions '*'",
+				Examples: "barrage room sanctions lobby\n# List the sanctions that were set for patterns:\nbarrage room sanctions '*'",
 				Action:   operator.Do(plain, sanctions),
 			},
 			{

@@ -39,7 +39,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) // Flush returns any error
 	}
 	row("room", "%s", operator.Printable(r.Room))
-	row("shard", "%d, led by %s", r.Shard, r.Leader)
+	row("shard", "%d, led by %s", r.Shard, cmp.Or(r.Leader, "nobody at the moment"))
 	row("epoch", "%s", r.Epoch)
 	row("history", "%d to %d, %s", r.First, r.Head, human.Size(r.Bytes))
 	row("members", "%d", r.Members)
@@ -75,7 +75,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 			}
 			later = later || name == "hook"
 		})
-		row("  deleted", "after %s without members or messages", milliseconds(p.IdleMS))
+		row("  deleted", "after %s without members, if it has no messages", milliseconds(p.IdleMS))
 	}
 	return t.Flush()
 }

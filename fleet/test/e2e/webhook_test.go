@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,7 @@ func TestWebhookReceivers(t *testing.T) {
 	d := startDev(t)
 	d.operator.atLevel(t, rpc.LevelWebhooks) // a moment after the start
 	t.Setenv("BARRAGE_OPERATOR_TLS", d.operator.dir)
+	t.Setenv("BARRAGE_CONTEXTS_FILE", filepath.Join(t.TempDir(), "none"))
 	webhook := func(args ...string) (string, error) {
 		return d.operator.local(t, append([]string{"webhook"}, args...)...)
 	}
