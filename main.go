@@ -46,40 +46,13 @@ barrage chat lobby`,
 		}
 		root.Commands = append(root.Commands, commands...)
 	}
-	group("Get started",
-		dev.Command(),
-		chat.Command(),
-	)
-	group("Servers",
-		corecmd.Command(),
-		edgenode.Command(),
-		federation.Command(),
-		predictorCommand(),
-	)
-	group("Rooms and moderation",
-		room.Command(),
-		filtercmd.Command(),
-		webhook.Command(),
-	)
-	group("Clusters",
-		region.Command(),
-		fleetCommand(),
-	)
-	group("Credentials and settings",
-		token.Command(),
-		cert.Command(),
-		cli.Contexts(),
-		config.Command(root),
-	)
-	group("Tests and measurements",
-		bench.Command(),
-		drill.Command(),
-		heartbeat.Command(),
-	)
-	group("Other commands",
-		cli.Completion(),
-		version.Command(),
-	)
+	group("Get started", dev.Command(), chat.Command())
+	group("Servers", corecmd.Command(), edgenode.Command(), federation.Command(), predictorCommand())
+	group("Rooms and moderation", room.Command(), filtercmd.Command(), webhook.Command())
+	group("Clusters", region.Command(), fleetCommand())
+	group("Credentials and settings", token.Command(), cert.Command(), cli.Contexts(), config.Command(root))
+	group("Tests and measurements", bench.Command(), drill.Command(), heartbeat.Command())
+	group("Other commands", cli.Completion(), version.Command())
 	return root
 }
 

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
@@ -57,7 +56,6 @@ type Action struct {
 	server  bool
 	lenient bool
 	refusal string
-	raw     ops.Run
 }
 
 // Do makes an action whose flags are the fields of O. defaults may be nil. Before run is

@@ -165,9 +165,6 @@ func oneOf(words []string) string {
 // start reads the flags and runs the action.
 func (p Path) start(ctx context.Context, call *Call, args []string) error {
 	a := p.Command().Action
-	if a.raw != nil {
-		return a.raw(ctx, args, call.Out, call.Err)
-	}
 	if a.refusal != "" {
 		return ops.Usagef("%s", a.refusal)
 	}
