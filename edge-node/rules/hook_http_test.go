@@ -122,7 +122,7 @@ func TestWrongAnswersOverHTTP(t *testing.T) {
 		kind, answer string
 		reason, want string
 	}{
-		"redirect":       {http.StatusTemporaryRedirect, "", "", "error", "set filter.hook.address to the URL"},
+		"redirect":       {http.StatusTemporaryRedirect, "", "", "error", "set filter.hook.address to the redirect's target"},
 		"bad signature":  {http.StatusUnauthorized, "text/plain", "bad signature", "error", "filter.hook.secret"},
 		"wrong path":     {http.StatusNotFound, "text/html", "<html>", "error", "path in filter.hook.address"},
 		"broken service": {http.StatusInternalServerError, "application/json", `{"verdict":"pass"}`, "error", "in its own log"},

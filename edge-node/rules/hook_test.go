@@ -305,7 +305,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		"hook without port":            {func(c *Config) { c.Hook.Address = "localhost" }, "host:port"},
 		"tls without address":          {func(c *Config) { c.Hook.TLS = "dir" }, "hook.tls: set hook.address"},
 		"secret without address":       {func(c *Config) { c.Hook.Secret = "file" }, "hook.secret: set hook.address"},
-		"secret for gRPC":              {func(c *Config) { c.Hook.Address, c.Hook.Secret = "localhost:1", "file" }, "begin with https://"},
+		"secret for gRPC":              {func(c *Config) { c.Hook.Address, c.Hook.Secret = "localhost:1", "file" }, "begins with https://"},
 		"deadline too long":            {func(c *Config) { c.Hook.Address, c.Hook.Deadline = "localhost:1", time.Minute }, "hook.deadline"},
 		"deadline of nothing":          {func(c *Config) { c.Hook.Address, c.Hook.Deadline = "localhost:1", 0 }, "hook.deadline"},
 		"in flight":                    {func(c *Config) { c.Hook.Address, c.Hook.InFlight = "localhost:1", 1<<20 }, "hook.in_flight"},
