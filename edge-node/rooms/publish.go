@@ -219,14 +219,14 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 	item := s.svc.moderationFeed.item(out.Room, m, v) // made before the text is masked
 	switch v.Action {
 	case filter.Flag:
-		m.Verdict = relayedFlag
+		m.Verdict = rpc.VerdictFlag
 	case filter.Mask:
-		m.Verdict = relayedMask
+		m.Verdict = rpc.VerdictMask
 		m.Origin = protocol.BodyHash(protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data))
 		m.Text = v.masked(m.Text)
 		out.Masked = string(m.Text)
 	case filter.Shadow:
-		m.Verdict = relayedShadow // the sender gets the usual answer
+		m.Verdict = rpc.VerdictShadow // the sender gets the usual answer
 	case filter.Pass, filter.Hold, filter.Block: // a passed message is unchanged; held and blocked ones are not sent from here
 	}
 	if item != nil {

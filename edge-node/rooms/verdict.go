@@ -16,13 +16,6 @@ type verdict struct {
 	reason string // from the hook
 }
 
-// Values of rpc.Publish.verdict.
-const (
-	relayedFlag   = 1
-	relayedMask   = 2
-	relayedShadow = 3
-)
-
 // masked returns the masked text. A replacement text from the hook is masked by the
 // edge's own rules too.
 func (v *verdict) masked(text []byte) []byte {
