@@ -13,10 +13,10 @@ import (
 
 // Config is the configuration of a core node.
 type Config struct {
-	Node      string   `yaml:"node" help:"name of this node, as in its certificate"`
-	Region    string   `yaml:"region" help:"region of this node"`
-	Data      string   `yaml:"data" help:"directory for log and state; it cannot be used by another node later"`
-	Listen    string   `yaml:"listen" help:"address for edges, other core nodes and operators"`
+	Node      string   `yaml:"node" value:"NAME" help:"name of this node, as in its certificate"`
+	Region    string   `yaml:"region" value:"NAME" help:"region of this node"`
+	Data      string   `yaml:"data" value:"DIR" help:"directory for log and state; it cannot be used by another node later"`
+	Listen    string   `yaml:"listen" value:"HOST:PORT" help:"address for edges, other core nodes and operators"`
 	Advertise string   `yaml:"advertise" help:"host:port at which the other nodes reach this node; empty: the listen address"`
 	Join      []string `yaml:"join" help:"addresses of core nodes of the cluster; not needed once this node is a member"`
 	Bootstrap bool     `yaml:"bootstrap" help:"create a new cluster if this node has no data and every node in join says that it has none either"`
@@ -29,7 +29,7 @@ type Config struct {
 	Survive string `yaml:"survive" help:"of a new cluster: goal for the default placement, region or zone"`
 	Home    string `yaml:"home" help:"of a new cluster: region where the leaders should be; empty: any region"`
 
-	TLS       string        `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key of role core"`
+	TLS       string        `yaml:"tls" value:"DIR" help:"directory with ca.crt, tls.crt and tls.key of role core"`
 	Heartbeat time.Duration `yaml:"heartbeat" help:"a leader is replaced after about this long without contact"`
 	Drain     time.Duration `yaml:"drain" help:"time to transfer leadership when stopping"`
 

@@ -100,7 +100,7 @@ func TestANodeThatWasHalfRemovedSaysSo(t *testing.T) {
 		for _, other := range c.nodes[:2] {
 			_, _ = rpc.NewOperatorClient(c.dial(other, pki.Core, other.cfg.Node)).DropNode(ctx, &rpc.RemoveNode{Id: n.cfg.Node})
 		}
-		st, _ := rpc.NewPeerClient(c.dial(c.nodes[0], pki.Core, c.nodes[1].cfg.Node)).Status(t.Context(), &rpc.StatusRequest{})
+		st, _ := rpc.NewPeerClient(c.dial(c.nodes[0], pki.Core, c.nodes[1].cfg.Node)).Status(ctx, &rpc.StatusRequest{})
 		return slices.ContainsFunc(st.GetShards(), func(sh *rpc.ShardStatus) bool { return sh.GetShard() == 1 && len(sh.GetVoters()) == 2 })
 	})
 	c.start(n)

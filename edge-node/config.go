@@ -24,10 +24,10 @@ import (
 
 // Config of an edge.
 type Config struct {
-	Name      string   `yaml:"name" help:"name of this edge: the name in its certificate, optionally followed by -SUFFIX"`
-	Region    string   `yaml:"region" help:"region that this edge is in"`
+	Name      string   `yaml:"name" value:"NAME" help:"name of this edge: the name in its certificate, optionally followed by -SUFFIX"`
+	Region    string   `yaml:"region" value:"NAME" help:"region that this edge is in"`
 	Core      []string `yaml:"core" help:"addresses of core nodes, with this region's first; or xds:///NAME to let a control plane choose the node"`
-	TLS       string   `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key (role edge) for connections to core"`
+	TLS       string   `yaml:"tls" value:"DIR" help:"directory with ca.crt, tls.crt and tls.key (role edge) for connections to core"`
 	Advertise []string `yaml:"advertise" help:"URLs at which clients reach this edge (ws://…, wss://…, tcp://…, tcps://…, quic://…, and https://… for WebTransport); empty: derived from the listeners"`
 	Anonymous bool     `yaml:"anonymous" help:"accept clients without a token, as members of every room; only when every listener is on loopback"`
 
@@ -58,14 +58,14 @@ type Limits struct {
 
 // Listen has the addresses on which clients connect. An empty address means no listener.
 type Listen struct {
-	HTTP    string   `yaml:"http" help:"address for WebSocket"`
-	HTTPS   string   `yaml:"https" help:"address for WebSocket over TLS"`
-	TCP     string   `yaml:"tcp" help:"address for raw TCP"`
-	TCPS    string   `yaml:"tcps" help:"address for raw TCP over TLS"`
-	QUIC    string   `yaml:"quic" help:"address (UDP) for QUIC and WebTransport"`
-	API     string   `yaml:"api" help:"address for the server API, such as 127.0.0.1:8070; HTTPS if cert is set, otherwise it must be on loopback or in a private network"`
-	Cert    string   `yaml:"cert" help:"certificate file for https, tcps, quic and api"`
-	Key     string   `yaml:"key" help:"private key file for cert"`
+	HTTP    string   `yaml:"http" value:"HOST:PORT" help:"address for WebSocket"`
+	HTTPS   string   `yaml:"https" value:"HOST:PORT" help:"address for WebSocket over TLS"`
+	TCP     string   `yaml:"tcp" value:"HOST:PORT" help:"address for raw TCP"`
+	TCPS    string   `yaml:"tcps" value:"HOST:PORT" help:"address for raw TCP over TLS"`
+	QUIC    string   `yaml:"quic" value:"HOST:PORT" help:"address (UDP) for QUIC and WebTransport"`
+	API     string   `yaml:"api" value:"HOST:PORT" help:"address for the server API, such as 127.0.0.1:8070; HTTPS if cert is set, otherwise it must be on loopback or in a private network"`
+	Cert    string   `yaml:"cert" value:"FILE" help:"certificate file for https, tcps, quic and api"`
+	Key     string   `yaml:"key" value:"FILE" help:"private key file for cert"`
 	Origins []string `yaml:"origins" help:"origins of web pages that may connect: https://example.com, https://*.example.com, same-host, loopback for any port of this machine, or * for any; empty: same-host"`
 	// RequireOrigin refuses programs that are not browsers; tokens do that better.
 	RequireOrigin bool `yaml:"require_origin" help:"refuse WebSocket requests without an Origin"`

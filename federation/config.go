@@ -13,14 +13,14 @@ import (
 
 // Config of a federation process.
 type Config struct {
-	Name   string   `yaml:"name" help:"name of this process, for its logs"`
-	Region string   `yaml:"region" help:"region of this process; also used for clients that do not name their region"`
+	Name   string   `yaml:"name" value:"NAME" help:"name of this process, for its logs"`
+	Region string   `yaml:"region" value:"NAME" help:"region of this process; also used for clients that do not name their region"`
 	Core   []string `yaml:"core" help:"host:port of core nodes, those of this region first; if one does not answer, the next one is used"`
-	TLS    string   `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key of role federation, for core"`
+	TLS    string   `yaml:"tls" value:"DIR" help:"directory with ca.crt, tls.crt and tls.key of role federation, for core"`
 
-	Listen      string `yaml:"listen" help:"address of the admin API and the console"`
-	Cert        string `yaml:"cert" help:"certificate file for listen; empty: plain HTTP, only on loopback or behind a proxy"`
-	Key         string `yaml:"key" help:"key file of cert"`
+	Listen      string `yaml:"listen" value:"HOST:PORT" help:"address of the admin API and the console"`
+	Cert        string `yaml:"cert" value:"FILE" help:"certificate file for listen; empty: plain HTTP, only on loopback or behind a proxy"`
+	Key         string `yaml:"key" value:"FILE" help:"key file of cert"`
 	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS and sets X-Forwarded-For"`
 
 	Auth     access.Config  `yaml:"auth"`

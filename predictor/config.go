@@ -30,7 +30,7 @@ const (
 
 // Config is the configuration of a predictor.
 type Config struct {
-	Region string `yaml:"region" help:"region whose demand is forecast"`
+	Region string `yaml:"region" value:"NAME" help:"region whose demand is forecast"`
 	Mode   string `yaml:"mode" help:"forecast-only: metrics show the forecast, but autoscalers get 0; publish: autoscalers get the forecast"`
 
 	Step    time.Duration `yaml:"step" help:"time between two samples of the forecast series"`
@@ -38,9 +38,9 @@ type Config struct {
 	Horizon time.Duration `yaml:"horizon" help:"how far ahead is forecast"`
 	History time.Duration `yaml:"history" help:"length of the history that is kept, and learnt from at the start"`
 
-	State      string        `yaml:"state" help:"file that stores the history for a restart; empty: the history is read from Prometheus again"`
+	State      string        `yaml:"state" value:"FILE" help:"file that stores the history for a restart; empty: the history is read from Prometheus again"`
 	StateEvery time.Duration `yaml:"state_every" help:"how often the file is written"`
-	Events     string        `yaml:"events" help:"YAML or JSON file with scheduled streams; it is read again when it changes; empty: none"`
+	Events     string        `yaml:"events" value:"FILE" help:"YAML or JSON file with scheduled streams; it is read again when it changes; empty: none"`
 
 	Forecast Forecast `yaml:"forecast"`
 

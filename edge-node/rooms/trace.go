@@ -49,6 +49,8 @@ func traceChecked(span *trace.Span, v *verdict, now time.Time) {
 // end ends the span of a publish when its outcome is known. It returns the trace's
 // id, or "" if the message is not traced. A message that was slow is traced now even if
 // it was not chosen; its trace has only this span.
+//
+//nolint:contextcheck // a publish outlives the request that made it
 func (t *tracer) end(p *upstream.Publish, r *rpc.Result, code protocol.Code, took time.Duration) string {
 	span := p.Trace
 	if span == nil {

@@ -324,8 +324,12 @@ func TestLocalCommandsPrintJSON(t *testing.T) {
 	t.Chdir(t.TempDir())
 	list := write(t, "rude.txt", twoWords)
 	for _, c := range []struct{ args, member string }{
-		{"key", "key_id"}, {"check LIST", "entries"}, {"compile LIST", "bundle"}, {"show rules.bundle", "digest"},
-		{"show rules.bundle --list rude", "text"}, {"test LIST hello", "action"},
+		{"key", "key_id"},
+		{"check LIST", "entries"},
+		{"compile LIST", "bundle"},
+		{"show rules.bundle", "digest"},
+		{"show rules.bundle --list rude", "text"},
+		{"test LIST hello", "action"},
 	} {
 		args := append(strings.Fields(c.args), "-o", "json")
 		if args[1] == "LIST" {

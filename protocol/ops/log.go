@@ -19,8 +19,8 @@ const MaxLogValue = 4 << 10
 
 // LogConfig configures a process's log.
 type LogConfig struct {
-	Level  string `yaml:"level" help:"debug, info, warn or error"`
-	Format string `yaml:"format" help:"text or json"`
+	Level  string `yaml:"level" value:"LEVEL" help:"debug, info, warn or error"`
+	Format string `yaml:"format" value:"FORMAT" help:"text or json"`
 }
 
 // DefaultLog logs level info as text.

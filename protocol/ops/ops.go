@@ -30,7 +30,7 @@ const (
 
 // Config of the ops listener.
 type Config struct {
-	Listen string `yaml:"listen" help:"address that serves /healthz, /readyz, /metrics and /debug/pprof; empty or \"off\": no ops listener"`
+	Listen string `yaml:"listen" value:"HOST:PORT" help:"address that serves /healthz, /readyz, /metrics and /debug/pprof; empty or \"off\": no ops listener"`
 	// Exemplars changes the format of whole numbers in labels: le="1" becomes le="1.0",
 	// which is a different series for Prometheus 2.
 	Exemplars bool `yaml:"exemplars" help:"add trace ids to the latency histograms in /metrics, for scrapers that support OpenMetrics"`

@@ -17,7 +17,7 @@ const tokenLife = 24 * time.Hour
 // TokenFlags are the flags for making tokens.
 type TokenFlags struct {
 	Token string `yaml:"token" help:"token to connect with, the same for all connections"`
-	Key   string `yaml:"token_key" help:"file with the key to sign a token for each connection: an Ed25519 private key as PEM, or an HS256 secret"`
+	Key   string `yaml:"token_key" value:"FILE" help:"file with the key to sign a token for each connection: an Ed25519 private key as PEM, or an HS256 secret"`
 	KeyID string `yaml:"token_key_id" help:"kid of these tokens"`
 	Rooms string // pattern of the rooms that signed tokens allow; not a flag
 }

@@ -62,7 +62,7 @@ func flagsOf(command string, path cli.Path) (lines []string) {
 // runs "config show", which names a real variable as the origin of its key or in an error.
 func (p Program) variables(t *testing.T, process string) (lines []string) {
 	show := []string{"config", "show", "--for", process, "-o", "json"}
-	settings, _ := p.run(t, show...)
+	settings := p.run(t, show...)
 	names := []string{"BARRAGE_CONFIG"}
 	for _, key := range settingKey.FindAllStringSubmatch(settings, -1) {
 		name := "BARRAGE_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key[1]))
@@ -70,7 +70,7 @@ func (p Program) variables(t *testing.T, process string) (lines []string) {
 	}
 	for _, name := range names {
 		t.Setenv(name, name) // an error about a missing file then has the name too
-		output, _ := p.run(t, show...)
+		output := p.run(t, show...)
 		check(t, os.Unsetenv(name))
 		if strings.Contains(output, name) && !strings.Contains(output, name+" names no key") {
 			lines = append(lines, process+" $"+name)

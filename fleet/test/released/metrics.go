@@ -33,7 +33,7 @@ func (p Program) metrics(t *testing.T) []string {
 	p.certificates(t, dir, "core", "edge", "federation")
 	secret := filepath.Join(dir, "secret")
 	check(t, os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 11)), 0o600))
-	load := func(process string, cfg any, flags ...string) {
+	load := func(cfg any, flags ...string) {
 		_, _, err := config.Load(cfg, flags, nil)
 		check(t, err)
 	}
@@ -44,7 +44,7 @@ func (p Program) metrics(t *testing.T) []string {
 	check(t, err)
 	address := listener.Addr().String()
 	c := core.Default()
-	load("core", &c, "--node=core", "--bootstrap", "--shards=1", "--storage-ballast=0", "--listen", address,
+	load(&c, "--node=core", "--bootstrap", "--shards=1", "--storage-ballast=0", "--listen", address,
 		"--tls", filepath.Join(dir, "core"), "--data", filepath.Join(dir, "data"))
 	node, err := core.Start(t.Context(), c, core.Options{Listener: listener, Registry: ofCore})
 	check(t, err)
@@ -52,7 +52,7 @@ func (p Program) metrics(t *testing.T) []string {
 	check(t, node.WaitReady(t.Context()))
 
 	e := edgenode.Default()
-	load("edge-node", &e, "--name=edge", "--anonymous", "--core", address, "--tls", filepath.Join(dir, "edge"),
+	load(&e, "--name=edge", "--anonymous", "--core", address, "--tls", filepath.Join(dir, "edge"),
 		"--listen-http", anyPort, "--listen-tcp", anyPort, "--listen-api", anyPort, "--tracing-share=1",
 		"--filter-hook-address", peer, "--filter-hook-secret", secret, "--admission-address", peer, "--admission-secret", secret)
 	edge, err := edgenode.Start(t.Context(), e, edgenode.Options{Registry: ofEdge})
@@ -60,7 +60,7 @@ func (p Program) metrics(t *testing.T) []string {
 	defer edge.Close()
 
 	f := federation.Default()
-	load("federation", &f, "--core", address, "--tls", filepath.Join(dir, "federation"), "--listen", anyPort, "--webhooks-secret", secret)
+	load(&f, "--core", address, "--tls", filepath.Join(dir, "federation"), "--listen", anyPort, "--webhooks-secret", secret)
 	service, err := federation.Open(t.Context(), f, ofFederation, slog.New(slog.DiscardHandler))
 	check(t, err)
 	ended := make(chan error)

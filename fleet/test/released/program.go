@@ -15,11 +15,11 @@ import (
 // anyPort lets the system choose a free port.
 const anyPort = "127.0.0.1:0"
 
-// run returns all that a command prints, and its exit code.
-func (p Program) run(t *testing.T, args ...string) (output string, code int) {
+// run returns all that a command prints, whether it succeeds or not.
+func (p Program) run(t *testing.T, args ...string) string {
 	var b bytes.Buffer
-	code = p.Root.Main(t.Context(), args, &b, &b)
-	return b.String(), code
+	p.Root.Main(t.Context(), args, &b, &b)
+	return b.String()
 }
 
 // must runs a command that has to succeed, and returns its standard output.

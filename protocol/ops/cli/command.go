@@ -71,7 +71,7 @@ func Do[O any](defaults func() O, run func(context.Context, *Call, *O) error) Ac
 			}
 			return new(defaults())
 		},
-		run: func(ctx context.Context, c *Call, o any) error { return run(ctx, c, o.(*O)) }, //nolint:errcheck // options made it
+		run: func(ctx context.Context, c *Call, o any) error { return run(ctx, c, o.(*O)) },
 	}
 }
 

@@ -144,11 +144,11 @@ func (p Path) subcommandAmong(args []string) int {
 func (p Path) unknown(word string) error {
 	names := p.Command().Choices()
 	if similar := config.Nearest(word, names); similar != "" {
-		return syntaxError{fmt.Errorf("unknown command %.80q; did you mean %s?", word, similar)} //nolint:staticcheck // it is a question
+		return syntaxError{fmt.Errorf("unknown command %.80q; did you mean %s?", word, similar)}
 	}
 	for below := range p.Command().All() { // such as "barrage mute"
 		if len(below) > 1 && below.Command().Name == word {
-			return syntaxError{fmt.Errorf("unknown command %.80q; did you mean \"%s\"?", word, append(slices.Clip(p[:len(p)-1]), below...))} //nolint:staticcheck // it is a question
+			return syntaxError{fmt.Errorf("unknown command %.80q; did you mean \"%s\"?", word, append(slices.Clip(p[:len(p)-1]), below...))}
 		}
 	}
 	return syntaxError{fmt.Errorf("unknown command %.80q; use %s", word, oneOf(names))}

@@ -106,7 +106,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 		case !known && secret:
 			return nil, nil, fmt.Errorf("--%s is a secret, and other users can read command lines: put it into a file and use --%s-file", name, name)
 		case !known && similar != "":
-			return nil, nil, fmt.Errorf("unknown flag --%s; did you mean --%s?", name, similar) //nolint:staticcheck // it is a question
+			return nil, nil, fmt.Errorf("unknown flag --%s; did you mean --%s?", name, similar)
 		case !known && len(rest) > 0 && arg[1] != '-': // user ids may begin with -
 			return nil, nil, fmt.Errorf("unknown flag %s; if it is an argument, write -- before it, after all flags", arg)
 		case !known:
