@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // Clients behind a NAT run in a separate process in the NAT's network. It is this test
@@ -207,9 +208,8 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 					if k.Proven > forgets+acknowledged {
 						t.Errorf("%s: %v is considered safe, but the NAT drops connections after %v", who, k.Proven, forgets)
 					}
-					if timers := n.timers(t); strings.Contains(timers, "keepalive") {
-						t.Errorf("the kernel sends keepalives: %s", timers)
-					}
+					// A probe connection of another client has keepalives until its handshake ends.
+					await.True(t, "the kernel sends no keepalives", func() bool { return !strings.Contains(n.timers(t), "keepalive") })
 				}
 				return s.Err != "" || len(learnt) == 2*len(urls) || time.Since(began) > 3*time.Minute
 			})
