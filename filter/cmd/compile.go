@@ -40,9 +40,6 @@ func defaultCompile() compileOptions {
 
 func compile(_ context.Context, c *cli.Call, o *compileOptions) error {
 	paths := c.Args
-	if o.Out == "json" { // -o was released as short for --out, but means the format everywhere else
-		o.Out, c.JSON = defaultCompile().Out, true
-	}
 	text, err := textfile.ReadFile(o.Key, maxKeyFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; make a pair of keys with: barrage filter key --out DIR", err)

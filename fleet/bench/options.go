@@ -28,7 +28,7 @@ type options struct {
 	Rate        float64       `yaml:"rate" help:"messages per second and room"`
 	Size        int           `yaml:"size" help:"bytes of a message's text"`
 	Outstanding int           `yaml:"outstanding" help:"messages in flight, of all publishers together"`
-	ReadBack    bool          `yaml:"read_back" help:"publishers read the history after the load instead of listening meanwhile; the rooms' policy must retain all of it"`
+	ReadBack    bool          `yaml:"read_back" help:"check the messages by reading the history afterwards, instead of receiving them live; the policy must retain them all"`
 	PublishOnly bool          `yaml:"publish_only" help:"publishers do not join their rooms, so that only --members receive"`
 	Connections int           `yaml:"connections" help:"connections that the publishers share; each sends to its rooms in turn (0: one for each publisher in publish, else one for 200 rooms)"`
 	Encoding    string        `yaml:"encoding" help:"encoding of the members: proto, or json over WebSocket; publishers use proto"`

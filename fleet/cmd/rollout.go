@@ -81,8 +81,8 @@ type rolloutFlags struct {
 	Remote     remote        `yaml:",inline"`
 	Kubeconfig string        `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
 	Every      time.Duration `yaml:"every" help:"time between two checks of the clusters"`
-	Again      bool          `yaml:"again" help:"try a version again that was rolled back"`
-	PlainHTTP  bool          `yaml:"plain_http" help:"allow plain HTTP to the image's registry although its address is not private"`
+	Again      bool          `yaml:"again" help:"retry a version that was rolled back"`
+	PlainHTTP  bool          `yaml:"plain_http" help:"allow plain HTTP to an image registry with a public address"`
 	Unchecked  bool          `yaml:"unchecked" help:"do not check first whether the registry has the image"`
 	Messages   canaryFlags   `yaml:",inline"`
 	Watch      bool          `yaml:"watch" help:"keep running, and roll out every new description in the repository"`

@@ -243,7 +243,7 @@ func TestTheImageRunsTheDevServer(t *testing.T) {
 		t.Errorf("WebSocket: %d", status)
 	}
 	// Run the command that the output suggests, as with "docker exec".
-	talk := regexp.MustCompile(`talk +\S+ (chat .*)\n`).FindStringSubmatch(c.said())
+	talk := regexp.MustCompile(`chat +\S+ (chat .*)\n`).FindStringSubmatch(c.said())
 	if talk == nil {
 		t.Fatalf("the output does not say how to chat:\n%s", c.said())
 	}

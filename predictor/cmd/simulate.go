@@ -27,7 +27,7 @@ type simulateOptions struct {
 	Startup  []string      `yaml:"startup" help:"time from the scaling decision until a pod is ready; one or more"`
 	Drain    time.Duration `yaml:"drain" help:"how long a removed pod still runs and costs"`
 	Min      int           `yaml:"min" help:"minimum number of pods"`
-	Capacity float64       `yaml:"capacity" help:"load that one pod can handle; 0: such that 50 pods are enough for 99 % of the test"`
+	Capacity float64       `yaml:"capacity" help:"load that one pod can handle; 0: chosen so that 50 pods cover the load 99 % of the time"`
 	Target   float64       `yaml:"target" help:"target utilisation of the plotted autoscalers"`
 	Violated []string      `yaml:"violated" help:"compare costs at these percentages of minutes with too few pods"`
 	Told     []string      `yaml:"told" help:"also replay an HPA that gets the forecast of this method as a metric: ensemble, emd-arima"`

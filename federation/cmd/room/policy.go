@@ -70,7 +70,7 @@ func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) erro
 	switch protocol.Code(res.GetCode()) {
 	case protocol.OK:
 	case protocol.EpochChanged:
-		return fmt.Errorf("%s: another user has changed the policies in the meantime: %s (barrage room policy show)", path, res.GetMessage())
+		return fmt.Errorf("%s: another user has changed the policies, or the file is from another cluster: %s. To replace them anyway, remove its line \"version:\"", path, res.GetMessage())
 	case protocol.BadArgument:
 		return ops.Usagef("%s: %s", path, res.GetMessage())
 	default:

@@ -30,22 +30,26 @@ const (
 	maxAnswer = 4 << 20
 )
 
-// find returns the link to the API and the token file. A dev server's link counts as coming from
-// where its directory came from, so the variables that "barrage dev" prints override a saved context.
-func (o options) find(c *cli.Call) (link, tokenFile string) {
-	explicit := func(flag, value, variable string) bool {
-		return value != "" && (c.Given(flag) || value == os.Getenv(variable))
+// find returns the link to the API and the token file. Without --api, it looks for the link of a dev server.
+func (o options) find(c *cli.Call) (link, tokenFile string, err error) {
+	if o.API != "" && (c.Given("api") || !c.Given("tls")) {
+		c.Ignoref([]string{"tls"}, "together with --api")
+		return o.API, o.TokenFile, nil
 	}
-	if o.API == "" || !explicit("api", o.API, "BARRAGE_ADMIN_API") && explicit("tls", o.TLS, "BARRAGE_OPERATOR_TLS") {
+	// With a context, the default directory and address may belong to another cluster.
+	if c.Context == "" || o.TLS != operator.Defaults().TLS || c.Given("tls") {
 		if text, _ := os.ReadFile(filepath.Join(o.TLS, linkFile)); len(text) > 0 { // only "barrage dev" writes it
-			if !explicit("token-file", o.TokenFile, "BARRAGE_ADMIN_TOKEN_FILE") {
+			if c.Context != "" && !c.Given("token-file") {
 				o.TokenFile = "" // it belongs to the context's address
 			}
-			return strings.TrimSpace(string(text)), o.TokenFile
+			return strings.TrimSpace(string(text)), o.TokenFile, nil
 		}
 	}
-	c.Ignoref([]string{"tls"}, "together with --api, or if the directory has no %s", linkFile)
-	return cmp.Or(o.API, "http://127.0.0.1:8070"), o.TokenFile
+	if c.Context != "" && o.API == "" {
+		return "", "", ops.Usagef("the context %s has no admin API; add one with: barrage context set %[1]s --api URL --token-file FILE", c.Context)
+	}
+	c.Ignoref([]string{"tls"}, "if the directory has no %s", linkFile)
+	return cmp.Or(o.API, "http://127.0.0.1:8070"), o.TokenFile, nil
 }
 
 // api calls the admin API of a federation process.

@@ -95,7 +95,11 @@ type call struct {
 
 // connect calls run with a client of the API.
 func (o options) connect(ctx context.Context, c *cli.Call, run func(context.Context, *call) error) error {
-	a, err := open(o.find(c))
+	link, tokenFile, err := o.find(c)
+	if err != nil {
+		return err
+	}
+	a, err := open(link, tokenFile)
 	if err != nil {
 		return err
 	}

@@ -176,7 +176,7 @@ func TestTheDevServerIsFoundByItsDirectory(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
 	t.Setenv("BARRAGE_CONTEXTS_FILE", write("contexts.json", fmt.Sprintf(
-		`{"current": "prod", "contexts": {"dev": {"tls": %q}, "prod": {"api": %q, "token_file": %q}}}`, dir, other.URL, wrongToken(t))))
+		`{"current": "prod", "contexts": {"core": {"server": "other:1"}, "dev": {"tls": %q}, "prod": {"api": %q, "token_file": %q}}}`, dir, other.URL, wrongToken(t))))
 	for _, c := range []struct {
 		variable, args string
 		found          bool
@@ -185,6 +185,15 @@ func TestTheDevServerIsFoundByItsDirectory(t *testing.T) {
 		if _, err := run(t, strings.Fields(c.args)...); c.found && err != nil || !c.found && !strings.Contains(fmt.Sprint(err), other.URL) {
 			t.Errorf("%+v: %v", c, err)
 		}
+	}
+
+	// A dev server's directory that happens to be here is another cluster than the context's.
+	t.Chdir(t.TempDir())
+	if err := os.Symlink(dir, "operator"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := run(t, "list", "--context", "core"); !strings.Contains(fmt.Sprint(err), "the context core has no admin API") {
+		t.Error(err)
 	}
 }
 
@@ -215,7 +224,13 @@ func TestListenPrintsOnlyEventsAsJSON(t *testing.T) {
 	go func() {
 		ended <- Command().Run(ctx, []string{"listen", "shop", "--listen", "127.0.0.1:0", "-o", "json"}, &out, notes)
 	}()
-	greeting := <-notes.lines
+	var greeting string
+	select {
+	case greeting = <-notes.lines:
+	case err := <-ended:
+		cancel()
+		t.Fatal(err)
+	}
 	cancel()
 	if err := <-ended; err != nil || out.Len() > 0 || !strings.HasPrefix(greeting, "listening") {
 		t.Errorf("%v; printed %q and %q", err, &out, greeting)

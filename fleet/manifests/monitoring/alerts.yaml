@@ -208,7 +208,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: The external check of messages does not answer
+          summary: The moderation hook is not responding
           description: 'Region {{ $labels.region }}: {{ $value }} edges no longer ask it. Rooms with hook closed refuse every message.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/hook-not-answering.md
       - alert: BarrageAdmissionNotAnswering

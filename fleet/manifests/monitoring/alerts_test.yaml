@@ -187,7 +187,7 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{alertname="BarrageSlowConsumers"}', value: 1}]
 
-  - name: rules are refused, and the external check and the admission check are silent
+  - name: rules are refused, and the moderation hook and the admission check are silent
     interval: 1m
     input_series:
       - {series: 'barrage_filter_refused_sets{region="eu", pod="edge-1"}', values: '1x30'}

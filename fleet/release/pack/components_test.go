@@ -71,7 +71,7 @@ func TestThePageOfThirdPartyDataNamesWhatIsPacked(t *testing.T) {
 		t.Fatal(err)
 	}
 	var named, packed []string
-	for _, row := range regexp.MustCompile(`(?m)(?:\(\.\./(\S+)\)|`+"`(\\S+)`"+` of the module) \|$`).FindAllSubmatch(page, -1) {
+	for _, row := range regexp.MustCompile(`(?m)(?:\(\.\./\.\./(\S+)\)|`+"`(\\S+)`"+` of the module) \|$`).FindAllSubmatch(page, -1) {
 		named = append(named, string(row[1])+string(row[2]))
 	}
 	for _, e := range embedded {

@@ -339,7 +339,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	// The regions have a federation process of their own, and either process may mark
 	// the region as drained.
 	begun, ended, _ := strings.Cut(strings.Join(actors, " "), " ")
-	if begun != "spiffe://barrage/dev/federation/office/olga" || ended != "spiffe://barrage/dev/federation/office" && ended != "spiffe://barrage/dev/fleet/dev" {
+	if begun != "spiffe://barrage/dev/federation/office/olga" || ended != "spiffe://barrage/dev/federation/office" && ended != "spiffe://barrage/dev/federation/dev" {
 		t.Errorf("the audit log names %q", actors)
 	}
 	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/return", ""); code != http.StatusOK || answer["state"] != "active" {

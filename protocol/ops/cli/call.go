@@ -20,6 +20,8 @@ type Call struct {
 	// JSON is set by -o json. The command must then print one JSON value, or one in each line
 	// if it prints events as they happen.
 	JSON bool
+	// Context names the saved context that has provided flags, if any.
+	Context string
 	// Origins says where the values of a server's configuration came from.
 	Origins config.Origins
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,6 +128,8 @@ func TestMistakesHaveOneForm(t *testing.T) {
 		"kitchen cook", "2||barrage kitchen cook: DISH is missing; usage: barrage kitchen cook DISH [SIDE] [flags]\n",
 		"kitchen cook a b c", `2||barrage kitchen cook: unexpected argument "c"`,
 		"kitchen cook a --sever x", "2||barrage kitchen cook: unknown flag --sever; did you mean --server?",
+		"kitchen cook a --api --context=eu", "2||barrage kitchen cook: --api needs a value, but a flag follows it",
+		"kitchen cook a --context=", "2||barrage kitchen cook: --context is empty",
 		"kitchen cook a --for 5", "2||barrage kitchen cook: --for: ",
 		"kitchen cook a -o xml", `2||barrage kitchen cook: --output "xml": use table or json`,
 		"kitchen cook a -o table --json", "2||",
@@ -143,7 +146,7 @@ func TestFlagsAndFormats(t *testing.T) {
 		"kitchen cook a --for 1m b", "0|[a b] at home:1 for 1m0s",
 		"--server cook kitchen cook a", "0|[a] at cook ",
 		"kitchen cook -- -x help", "0|[-x help] ",
-		"kitchen cook a -o json", json, "kitchen cook a --json", json, "-o json kitchen cook a --json", json, "kitchen cook a --json=false", "0|[a]",
+		"kitchen cook a -o json", json, "kitchen cook a -ojson", json, "kitchen cook a --json", json, "-o json kitchen cook a --json", json, "kitchen cook a --json=false", "0|[a]",
 		"kitchen wash a b c d", "0||",
 		"kitchen slice a --for 1m", "|barrage kitchen slice: warning: --for has no effect on this command\n",
 		"__complete kitchen slice --f", "0||",
@@ -162,6 +165,8 @@ func TestContexts(t *testing.T) {
 		"context list", "0|there are no contexts",
 		"kitchen cook a --context eu", `2||barrage kitchen cook: there is no context "eu"`,
 		"context set eu", "needs --server or --api",
+		"context set eu --server http://eu:1", "use HOST:PORT",
+		"context set eu --api https://eu/#token=secret", "2||barrage context set: --api: use a URL without a token",
 		"context set eu --server eu:1 --tls missing", "2||barrage context set: --tls: ",
 		"context set eu --server eu:1", "0|saved eu; the current context is eu",
 		"context set eu --api https://eu --token-file eu.jwt", "0|",
@@ -173,20 +178,36 @@ func TestContexts(t *testing.T) {
 		"kitchen cook a --context us --server x:1", "at x:1",
 		"__complete kitchen cook --context ", "0|eu\teu:1\nus\tus:1\n|",
 		"context use ap", "use eu or us",
+		"context set web --api https://web", "0|",
+		"kitchen cook a --context web", "2||barrage kitchen cook: the context web has no core node",
 		"context use us", "0|",
-		"kitchen cook a", "at us:1")
+		"kitchen cook a", "at us:1",
+		"context use eu", "0|")
 	t.Setenv("BARRAGE_CORE_SERVER", "env:1")
 	expect(t,
-		"kitchen cook a", "at env:1",
+		"kitchen cook a", `at env:1 for 1h0m0s with "."`, // nothing of the current context
 		"kitchen cook a --context eu", "at eu:1",
 		"context list", "warning: BARRAGE_CORE_SERVER is set",
-		"context remove us", "0|removed us; there is no current context")
+		"context remove eu", "0|removed eu; there is no current context")
 
+	t.Setenv("BARRAGE_CORE_SERVER", "")
 	if err := os.WriteFile(os.Getenv("BARRAGE_CONTEXTS_FILE"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, "kitchen cook a", "correct the file or remove it", "context set a --server a:1", "correct the file or remove it",
 		"kitchen wash", "0||", "kitchen cook a --server a:1 --api b --token-file c", "0|[a]")
+}
+
+func TestContextsThatAreSavedAtOnceAreAllKept(t *testing.T) {
+	isolate(t)
+	var all sync.WaitGroup
+	for i := range 10 {
+		all.Go(func() { expect(t, fmt.Sprintf("context set c%d --server kept:1", i), "0|") })
+	}
+	all.Wait()
+	if got := run(t, "context list"); strings.Count(got, "kept:1") != 10 {
+		t.Error(got)
+	}
 }
 
 func TestCandidatesForCompletion(t *testing.T) {

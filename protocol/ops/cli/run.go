@@ -179,7 +179,7 @@ func (p Path) start(ctx context.Context, call *Call, args []string) error {
 	case a.lenient:
 		err = config.SetLeniently(options, given)
 	default:
-		if given, err = withFallbacks(p.Flags(), given); err == nil {
+		if given, err = call.withFallbacks(p.Flags(), given); err == nil {
 			err = config.Set(options, given)
 		}
 	}
@@ -192,6 +192,12 @@ func (p Path) start(ctx context.Context, call *Call, args []string) error {
 
 // parse checks a command line. It sets the arguments and the format of call, and returns the flags.
 func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
+	args = slices.Clone(args)
+	for i := 1; i < len(args) && args[i-1] != "--"; i++ {
+		if args[i-1] == "-o" && (args[i] == "json" || args[i] == "table") {
+			args[i-1] = "--output" // even in a command that was released with -o for a file
+		}
+	}
 	if given, call.Args, err = config.Parse(p.Accepted(), args); err != nil {
 		return nil, syntaxError{err}
 	}

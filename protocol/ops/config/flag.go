@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -100,6 +101,9 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 		if full, ok := long[name]; ok && arg[1] != '-' {
 			name = full
 		}
+		if _, known := isSwitch[name]; !known && arg == "-ojson" { // as kubectl accepts it
+			name, value, hasValue = "output", "json", true
+		}
 		boolean, known := isSwitch[name]
 		_, secret := isSwitch[name+"-file"]
 		switch similar := Nearest(name, names); {
@@ -115,6 +119,8 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 		case hasValue:
 		case boolean:
 			value = "true"
+		case i+1 < len(args) && isFlag(args[i+1], names):
+			return nil, nil, fmt.Errorf("--%s needs a value, but a flag follows it; if that is the value, write --%[1]s=%s", name, args[i+1])
 		case i+1 < len(args):
 			i++
 			value = args[i]
@@ -124,6 +130,12 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 		given[name] = append(given[name], value)
 	}
 	return given, rest, nil
+}
+
+func isFlag(arg string, names []string) bool {
+	name, _, _ := strings.Cut(arg, "=")
+	name, dashes := strings.CutPrefix(name, "--")
+	return dashes && slices.Contains(names, name)
 }
 
 // Set fills opts from flags alone, and validates it as Load does. It is for commands that

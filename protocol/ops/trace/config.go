@@ -11,7 +11,7 @@ import (
 
 // Config configures which messages an edge traces.
 type Config struct {
-	Share float64 `yaml:"share" help:"share of the messages published here that are traced, from 0 (none) to 1 (all); above 0, two more kinds are traced: messages that clients trace with the grant \"trace\", and publishes that take 1 s or longer"`
+	Share float64 `yaml:"share" help:"share of the messages published here that are traced, from 0 (none) to 1 (all). Any share above 0 also traces publishes that take 1 s or longer, and those requested by clients with the grant \"trace\""`
 	Rate  float64 `yaml:"rate" help:"maximum number of traces that begin here per second"`
 	Names bool    `yaml:"names" help:"include room names in exported traces; users and texts are never included"`
 }

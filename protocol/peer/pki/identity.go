@@ -21,7 +21,7 @@ const (
 	Core     Role = "core"
 	Edge     Role = "edge"
 	Operator Role = "operator"
-	Hook     Role = "hook" // the external check of messages: edges connect to it, and it may not connect to any process
+	Hook     Role = "hook" // the moderation hook: edges connect to it, and it may not connect to any process
 	// Federation calls core on behalf of users whom it has authenticated, and passes
 	// their names on.
 	Federation Role = "federation"

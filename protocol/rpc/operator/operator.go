@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -80,6 +81,9 @@ func (o Options) Call(ctx context.Context, log io.Writer, f func(context.Context
 // Dial connects to the core node. It writes warnings about the certificate to log. The
 // caller must close the connection.
 func (o Options) Dial(log io.Writer) (*grpc.ClientConn, error) {
+	if o.Server == "" {
+		return nil, ops.Usagef("--server is empty; use HOST:PORT of a core node")
+	}
 	creds, err := pki.Load(o.TLS, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		return nil, fmt.Errorf("%w; name the operator's directory with --tls, or create one: barrage cert issue --role operator", err)

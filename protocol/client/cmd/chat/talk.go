@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -24,8 +25,10 @@ const kindAction = "action"
 type talk struct {
 	screen *screen
 	json   io.Writer // see options
-	client *client.Client
-	stop   context.CancelFunc
+
+	acked, received atomic.Uint64 // the highest seqs; only the callbacks change them
+	client          *client.Client
+	stop            context.CancelFunc
 
 	sending sync.WaitGroup // publishes without a result
 
@@ -87,6 +90,9 @@ func (t *talk) converse(ctx context.Context, lines <-chan string) error {
 	}
 }
 
+// echoWait bounds the wait for the user's last message to come back: a sample may leave it out.
+const echoWait = time.Second
+
 // finish waits for pending publishes.
 func (t *talk) finish(ctx context.Context) {
 	done := make(chan struct{})
@@ -100,7 +106,12 @@ func (t *talk) finish(ctx context.Context) {
 	case <-done:
 	case <-late.C:
 		t.screen.note("left before all messages were acknowledged")
+		return
 	case <-ctx.Done():
+	}
+	// A message comes back a moment after its acknowledgement, and a script expects to see it.
+	for end := time.Now().Add(echoWait); t.received.Load() < t.acked.Load() && time.Now().Before(end) && ctx.Err() == nil; {
+		time.Sleep(echoWait / 100)
 	}
 }
 
@@ -112,6 +123,7 @@ func (t *talk) say(kind, text string) error {
 	t.sending.Add(1)
 	err := t.client.PublishAsync(name, client.Message{Kind: kind, Text: text}, func(ack client.Ack, err error) {
 		defer t.sending.Done()
+		t.acked.Store(max(t.acked.Load(), ack.Seq))
 		if ack.Verdict == protocol.VerdictMask {
 			t.screen.note("the room's filter replaced words: %q", shorten(clean(ack.Text)))
 		}
@@ -149,6 +161,9 @@ func shorten(s string) string {
 }
 
 func (t *talk) messages(ms []client.Message) {
+	if len(ms) > 0 {
+		defer t.received.Store(ms[len(ms)-1].Seq)
+	}
 	t.mu.Lock()
 	own, mod := t.own, t.mod
 	t.mu.Unlock()

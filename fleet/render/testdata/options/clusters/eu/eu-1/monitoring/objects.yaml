@@ -437,7 +437,7 @@ spec:
         description: 'Region {{ $labels.region }}: {{ $value }} edges no longer ask
           it. Rooms with hook closed refuse every message.'
         runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/hook-not-answering.md
-        summary: The external check of messages does not answer
+        summary: The moderation hook is not responding
       expr: sum by (region) (barrage_filter_hook_open) > 0
       for: 2m
       labels:
