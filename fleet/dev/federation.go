@@ -152,7 +152,7 @@ func (f *federation) place(ctx context.Context, i int, region string) error {
 		s.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	}
 	if err != nil {
-		return fmt.Errorf("the core node of %s needs the address that it had before; stop the program that uses it, or start anew with another --data: %w", region, err)
+		return fmt.Errorf("the core node of %s needs the address that it had before; stop the program that uses it, or start again with another --data: %w", region, err)
 	}
 	s.address = s.listener.Addr().String()
 	f.sites = append(f.sites, s)

@@ -66,7 +66,7 @@ func (s *suite) scale(ctx context.Context) {
 		nats(1, "", ""), nats(10, ", each room on one server", ""), nats(10, ", each room on all servers", "--scatter"),
 	}
 	s.inTurns(ctx, trials...)
-	s.table("Ten times the members and rooms on ten times the edges: rooms of 20 members with 5 messages/s each; processor time of all edges. "+
+	s.table("Ten times the members and rooms on ten times the edges: rooms of 20 members with 5 messages/s each; CPU time of all edges. "+
 		"nats-server stores nothing.",
 		trials, perDelivery, deliveryP50, deliveryP99)
 }

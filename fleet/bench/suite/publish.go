@@ -12,7 +12,7 @@ import (
 // messages to be read back.
 const saturateSeconds = 7
 
-const saturated = "128 B, 256 outstanding in all, on disk on a majority of three before the acknowledgement; processor time of the three servers together."
+const saturated = "128 B, 256 outstanding in all, on disk on a majority of three before the acknowledgement; CPU time of the three servers together."
 
 // toCores sends through the edge of the leaders' region, and measures the core nodes.
 func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.cores) }
@@ -100,7 +100,7 @@ func (s *suite) twoSyncs(context.Context) (r result, err error) {
 }
 
 func (s *suite) pace(ctx context.Context) {
-	share := column{"% of a processor", 1, func(r result) float64 { return 100 * r.ServerCPUSeconds / r.Seconds }}
+	share := column{"% of a CPU", 1, func(r result) float64 { return 100 * r.ServerCPUSeconds / r.Seconds }}
 	var trials []*trial
 	for _, perSecond := range []int{0, 100, 1000} {
 		name, load := "nobody speaks", "idle --rooms 1000 --members 1 --settle 0s"
