@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,7 +39,23 @@ type napper struct {
 	Known    client.IdleLimits
 	Sessions int // how often it has connected
 	Asked    int
+	Stall    time.Duration // of the client process
 	Err      string
+}
+
+// watchStalls returns a function that reports the longest time for which this process has not run.
+func watchStalls(ctx context.Context) (longest func() time.Duration) {
+	const every = 10 * time.Millisecond
+	var most atomic.Int64
+	go func() {
+		for last := time.Now(); ctx.Err() == nil; {
+			time.Sleep(every)
+			now := time.Now()
+			most.Store(max(most.Load(), int64(now.Sub(last)-every)))
+			last = now
+		}
+	}()
+	return func() time.Duration { return time.Duration(most.Load()) }
 }
 
 // With napEnv, the test program is the client process. TestMain is for all systems.
@@ -60,7 +77,9 @@ func takeNaps(text string) int {
 	var mu sync.Mutex // for the output
 	out := json.NewEncoder(os.Stdout)
 	var naps sync.WaitGroup
+	stall := watchStalls(ctx)
 	tell := func(state napper) {
+		state.Stall = stall()
 		mu.Lock()
 		defer mu.Unlock()
 		_ = out.Encode(state)
@@ -196,7 +215,7 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 			if len(urls) != 3 {
 				t.Fatalf("the edge listens at %v", e.Endpoints())
 			}
-			began, learnt := time.Now(), map[string]bool{}
+			began, learnt, stall := time.Now(), map[string]bool{}, watchStalls(t.Context())
 			n.nap(t, nap{URLs: urls, Token: raw, Both: true}, func(s napper) bool {
 				if s.Err != "" {
 					t.Errorf("%s: %s", s.URL, s.Err)
@@ -205,8 +224,9 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 				if k := s.Known; !learnt[who] && k.Dead > 0 && k.Proven >= forgets*13/16 && k.Dead < k.Proven*5/4 {
 					learnt[who] = true
 					t.Logf("%s: %v after %v, with %d connections", who, k.Proven, time.Since(began).Round(time.Second), s.Sessions)
-					if k.Proven > forgets+acknowledged {
-						t.Errorf("%s: %v is considered safe, but the NAT drops connections after %v", who, k.Proven, forgets)
+					// A process that stalls sends its last packet late, so the NAT sees a shorter silence than the edge.
+					if late := stall() + s.Stall; k.Proven > forgets+acknowledged+late {
+						t.Errorf("%s: %v is considered safe, but the NAT drops connections after %v; the processes stalled for %v", who, k.Proven, forgets, late)
 					}
 					// A probe connection of another client has keepalives until its handshake ends.
 					await.True(t, "the kernel sends no keepalives", func() bool { return !strings.Contains(n.timers(t), "keepalive") })

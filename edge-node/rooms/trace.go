@@ -50,7 +50,7 @@ func traceChecked(span *trace.Span, v *verdict, now time.Time) {
 // id, or "" if the message is not traced. A message that was slow is traced now even if
 // it was not chosen; its trace has only this span.
 //
-//nolint:contextcheck // a publish outlives the request that made it
+//nolint:contextcheck,nolintlint // a publish outlives its request; nolintlint does not see that this covers the callers
 func (t *tracer) end(p *upstream.Publish, r *rpc.Result, code protocol.Code, took time.Duration) string {
 	span := p.Trace
 	if span == nil {
