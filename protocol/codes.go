@@ -3,6 +3,8 @@ package protocol
 import (
 	"fmt"
 	"slices"
+
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Code is an error or close code. Codes are wire values: they are never renumbered, and
@@ -99,6 +101,9 @@ type Error struct {
 	First      uint64
 	Head       uint64
 	Epoch      string
+	// Sanction has the end and the reason of the mute or ban behind Muted and Banned. It is
+	// nil if the server did not send them.
+	Sanction *wire.Sanction
 }
 
 func (e *Error) Error() string {

@@ -35,6 +35,7 @@ var (
 	purge     = &wire.Message{Seq: 46, TimeMs: 1_790_000_000_070, Sender: "mia", Text: "spam", Retracts: 44, Purge: "eve"}
 	tombstone = &wire.Message{Seq: 42, TimeMs: 1_790_000_000_000, Sender: "ada", Name: "Ada L.", Gone: protocol.GoneRetracted}
 	withheld  = &wire.Message{Seq: 44, TimeMs: 1_790_000_000_050, Gone: protocol.GoneWithheld}
+	mute      = &wire.Sanction{Room: "lobby", Action: protocol.Mute, UntilMs: 1_790_000_600_000, Reason: "spam"}
 	memory    = &wire.HeartbeatMemory{ProvenMs: 300_000, DeadMs: 600_000, State: 129_024_004}
 	sticker   = &wire.Message{Seq: 43, TimeMs: 1_790_000_000_040, Sender: "bob", Kind: "sticker", Data: []byte{0, 1, 0xfe, 0xff}}
 )
@@ -107,6 +108,15 @@ func goldenFrames() []golden {
 		{"server_presence", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: &wire.Presence{Room: "lobby", Members: 2, Joined: []*wire.Member{{User: "ada", Name: "Ada L.", Sessions: 1}}, Left: []*wire.Member{{User: "bob"}}}}})},
 		{"server_room", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: &wire.RoomState{Room: "lobby", Survive: "zone", SlowModeMs: 2000, MessageBytes: 1024}}})},
 		{"server_room_role", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: &wire.RoomState{Room: "lobby", Survive: "zone", MessageBytes: 1024, Role: protocol.RoleModerator}}})},
+		{"server_room_rights", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: &wire.RoomState{
+			Room: "lobby", Survive: "zone", MessageBytes: 1024, Role: protocol.RoleMuted,
+			Rights: &wire.Rights{Role: protocol.RoleMember, Can: []string{protocol.CanHistory, protocol.CanMembers}, Mute: mute},
+		}}})},
+		{"server_joined_rights", server(4, &wire.ServerFrame{Body: &wire.ServerFrame_Joined{Joined: &wire.Joined{
+			Room: "lobby", Epoch: "2s", Head: 42, First: 1, Members: 2, Survive: "region", Role: protocol.RoleMember,
+			Rights: &wire.Rights{Role: protocol.RoleMember, Can: []string{protocol.CanPublish, protocol.CanReact, protocol.CanHistory}}, Messages: []*wire.Message{hello},
+		}}})},
+		{"server_error_sanction", server(6, &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: protocol.WireError(&protocol.Error{Code: protocol.Muted, Message: "you are muted in this room", RetryAfter: 600_000, Sanction: mute})}})},
 		{"server_heartbeat", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: &wire.Heartbeat{IntervalMs: 25_000}}})},
 		{"server_heartbeat_adaptive", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: &wire.Heartbeat{IntervalMs: 424_000, Seq: 17, WatchdogMs: 434_000, Memory: memory}}})},
 		{"server_heartbeat_policy", server(12, &wire.ServerFrame{Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: &wire.HeartbeatPolicy{IntervalMs: 424_000, TimeoutMs: 10_000, WatchdogMs: 434_000, Memory: memory, Server: "3w5e11264sgsf", TrialMs: 600_000}}})},

@@ -31,6 +31,15 @@ const (
 // Roles lists the roles, the strongest first.
 func Roles() []string { return []string{RoleOwner, RoleModerator, RoleMember, RoleMuted} }
 
+// What a client may do in a room: Rights.can of the schema.
+const (
+	CanPublish  = "publish"
+	CanReact    = "react"
+	CanHistory  = "history"
+	CanMembers  = "members"
+	CanModerate = "moderate"
+)
+
 // VerdictMask is the Published.verdict of a message in which the filter replaced words.
 const VerdictMask = "mask"
 

@@ -48,9 +48,10 @@ type flush struct {
 	epoch    uint64
 	from, to uint64
 	byFormat [transport.AllFormats][]byte
-	push     bool  // the frames are not messages, and go to every member whatever its cursor
-	what     stale // if push: the state that busy and joining members are sent later
-	cut      bool  // more messages wait than fit into one batch: flush again immediately
+	push     bool            // the frames are not messages, and go to every member whatever its cursor
+	what     stale           // if push: the state that busy and joining members are sent later
+	state    *wire.RoomState // what a push of the state carries
+	cut      bool            // more messages wait than fit into one batch: flush again immediately
 	groups   []*memberGroup
 	next     atomic.Int32 // index of the next group to handle
 	left     atomic.Int32 // groups that are not finished
@@ -259,7 +260,7 @@ func (r *Room) flushDone(cut bool) {
 // busy get the newest state later.
 func (r *Room) push(frame *wire.ServerFrame, what stale) {
 	r.mu.Lock()
-	f := &flush{room: r, push: true, what: what, groups: r.groups}
+	f := &flush{room: r, push: true, what: what, state: frame.GetRoom(), groups: r.groups}
 	formats := r.formats
 	r.mu.Unlock()
 	if len(f.groups) == 0 {
@@ -279,6 +280,10 @@ func (f *flush) pushTo(s *memberGroup) {
 	clock := h.clock.Load()
 	writes := 0
 	s.mu.Lock()
+	if f.state != nil && f.state != f.room.State() { // the newer state has its own push, which may have overtaken this one
+		s.mu.Unlock()
+		return
+	}
 	for _, m := range s.members {
 		if f.what == staleReactions && !m.watches {
 			continue

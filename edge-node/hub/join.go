@@ -107,25 +107,22 @@ func (r *Room) newest(after uint64) (from uint64, records []byte, last uint64) {
 
 // reply creates the common part of the answer to a join. Caller holds mu.
 func (r *Room) reply() *wire.Joined {
-	p := r.policy.Load()
 	return &wire.Joined{
 		Room: r.name, Epoch: protocol.FormatEpoch(r.epoch), Head: r.tail.head, First: r.first, Members: r.members, Survive: r.survive,
-		State: &wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: p.GetSlowModeMs(), MessageBytes: p.GetMessageBytes()},
+		State: r.State(),
 	}
 }
 
 // admit adds m to the room with its cursor at start, and passes the reply to its owner.
 func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Joined, records []byte) {
 	r := m.room
-	moderation := r.Moderation()
-	if err := barred(m, moderation); err != nil {
+	if err := barred(m, r.Moderation()); err != nil {
 		h.fail(m, err)
 		return
 	}
 	if m.answered.Swap(true) {
 		return
 	}
-	reply.Role = roleOf(m, moderation)
 	m.epoch, m.cursor, m.state = epoch, start, joining
 	r.mu.Lock()
 	r.formats[m.format]++
@@ -137,13 +134,11 @@ func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Join
 	r.markMissedPushes(m, reply)
 	h.met.joins.WithLabelValues(how).Inc()
 	m.owner.Joined(m, reply, records)
-	r.resendSanctions(m, moderation)
 }
 
 // markMissedPushes marks the pushes that m has missed, because they were sent after its
 // reply was made and before m was in a group.
 func (r *Room) markMissedPushes(m *Member, reply *wire.Joined) {
-	p := r.policy.Load()
 	r.mu.Lock()
 	members := r.members
 	r.mu.Unlock()
@@ -152,7 +147,7 @@ func (r *Room) markMissedPushes(m *Member, reply *wire.Joined) {
 	if members != reply.GetMembers() {
 		m.stale |= stalePresence
 	}
-	if p.GetSlowModeMs() != reply.GetState().GetSlowModeMs() || p.GetMessageBytes() != reply.GetState().GetMessageBytes() {
+	if r.State() != reply.GetState() {
 		m.stale |= staleState
 	}
 }

@@ -17,17 +17,14 @@ import (
 type Owner interface {
 	// Identity returns the user of the session, and the user's display name.
 	Identity() (user, name string)
-	// Joined answers a join. The owner sends the reply with the records, then calls
-	// Activate. Until then the member receives nothing.
+	// Joined answers a join. The owner adds the member's rights to the reply (InitRights),
+	// sends it with the records, then calls Activate. Until then the member receives nothing.
 	Joined(m *Member, reply *wire.Joined, records []byte)
 	// JoinFailed answers a join that failed. The member is not in the room.
 	JoinFailed(m *Member, err *protocol.Error)
-	// Sanctioned reports a sanction that was given or lifted. It may be called before
-	// Joined, and twice for one sanction. If it is a ban, the owner leaves the room.
-	Sanctioned(m *Member, s *wire.Sanction)
-	// RefreshRole is called when a new policy may have changed the user's rights. The
-	// owner calls SetRank with the new rank, or leaves the room.
-	RefreshRole(m *Member)
+	// RefreshRights is called when a sanction or a policy may have changed the user's rights.
+	// The owner calls SetRights, or leaves the room. It may be called before Joined.
+	RefreshRights(m *Member)
 }
 
 // stale is the set of pushes that a member has missed, because it was joining or its
@@ -37,6 +34,7 @@ type stale uint8
 const (
 	stalePresence stale = 1 << iota
 	staleState
+	staleRights
 	staleReactions
 )
 
@@ -59,8 +57,8 @@ type Member struct {
 
 	owner Owner
 	room  *Room
-	user  string // the user of the session
-	rank  atomic.Uint32
+	user  string        // the user of the session
+	rank  atomic.Uint32 // that of rights, for readers without the lock
 
 	answered atomic.Bool // the join has been answered
 
@@ -72,6 +70,7 @@ type Member struct {
 	watches bool   // it has asked for the totals of reactions
 	cursor  uint64 // newest seq sent
 	epoch   uint64 // epoch of cursor
+	rights  Rights
 
 	// Join is the request. The hub reads it until the join is answered.
 	Join JoinRequest
@@ -85,21 +84,17 @@ type JoinRequest struct {
 	Resume bool // Since was given
 	Recent uint32
 	Rank   rpc.Rank // of the user in the room
-	Role   string   // the user's role, for the reply
 }
 
 // NewMember creates a member for Hub.Join. The hub sets sent to its clock (steady.Nano)
 // whenever it sends something to the member.
 func NewMember(owner Owner, conn transport.Conn, sent *atomic.Int64, join JoinRequest) *Member {
 	m := &Member{owner: owner, conn: conn, format: conn.Info().Format, sent: sent, Join: join}
-	m.SetRank(join.Rank)
+	m.rank.Store(uint32(join.Rank))
 	return m
 }
 
-// SetRank sets the rank of the member's user in the room. Any goroutine may call it.
-func (m *Member) SetRank(rank rpc.Rank) { m.rank.Store(uint32(rank)) }
-
-// Rank returns the rank that was last set by SetRank.
+// Rank returns the rank of the member's user in the room.
 func (m *Member) Rank() rpc.Rank { return rpc.Rank(m.rank.Load()) }
 
 func (m *Member) view() viewer {
@@ -258,6 +253,9 @@ func (m *Member) sendMissedPushes() {
 		var frame wire.ServerFrame
 		which := stalePresence
 		switch {
+		case m.stale&staleRights != 0:
+			which = staleRights | staleState
+			frame.Body = &wire.ServerFrame_Room{Room: m.stateWithRights()}
 		case m.stale&staleState != 0:
 			which = staleState
 			frame.Body = &wire.ServerFrame_Room{Room: r.State()}

@@ -32,62 +32,43 @@ func Sanction(m *rpc.Moderation, action, user string, rank rpc.Rank) *rpc.Sancti
 // appliesTo reports whether a sanction applies to users of this rank.
 func appliesTo(s *rpc.Sanction, rank rpc.Rank) bool { return uint32(rank) < s.GetRank() }
 
+// minSanctionWait is the shortest wait that a refusal names. Core removes a sanction a moment
+// after its end, and this edge's clock may be ahead.
+const minSanctionWait = 250 * time.Millisecond
+
 // Refusal returns the error for a user under a sanction. It depends on the sanction's
 // action.
-func Refusal(s *rpc.Sanction) *protocol.Error {
+func Refusal(room string, s *rpc.Sanction) *protocol.Error {
+	var wait time.Duration
 	code, what := protocol.Muted, "you are muted in this room"
 	if s.GetAction() == protocol.Ban {
 		code, what = protocol.Banned, "you are banned from this room"
 	}
 	if s.GetUntilMs() != 0 {
 		what += " until " + time.UnixMilli(s.GetUntilMs()).UTC().Format(time.RFC3339)
+		wait = max(time.Until(time.UnixMilli(s.GetUntilMs())), minSanctionWait)
 	}
 	if s.GetReason() != "" {
 		what += ": " + s.GetReason()
 	}
-	return &protocol.Error{Code: code, Message: what}
+	return &protocol.Error{Code: code, Message: what, RetryAfter: wait.Milliseconds(), Sanction: WireSanction(room, s)}
 }
 
 // barred returns the error for a banned member that wants to join, or nil.
 func barred(m *Member, is *rpc.Moderation) *protocol.Error {
 	if s := Sanction(is, protocol.Ban, m.user, m.Rank()); s != nil {
-		return Refusal(s)
+		return Refusal(m.room.name, s)
 	}
 	return nil
 }
 
-// roleOf returns a member's role, as the reply to the join reports it.
-func roleOf(m *Member, is *rpc.Moderation) string {
-	if m.Join.Role == protocol.RoleMember && Sanction(is, protocol.Mute, m.user, m.Rank()) != nil {
-		return protocol.RoleMuted
-	}
-	return m.Join.Role
-}
-
-// resendSanctions notifies a new member of sanctions that were given while it was
-// joining, before it was in a group. was is the state that the reply to its join has used.
-func (r *Room) resendSanctions(m *Member, was *rpc.Moderation) {
-	is := r.Moderation()
-	if is == was {
-		return
-	}
-	for _, action := range []string{protocol.Mute, protocol.Ban} {
-		if s := Sanction(is, action, m.user, m.Rank()); s != nil {
-			m.owner.Sanctioned(m, r.wireSanction(s, action))
-		}
-	}
-}
-
-func (r *Room) wireSanction(s *rpc.Sanction, action string) *wire.Sanction {
-	if action != s.GetAction() {
-		return &wire.Sanction{Room: r.name, Action: action}
-	}
-	return WireSanction(r.name, s)
-}
-
 // WireSanction converts a sanction to the frame that its user gets.
 func WireSanction(room string, s *rpc.Sanction) *wire.Sanction {
-	return &wire.Sanction{Room: room, Action: s.GetAction(), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
+	told := &wire.Sanction{Room: room, Action: s.GetAction(), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
+	if s == MuteByRole {
+		told.Code = uint32(protocol.Forbidden)
+	}
+	return told
 }
 
 // A change is a sanction that was given, changed or lifted; action says which.
@@ -131,9 +112,9 @@ func (r *Room) sanction(was, is *rpc.Moderation) {
 		for _, c := range byUser[m.user] {
 			if appliesTo(c.sanction, m.Rank()) {
 				r.hub.met.sanctions.WithLabelValues(c.action).Inc()
-				m.owner.Sanctioned(m, r.wireSanction(c.sanction, c.action))
 			}
 		}
+		m.owner.RefreshRights(m)
 	}
 }
 

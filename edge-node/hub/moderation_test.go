@@ -1,46 +1,13 @@
 package hub
 
 import (
-	"log/slog"
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-type told struct {
-	Owner
-	list []*wire.Sanction
-}
-
-func (o *told) Sanctioned(_ *Member, s *wire.Sanction) { o.list = append(o.list, s) }
-
 func decided(list ...*rpc.Sanction) *rpc.Moderation { return &rpc.Moderation{Sanctions: list} }
-
-// A member must also be notified of a sanction that was given while it was joining: after
-// its reply was made, and before it was in the room's groups.
-func TestSanctionsMissedDuringAJoinAreTold(t *testing.T) {
-	h, err := New(Default(), nil, slog.New(slog.DiscardHandler), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer h.Close()
-	r, owner := &Room{name: "lobby", hub: h}, &told{}
-	m := &Member{owner: owner, room: r, user: "eve"}
-	was := decided()
-	r.moderation.Store(was)
-	r.resendSanctions(m, was)
-	r.moderation.Store(decided(
-		&rpc.Sanction{User: "ann", Action: protocol.Ban, Rank: 1},
-		&rpc.Sanction{User: "eve", Action: protocol.Ban, Rank: 1, Reason: "spam"},
-		&rpc.Sanction{User: "eve", Action: protocol.Mute, Rank: 0},
-	))
-	r.resendSanctions(m, was)
-	if len(owner.list) != 1 || owner.list[0].GetAction() != protocol.Ban || owner.list[0].GetReason() != "spam" || owner.list[0].GetRoom() != "lobby" {
-		t.Errorf("got %v", owner.list)
-	}
-}
 
 func TestSanctionsReachLowerRanks(t *testing.T) {
 	m := decided(

@@ -1,8 +1,6 @@
 package hub
 
 import (
-	"slices"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -57,13 +55,13 @@ func (h *Hub) SetPolicies(p *rpc.Policies) {
 		r.announcePolicy(was)
 		r.reportCrowded()
 		if protocol.IsFeed(r.name) {
-			r.refreshRoles()
+			r.refreshRights(everybody)
 		}
 	}
 }
 
-// choosePolicy chooses the room's effective policy and returns the previous one. It may
-// change because another policy matches or because moderators have set another slow mode.
+// choosePolicy chooses the room's effective policy, updates State, and returns the previous
+// policy. It changes when another policy matches or when moderators set another slow mode.
 // fromFeed is the policy from the feed, or nil if the feed sent none; it is used only
 // until SetPolicies has been called. Caller holds mu, and calls announcePolicy after
 // releasing it.
@@ -80,32 +78,19 @@ func (r *Room) choosePolicy(fromFeed *rpc.Policy) (before *rpc.Policy) {
 	if is != nil {
 		r.policy.Store(is)
 	}
+	is, was := r.policy.Load(), r.state.Load()
+	if was == nil || was.GetSurvive() != r.survive || was.GetSlowModeMs() != is.GetSlowModeMs() || was.GetMessageBytes() != is.GetMessageBytes() {
+		r.state.Store(&wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: is.GetSlowModeMs(), MessageBytes: is.GetMessageBytes()})
+	}
 	return before
 }
 
 // announcePolicy notifies the members of the differences to the previous policy.
 func (r *Room) announcePolicy(before *rpc.Policy) {
-	is := r.policy.Load()
-	if is == before {
-		return
+	if is := r.policy.Load(); is != before {
+		r.refreshAfterPolicy(before, is)
 	}
-	if !sameRights(before, is) {
-		r.refreshRoles()
-	}
-	if before.GetSlowModeMs() != is.GetSlowModeMs() || before.GetMessageBytes() != is.GetMessageBytes() {
-		r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: r.State()}}, staleState)
-	}
-}
-
-// sameRights reports whether two policies give every user the same rights.
-func sameRights(a, b *rpc.Policy) bool {
-	return a.GetRole() == b.GetRole() && slices.Equal(a.GetVerbs(), b.GetVerbs()) &&
-		slices.Equal(a.GetOwners(), b.GetOwners()) && slices.Equal(a.GetModerators(), b.GetModerators())
-}
-
-// refreshRoles asks the owners of all members to check their rights in the room again.
-func (r *Room) refreshRoles() {
-	for _, m := range r.matching(func(*Member) bool { return true }) {
-		m.owner.RefreshRole(m)
+	if state := r.State(); r.announced.Swap(state) != state {
+		r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}}, staleState)
 	}
 }

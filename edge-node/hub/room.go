@@ -24,6 +24,8 @@ type Room struct {
 
 	policy     atomic.Pointer[rpc.Policy]
 	moderation atomic.Pointer[rpc.Moderation] // with the sanctions of patterns that cover the room; nil: none
+	state      atomic.Pointer[wire.RoomState] // replaced under mu, never changed
+	announced  atomic.Pointer[wire.RoomState] // the state that was last pushed
 
 	// mu guards the fields below. It is held only briefly. It may be taken while a
 	// group's lock is held, but not the other way round.
@@ -293,8 +295,6 @@ func (r *Room) reportCrowded() {
 	}
 }
 
-// State returns the properties of the room that clients are sent.
-func (r *Room) State() *wire.RoomState {
-	p := r.policy.Load()
-	return &wire.RoomState{Room: r.name, Survive: r.Survive(), SlowModeMs: p.GetSlowModeMs(), MessageBytes: p.GetMessageBytes()}
-}
+// State returns the properties of the room that all its clients are sent. The caller must
+// not change them.
+func (r *Room) State() *wire.RoomState { return r.state.Load() }

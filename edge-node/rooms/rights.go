@@ -97,7 +97,7 @@ func (s *Service) allowedInRoom(claims *auth.Claims, verb, room string) (Permiss
 	p := Permission{roleIn(claims, policy, room), policy}
 	switch {
 	case p.Name == protocol.RoleMuted && (verb == token.Publish || verb == token.Speak):
-		return p, protocol.Errorf(protocol.Muted, "you may read this room, but not publish in it")
+		return p, &protocol.Error{Code: protocol.Muted, Message: "you may read this room, but not publish in it", Sanction: hub.WireSanction(room, hub.MuteByRole)}
 	case claims.May(verb, room), slices.Contains(policy.GetVerbs(), verb), slices.Contains(token.Implied(named(policy, claims.User)), verb):
 		return p, nil
 	}
@@ -129,7 +129,7 @@ func (s *Service) checkSanctions(user, room string, rank rpc.Rank) *protocol.Err
 	moderation := r.Moderation()
 	for _, action := range []string{protocol.Ban, protocol.Mute} {
 		if sanction := hub.Sanction(moderation, action, user, rank); sanction != nil {
-			return hub.Refusal(sanction)
+			return hub.Refusal(room, sanction)
 		}
 	}
 	return nil

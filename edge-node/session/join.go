@@ -24,7 +24,7 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		s.refuse(id, &protocol.Error{Code: protocol.RateLimited, Message: "too many joins; slow down", RetryAfter: 200})
 		return
 	}
-	req := hub.JoinRequest{ID: id, Since: j.GetSince(), Resume: j.Since != nil, Recent: j.GetRecent(), Rank: may.Rank, Role: may.Name}
+	req := hub.JoinRequest{ID: id, Since: j.GetSince(), Resume: j.Since != nil, Recent: j.GetRecent(), Rank: may.Rank}
 	if req.Recent > protocol.MaxRecent {
 		s.refuse(id, protocol.Errorf(protocol.BadArgument, "recent must be at most %d; read more with history", protocol.MaxRecent))
 		return
@@ -59,7 +59,7 @@ func (s *Session) join(id uint64, j *wire.Join) {
 	} else if len(s.rooms) >= s.srv.cfg.Rooms {
 		err = protocol.Errorf(protocol.TooManyRooms, "a connection may be in %d rooms; leave one first", s.srv.cfg.Rooms)
 	} else {
-		s.rooms = append(s.rooms, joinedRoom{room: room, moderatedRoom: moderatedRoom, member: m, current: may.Role})
+		s.rooms = append(s.rooms, joinedRoom{room: room, moderatedRoom: moderatedRoom, member: m})
 	}
 	s.mu.Unlock()
 	if err != nil {
@@ -117,6 +117,16 @@ func (s *Session) memberIndex(m *hub.Member) int {
 	return slices.IndexFunc(s.rooms, func(r joinedRoom) bool { return r.member == m })
 }
 
+// seatOf returns a copy of a member's entry in rooms; ok is false if the session has left the room.
+func (s *Session) seatOf(m *hub.Member) (seat joinedRoom, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := s.memberIndex(m); i >= 0 {
+		return s.rooms[i], true
+	}
+	return seat, false
+}
+
 func (s *Session) removeRoom(i int) {
 	end := len(s.rooms) - 1
 	s.rooms[i] = s.rooms[end]
@@ -130,18 +140,28 @@ func (s *Session) Identity() (user, name string) {
 	return c.User, c.Name
 }
 
-// Joined implements hub.Owner.
+// Joined implements hub.Owner. The member is in the room by now, so every change of its rights
+// after this check is followed by RefreshRights.
 func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 	defer s.guard()
-	may, err := s.srv.Rooms.Allowed(s, token.Join, reply.GetRoom())
-	if is := may.Role; err == nil && (is.Name != m.Join.Role || is.Rank != m.Join.Rank) {
+	s.rights.Lock()
+	defer s.rights.Unlock()
+	seat, ok := s.seatOf(m)
+	if !ok {
+		s.srv.Hub.Leave(m) // the client has disconnected in the meantime
+		return
+	}
+	rights, err := s.srv.Rooms.RightsIn(s.Claims(), m.Room(), seat.moderatedRoom)
+	if err == nil && rights.Rank != m.Join.Rank { // the records were chosen for the earlier rank
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "your role in the room has changed meanwhile; join again", RetryAfter: 100}
 	}
-	if err != nil { // the reply was made for the client's role at the time of the request
+	if err != nil {
 		s.srv.Hub.Leave(m)
 		s.JoinFailed(m, err)
 		return
 	}
+	m.InitRights(rights)
+	reply.Role, reply.Rights = rights.Wire(seat.room)
 	if !s.admitted(m, reply, records) {
 		s.srv.Hub.Leave(m) // the client has disconnected or left in the meantime
 	}
@@ -162,25 +182,11 @@ func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bo
 		return false
 	}
 	s.out = out
-	seat := &s.rooms[i]
-	seat.joined = true
+	s.rooms[i].joined = true
 	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter interval
 	s.admit = append(s.admit, m)
-	banned := false
-	for _, told := range seat.pendingSanctions { // those that arrived during the join
-		s.pushLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: told}})
-		banned = banned || told.GetAction() == protocol.Ban
-	}
-	seat.pendingSanctions = nil
-	if seat.current.Name != m.Join.Role && !banned { // the role has changed during the join
-		s.pushLocked(roleFrame(m, seat.current.Name))
-	}
-	if banned {
-		s.admit = s.admit[:len(s.admit)-1]
-		s.removeRoom(i)
-	}
 	s.flush()
-	return !banned
+	return true
 }
 
 // JoinFailed implements hub.Owner.

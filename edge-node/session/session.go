@@ -8,7 +8,6 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
-	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -41,9 +40,9 @@ type Session struct {
 
 	due int64 // owned by the wheel: the slot that the session is in
 
-	// rights is held while the client's rights are checked. A token and a policy may
-	// change at the same time, and the last check must see both changes. It is taken
-	// before mu.
+	// rights is held while the client's rights are checked. A token, a policy and a
+	// sanction may change at the same time, and the last check must see all changes. It is
+	// taken before mu.
 	rights sync.Mutex
 
 	mu     sync.Mutex // guards the fields below
@@ -59,12 +58,10 @@ type Session struct {
 
 // A joinedRoom is a room that the session has joined or is joining.
 type joinedRoom struct {
-	room             string
-	moderatedRoom    string // if this is a moderation feed, the room that it belongs to
-	member           *hub.Member
-	current          rooms.Role // the client's role in the room
-	joined           bool
-	pendingSanctions []*wire.Sanction // sanctions that arrived during the join
+	room          string
+	moderatedRoom string // if this is a moderation feed, the room that it belongs to
+	member        *hub.Member
+	joined        bool
 }
 
 // OnFrame handles one frame of the client.

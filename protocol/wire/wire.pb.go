@@ -724,6 +724,7 @@ type Error struct {
 	First         uint64                 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`                                     // trimmed, future: the oldest seq that history holds
 	Head          uint64                 `protobuf:"varint,8,opt,name=head,proto3" json:"head,omitempty"`                                       // trimmed, future: the newest seq
 	Epoch         string                 `protobuf:"bytes,9,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // epoch_changed: the room's epoch now
+	Sanction      *Sanction              `protobuf:"bytes,10,opt,name=sanction,proto3" json:"sanction,omitempty"`                               // muted, banned: its end and its reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -819,6 +820,13 @@ func (x *Error) GetEpoch() string {
 		return x.Epoch
 	}
 	return ""
+}
+
+func (x *Error) GetSanction() *Sanction {
+	if x != nil {
+		return x.Sanction
+	}
+	return nil
 }
 
 // Connect must be the first frame of a connection.
@@ -1675,6 +1683,7 @@ type Joined struct {
 	Survive       string                 `protobuf:"bytes,8,opt,name=survive,proto3" json:"survive,omitempty"` // "region" or "zone"
 	State         *RoomState             `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`
 	Role          string                 `protobuf:"bytes,10,opt,name=role,proto3" json:"role,omitempty"` // what you are here: "owner", "moderator", "member" or "muted"
+	Rights        *Rights                `protobuf:"bytes,11,opt,name=rights,proto3" json:"rights,omitempty"`
 	Messages      []*Message             `protobuf:"bytes,15,rep,name=messages,proto3" json:"messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1778,6 +1787,13 @@ func (x *Joined) GetRole() string {
 		return x.Role
 	}
 	return ""
+}
+
+func (x *Joined) GetRights() *Rights {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
 }
 
 func (x *Joined) GetMessages() []*Message {
@@ -2886,8 +2902,10 @@ type RoomState struct {
 	Survive      string                 `protobuf:"bytes,2,opt,name=survive,proto3" json:"survive,omitempty"`
 	SlowModeMs   uint32                 `protobuf:"varint,3,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"`
 	MessageBytes uint32                 `protobuf:"varint,4,opt,name=message_bytes,json=messageBytes,proto3" json:"message_bytes,omitempty"`
-	// What the client is in the room from now on; empty when that is as before.
-	Role          string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
+	// role and rights are as in Joined. Both are set when the client's rights have changed,
+	// and absent when they are as before.
+	Role          string  `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
+	Rights        *Rights `protobuf:"bytes,6,opt,name=rights,proto3" json:"rights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2957,6 +2975,75 @@ func (x *RoomState) GetRole() string {
 	return ""
 }
 
+func (x *RoomState) GetRights() *Rights {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
+}
+
+// Rights is what the client is, and may do, in a room.
+type Rights struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Role  string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // "owner", "moderator" or "member"; a mute does not change it
+	// What would be allowed now, of "publish", "react", "history", "members" and "moderate".
+	Can           []string  `protobuf:"bytes,2,rep,name=can,proto3" json:"can,omitempty"`
+	Mute          *Sanction `protobuf:"bytes,3,opt,name=mute,proto3" json:"mute,omitempty"` // the mute in force; absent if there is none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rights) Reset() {
+	*x = Rights{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rights) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rights) ProtoMessage() {}
+
+func (x *Rights) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rights.ProtoReflect.Descriptor instead.
+func (*Rights) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *Rights) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Rights) GetCan() []string {
+	if x != nil {
+		return x.Can
+	}
+	return nil
+}
+
+func (x *Rights) GetMute() *Sanction {
+	if x != nil {
+		return x.Mute
+	}
+	return nil
+}
+
 // Moderate acts on a room or one of its users. It needs the role moderator or
 // owner, and reaches only users of a lower role.
 type Moderate struct {
@@ -2978,7 +3065,7 @@ type Moderate struct {
 
 func (x *Moderate) Reset() {
 	*x = Moderate{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	mi := &file_protocol_wire_wire_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3077,7 @@ func (x *Moderate) String() string {
 func (*Moderate) ProtoMessage() {}
 
 func (x *Moderate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	mi := &file_protocol_wire_wire_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3090,7 @@ func (x *Moderate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderate.ProtoReflect.Descriptor instead.
 func (*Moderate) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{31}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Moderate) GetRoom() string {
@@ -3067,7 +3154,7 @@ type Moderated struct {
 
 func (x *Moderated) Reset() {
 	*x = Moderated{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[32]
+	mi := &file_protocol_wire_wire_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3079,7 +3166,7 @@ func (x *Moderated) String() string {
 func (*Moderated) ProtoMessage() {}
 
 func (x *Moderated) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[32]
+	mi := &file_protocol_wire_wire_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3092,7 +3179,7 @@ func (x *Moderated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderated.ProtoReflect.Descriptor instead.
 func (*Moderated) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{32}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Moderated) GetRoom() string {
@@ -3140,7 +3227,7 @@ type Sanction struct {
 
 func (x *Sanction) Reset() {
 	*x = Sanction{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[33]
+	mi := &file_protocol_wire_wire_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3152,7 +3239,7 @@ func (x *Sanction) String() string {
 func (*Sanction) ProtoMessage() {}
 
 func (x *Sanction) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[33]
+	mi := &file_protocol_wire_wire_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3165,7 +3252,7 @@ func (x *Sanction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sanction.ProtoReflect.Descriptor instead.
 func (*Sanction) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{33}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Sanction) GetRoom() string {
@@ -3215,7 +3302,7 @@ type HeartbeatTrial struct {
 
 func (x *HeartbeatTrial) Reset() {
 	*x = HeartbeatTrial{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[34]
+	mi := &file_protocol_wire_wire_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3314,7 @@ func (x *HeartbeatTrial) String() string {
 func (*HeartbeatTrial) ProtoMessage() {}
 
 func (x *HeartbeatTrial) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[34]
+	mi := &file_protocol_wire_wire_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3327,7 @@ func (x *HeartbeatTrial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatTrial.ProtoReflect.Descriptor instead.
 func (*HeartbeatTrial) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{34}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *HeartbeatTrial) GetSilenceMs() uint32 {
@@ -3270,7 +3357,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[35]
+	mi := &file_protocol_wire_wire_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3282,7 +3369,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[35]
+	mi := &file_protocol_wire_wire_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3295,7 +3382,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{35}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Heartbeat) GetIntervalMs() uint32 {
@@ -3345,7 +3432,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[36]
+	mi := &file_protocol_wire_wire_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3357,7 +3444,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[36]
+	mi := &file_protocol_wire_wire_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3370,7 +3457,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{36}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HeartbeatAck) GetSeq() uint32 {
@@ -3401,7 +3488,7 @@ type Reconnect struct {
 
 func (x *Reconnect) Reset() {
 	*x = Reconnect{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[37]
+	mi := &file_protocol_wire_wire_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3413,7 +3500,7 @@ func (x *Reconnect) String() string {
 func (*Reconnect) ProtoMessage() {}
 
 func (x *Reconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[37]
+	mi := &file_protocol_wire_wire_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3426,7 +3513,7 @@ func (x *Reconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconnect.ProtoReflect.Descriptor instead.
 func (*Reconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{37}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Reconnect) GetReason() string {
@@ -3471,7 +3558,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[38]
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3570,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[38]
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3583,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{38}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Close) GetCode() uint32 {
@@ -3540,7 +3627,7 @@ type React struct {
 
 func (x *React) Reset() {
 	*x = React{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3552,7 +3639,7 @@ func (x *React) String() string {
 func (*React) ProtoMessage() {}
 
 func (x *React) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3565,7 +3652,7 @@ func (x *React) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use React.ProtoReflect.Descriptor instead.
 func (*React) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{39}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *React) GetRoom() string {
@@ -3598,7 +3685,7 @@ type Reacted struct {
 
 func (x *Reacted) Reset() {
 	*x = Reacted{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3610,7 +3697,7 @@ func (x *Reacted) String() string {
 func (*Reacted) ProtoMessage() {}
 
 func (x *Reacted) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3623,7 +3710,7 @@ func (x *Reacted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reacted.ProtoReflect.Descriptor instead.
 func (*Reacted) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{40}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{41}
 }
 
 // WatchReactions asks for the totals of a room that the connection has joined, and
@@ -3637,7 +3724,7 @@ type WatchReactions struct {
 
 func (x *WatchReactions) Reset() {
 	*x = WatchReactions{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3736,7 @@ func (x *WatchReactions) String() string {
 func (*WatchReactions) ProtoMessage() {}
 
 func (x *WatchReactions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3749,7 @@ func (x *WatchReactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchReactions.ProtoReflect.Descriptor instead.
 func (*WatchReactions) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{41}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WatchReactions) GetRoom() string {
@@ -3684,7 +3771,7 @@ type Reactions struct {
 
 func (x *Reactions) Reset() {
 	*x = Reactions{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3783,7 @@ func (x *Reactions) String() string {
 func (*Reactions) ProtoMessage() {}
 
 func (x *Reactions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3796,7 @@ func (x *Reactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reactions.ProtoReflect.Descriptor instead.
 func (*Reactions) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{42}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Reactions) GetRoom() string {
@@ -3743,7 +3830,7 @@ type ReactionTotal struct {
 
 func (x *ReactionTotal) Reset() {
 	*x = ReactionTotal{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	mi := &file_protocol_wire_wire_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3755,7 +3842,7 @@ func (x *ReactionTotal) String() string {
 func (*ReactionTotal) ProtoMessage() {}
 
 func (x *ReactionTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	mi := &file_protocol_wire_wire_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3768,7 +3855,7 @@ func (x *ReactionTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReactionTotal.ProtoReflect.Descriptor instead.
 func (*ReactionTotal) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{43}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReactionTotal) GetKind() string {
@@ -3833,7 +3920,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\treconnect\x18\x15 \x01(\v2\x15.barrage.v1.ReconnectH\x00R\treconnect\x12)\n" +
 	"\x05close\x18\x16 \x01(\v2\x11.barrage.v1.CloseH\x00R\x05close\x122\n" +
 	"\bsanction\x18\x18 \x01(\v2\x14.barrage.v1.SanctionH\x00R\bsanctionB\x06\n" +
-	"\x04bodyJ\x04\b\x17\x10\x18\"\xdf\x01\n" +
+	"\x04bodyJ\x04\b\x17\x10\x18\"\x91\x02\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3843,7 +3930,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x03seq\x18\x06 \x01(\x04R\x03seq\x12\x14\n" +
 	"\x05first\x18\a \x01(\x04R\x05first\x12\x12\n" +
 	"\x04head\x18\b \x01(\x04R\x04head\x12\x14\n" +
-	"\x05epoch\x18\t \x01(\tR\x05epoch\"\xbd\x01\n" +
+	"\x05epoch\x18\t \x01(\tR\x05epoch\x120\n" +
+	"\bsanction\x18\n" +
+	" \x01(\v2\x14.barrage.v1.SanctionR\bsanction\"\xbd\x01\n" +
 	"\aConnect\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x18\n" +
@@ -3922,7 +4011,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06recent\x18\x04 \x01(\rR\x06recent\x12\x18\n" +
 	"\asamples\x18\x05 \x01(\bR\asamples\x12!\n" +
 	"\fdeliver_rate\x18\x06 \x01(\rR\vdeliverRateB\b\n" +
-	"\x06_since\"\xc3\x02\n" +
+	"\x06_since\"\xef\x02\n" +
 	"\x06Joined\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x12\n" +
@@ -3934,7 +4023,8 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\asurvive\x18\b \x01(\tR\asurvive\x12+\n" +
 	"\x05state\x18\t \x01(\v2\x15.barrage.v1.RoomStateR\x05state\x12\x12\n" +
 	"\x04role\x18\n" +
-	" \x01(\tR\x04role\x12/\n" +
+	" \x01(\tR\x04role\x12*\n" +
+	"\x06rights\x18\v \x01(\v2\x12.barrage.v1.RightsR\x06rights\x12/\n" +
 	"\bmessages\x18\x0f \x03(\v2\x13.barrage.v1.MessageR\bmessages\"\x1b\n" +
 	"\x05Leave\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\"\x1a\n" +
@@ -4019,14 +4109,19 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x04R\amembers\x12*\n" +
 	"\x06joined\x18\x03 \x03(\v2\x12.barrage.v1.MemberR\x06joined\x12&\n" +
-	"\x04left\x18\x04 \x03(\v2\x12.barrage.v1.MemberR\x04left\"\x94\x01\n" +
+	"\x04left\x18\x04 \x03(\v2\x12.barrage.v1.MemberR\x04left\"\xc0\x01\n" +
 	"\tRoomState\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x18\n" +
 	"\asurvive\x18\x02 \x01(\tR\asurvive\x12 \n" +
 	"\fslow_mode_ms\x18\x03 \x01(\rR\n" +
 	"slowModeMs\x12#\n" +
 	"\rmessage_bytes\x18\x04 \x01(\rR\fmessageBytes\x12\x12\n" +
-	"\x04role\x18\x05 \x01(\tR\x04role\"\xab\x01\n" +
+	"\x04role\x18\x05 \x01(\tR\x04role\x12*\n" +
+	"\x06rights\x18\x06 \x01(\v2\x12.barrage.v1.RightsR\x06rights\"X\n" +
+	"\x06Rights\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x10\n" +
+	"\x03can\x18\x02 \x03(\tR\x03can\x12(\n" +
+	"\x04mute\x18\x03 \x01(\v2\x14.barrage.v1.SanctionR\x04mute\"\xab\x01\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x12\n" +
@@ -4099,7 +4194,7 @@ func file_protocol_wire_wire_proto_rawDescGZIP() []byte {
 	return file_protocol_wire_wire_proto_rawDescData
 }
 
-var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_protocol_wire_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),     // 0: barrage.v1.ClientFrame
 	(*ServerFrame)(nil),     // 1: barrage.v1.ServerFrame
@@ -4132,19 +4227,20 @@ var file_protocol_wire_wire_proto_goTypes = []any{
 	(*Gap)(nil),             // 28: barrage.v1.Gap
 	(*Presence)(nil),        // 29: barrage.v1.Presence
 	(*RoomState)(nil),       // 30: barrage.v1.RoomState
-	(*Moderate)(nil),        // 31: barrage.v1.Moderate
-	(*Moderated)(nil),       // 32: barrage.v1.Moderated
-	(*Sanction)(nil),        // 33: barrage.v1.Sanction
-	(*HeartbeatTrial)(nil),  // 34: barrage.v1.HeartbeatTrial
-	(*Heartbeat)(nil),       // 35: barrage.v1.Heartbeat
-	(*HeartbeatAck)(nil),    // 36: barrage.v1.HeartbeatAck
-	(*Reconnect)(nil),       // 37: barrage.v1.Reconnect
-	(*Close)(nil),           // 38: barrage.v1.Close
-	(*React)(nil),           // 39: barrage.v1.React
-	(*Reacted)(nil),         // 40: barrage.v1.Reacted
-	(*WatchReactions)(nil),  // 41: barrage.v1.WatchReactions
-	(*Reactions)(nil),       // 42: barrage.v1.Reactions
-	(*ReactionTotal)(nil),   // 43: barrage.v1.ReactionTotal
+	(*Rights)(nil),          // 31: barrage.v1.Rights
+	(*Moderate)(nil),        // 32: barrage.v1.Moderate
+	(*Moderated)(nil),       // 33: barrage.v1.Moderated
+	(*Sanction)(nil),        // 34: barrage.v1.Sanction
+	(*HeartbeatTrial)(nil),  // 35: barrage.v1.HeartbeatTrial
+	(*Heartbeat)(nil),       // 36: barrage.v1.Heartbeat
+	(*HeartbeatAck)(nil),    // 37: barrage.v1.HeartbeatAck
+	(*Reconnect)(nil),       // 38: barrage.v1.Reconnect
+	(*Close)(nil),           // 39: barrage.v1.Close
+	(*React)(nil),           // 40: barrage.v1.React
+	(*Reacted)(nil),         // 41: barrage.v1.Reacted
+	(*WatchReactions)(nil),  // 42: barrage.v1.WatchReactions
+	(*Reactions)(nil),       // 43: barrage.v1.Reactions
+	(*ReactionTotal)(nil),   // 44: barrage.v1.ReactionTotal
 }
 var file_protocol_wire_wire_proto_depIdxs = []int32{
 	3,  // 0: barrage.v1.ClientFrame.connect:type_name -> barrage.v1.Connect
@@ -4155,12 +4251,12 @@ var file_protocol_wire_wire_proto_depIdxs = []int32{
 	19, // 5: barrage.v1.ClientFrame.history:type_name -> barrage.v1.History
 	21, // 6: barrage.v1.ClientFrame.members:type_name -> barrage.v1.Members
 	24, // 7: barrage.v1.ClientFrame.ping:type_name -> barrage.v1.Ping
-	36, // 8: barrage.v1.ClientFrame.heartbeat_ack:type_name -> barrage.v1.HeartbeatAck
-	31, // 9: barrage.v1.ClientFrame.moderate:type_name -> barrage.v1.Moderate
+	37, // 8: barrage.v1.ClientFrame.heartbeat_ack:type_name -> barrage.v1.HeartbeatAck
+	32, // 9: barrage.v1.ClientFrame.moderate:type_name -> barrage.v1.Moderate
 	10, // 10: barrage.v1.ClientFrame.heartbeat_mode:type_name -> barrage.v1.HeartbeatMode
-	34, // 11: barrage.v1.ClientFrame.heartbeat_trial:type_name -> barrage.v1.HeartbeatTrial
-	39, // 12: barrage.v1.ClientFrame.react:type_name -> barrage.v1.React
-	41, // 13: barrage.v1.ClientFrame.watch_reactions:type_name -> barrage.v1.WatchReactions
+	35, // 11: barrage.v1.ClientFrame.heartbeat_trial:type_name -> barrage.v1.HeartbeatTrial
+	40, // 12: barrage.v1.ClientFrame.react:type_name -> barrage.v1.React
+	42, // 13: barrage.v1.ClientFrame.watch_reactions:type_name -> barrage.v1.WatchReactions
 	2,  // 14: barrage.v1.ServerFrame.error:type_name -> barrage.v1.Error
 	7,  // 15: barrage.v1.ServerFrame.connected:type_name -> barrage.v1.Connected
 	12, // 16: barrage.v1.ServerFrame.refreshed:type_name -> barrage.v1.Refreshed
@@ -4170,40 +4266,44 @@ var file_protocol_wire_wire_proto_depIdxs = []int32{
 	20, // 20: barrage.v1.ServerFrame.messages:type_name -> barrage.v1.Messages
 	22, // 21: barrage.v1.ServerFrame.members:type_name -> barrage.v1.MembersPage
 	25, // 22: barrage.v1.ServerFrame.pong:type_name -> barrage.v1.Pong
-	32, // 23: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
+	33, // 23: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
 	9,  // 24: barrage.v1.ServerFrame.heartbeat_policy:type_name -> barrage.v1.HeartbeatPolicy
-	40, // 25: barrage.v1.ServerFrame.reacted:type_name -> barrage.v1.Reacted
-	42, // 26: barrage.v1.ServerFrame.reactions:type_name -> barrage.v1.Reactions
+	41, // 25: barrage.v1.ServerFrame.reacted:type_name -> barrage.v1.Reacted
+	43, // 26: barrage.v1.ServerFrame.reactions:type_name -> barrage.v1.Reactions
 	27, // 27: barrage.v1.ServerFrame.batch:type_name -> barrage.v1.Batch
 	28, // 28: barrage.v1.ServerFrame.gap:type_name -> barrage.v1.Gap
 	29, // 29: barrage.v1.ServerFrame.presence:type_name -> barrage.v1.Presence
 	30, // 30: barrage.v1.ServerFrame.room:type_name -> barrage.v1.RoomState
-	35, // 31: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
-	37, // 32: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
-	38, // 33: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
-	33, // 34: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
-	4,  // 35: barrage.v1.Connect.heartbeat:type_name -> barrage.v1.HeartbeatHello
-	5,  // 36: barrage.v1.HeartbeatHello.memory:type_name -> barrage.v1.HeartbeatMemory
-	6,  // 37: barrage.v1.HeartbeatHello.lost:type_name -> barrage.v1.HeartbeatLoss
-	8,  // 38: barrage.v1.Connected.limits:type_name -> barrage.v1.Limits
-	9,  // 39: barrage.v1.Connected.heartbeat:type_name -> barrage.v1.HeartbeatPolicy
-	5,  // 40: barrage.v1.HeartbeatPolicy.memory:type_name -> barrage.v1.HeartbeatMemory
-	28, // 41: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
-	30, // 42: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
-	26, // 43: barrage.v1.Joined.messages:type_name -> barrage.v1.Message
-	26, // 44: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
-	23, // 45: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
-	26, // 46: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
-	23, // 47: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
-	23, // 48: barrage.v1.Presence.left:type_name -> barrage.v1.Member
-	5,  // 49: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
-	37, // 50: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
-	43, // 51: barrage.v1.Reactions.totals:type_name -> barrage.v1.ReactionTotal
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	36, // 31: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
+	38, // 32: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
+	39, // 33: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
+	34, // 34: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
+	34, // 35: barrage.v1.Error.sanction:type_name -> barrage.v1.Sanction
+	4,  // 36: barrage.v1.Connect.heartbeat:type_name -> barrage.v1.HeartbeatHello
+	5,  // 37: barrage.v1.HeartbeatHello.memory:type_name -> barrage.v1.HeartbeatMemory
+	6,  // 38: barrage.v1.HeartbeatHello.lost:type_name -> barrage.v1.HeartbeatLoss
+	8,  // 39: barrage.v1.Connected.limits:type_name -> barrage.v1.Limits
+	9,  // 40: barrage.v1.Connected.heartbeat:type_name -> barrage.v1.HeartbeatPolicy
+	5,  // 41: barrage.v1.HeartbeatPolicy.memory:type_name -> barrage.v1.HeartbeatMemory
+	28, // 42: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
+	30, // 43: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
+	31, // 44: barrage.v1.Joined.rights:type_name -> barrage.v1.Rights
+	26, // 45: barrage.v1.Joined.messages:type_name -> barrage.v1.Message
+	26, // 46: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
+	23, // 47: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
+	26, // 48: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
+	23, // 49: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
+	23, // 50: barrage.v1.Presence.left:type_name -> barrage.v1.Member
+	31, // 51: barrage.v1.RoomState.rights:type_name -> barrage.v1.Rights
+	34, // 52: barrage.v1.Rights.mute:type_name -> barrage.v1.Sanction
+	5,  // 53: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
+	38, // 54: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
+	44, // 55: barrage.v1.Reactions.totals:type_name -> barrage.v1.ReactionTotal
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_protocol_wire_wire_proto_init() }
@@ -4257,7 +4357,7 @@ func file_protocol_wire_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_wire_wire_proto_rawDesc), len(file_protocol_wire_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -54,6 +54,7 @@ export interface Error {
   first?: number;
   head?: number;
   epoch?: string;
+  sanction?: Sanction;
 }
 
 export interface Connect {
@@ -153,6 +154,7 @@ export interface Joined {
   survive?: string;
   state?: RoomState;
   role?: string;
+  rights?: Rights;
   messages?: Message[];
 }
 
@@ -273,6 +275,13 @@ export interface RoomState {
   slow_mode_ms?: number;
   message_bytes?: number;
   role?: string;
+  rights?: Rights;
+}
+
+export interface Rights {
+  role?: string;
+  can?: string[];
+  mute?: Sanction;
 }
 
 export interface Moderate {

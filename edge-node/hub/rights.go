@@ -1,0 +1,133 @@
+package hub
+
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Abilities is a set of things that a member may do.
+type Abilities uint8
+
+// The abilities, in the order of abilityNames.
+const (
+	CanPublish Abilities = 1 << iota
+	CanReact
+	CanHistory
+	CanMembers
+	CanModerate
+)
+
+var abilityNames = [...]string{protocol.CanPublish, protocol.CanReact, protocol.CanHistory, protocol.CanMembers, protocol.CanModerate}
+
+// Rights is what a member is, and may do, in its room. Every member has one, so it is small.
+type Rights struct {
+	Mute *rpc.Sanction // the mute in force, or nil
+	Rank rpc.Rank
+	Can  Abilities
+}
+
+// MuteByRole is the mute of users whose token or policy gives them the role muted. It must
+// not be changed.
+var MuteByRole = &rpc.Sanction{Action: protocol.Mute, Reason: "neither your token nor the room's policy allows you to publish in this room"}
+
+// SameMute reports whether a client would see no difference between the mutes of r and other.
+func (r Rights) SameMute(other Rights) bool {
+	a, b := r.Mute, other.Mute
+	return (a == nil) == (b == nil) && (a == MuteByRole) == (b == MuteByRole) && a.GetUntilMs() == b.GetUntilMs() && a.GetReason() == b.GetReason()
+}
+
+// Wire returns the fields role and rights of joined and of the room push.
+func (r Rights) Wire(room string) (role string, rights *wire.Rights) {
+	rights = &wire.Rights{Role: protocol.RoleMember}
+	switch {
+	case r.Rank >= rpc.Rank_OWNER:
+		rights.Role = protocol.RoleOwner
+	case r.Rank >= rpc.Rank_MODERATOR:
+		rights.Role = protocol.RoleModerator
+	}
+	for i, name := range abilityNames {
+		if r.Can&(1<<i) != 0 {
+			rights.Can = append(rights.Can, name)
+		}
+	}
+	if r.Mute == nil {
+		return rights.GetRole(), rights
+	}
+	rights.Mute = WireSanction(room, r.Mute)
+	return protocol.RoleMuted, rights
+}
+
+// Rights returns what SetRights was last called with. The owner may call it only after Joined.
+func (m *Member) Rights() Rights {
+	m.group.mu.Lock()
+	defer m.group.mu.Unlock()
+	return m.rights
+}
+
+// InitRights stores the rights that the reply to the join reports. The owner calls it in Joined.
+func (m *Member) InitRights(rights Rights) {
+	m.group.mu.Lock()
+	defer m.group.mu.Unlock()
+	m.rights = rights
+}
+
+// SetRights stores the member's rights, and pushes them to its client if they have changed.
+// The owner may call it only after Joined.
+func (m *Member) SetRights(is Rights) {
+	m.group.mu.Lock()
+	defer m.group.mu.Unlock()
+	was := m.rights
+	m.rights = is
+	m.rank.Store(uint32(is.Rank))
+	if was.Rank == is.Rank && was.Can == is.Can && was.SameMute(is) {
+		return
+	}
+	m.stale |= staleRights
+	if m.state != joining && m.state != left {
+		m.sendMissedPushes()
+	}
+}
+
+// stateWithRights returns the room push that tells the member its rights. Caller holds group.mu.
+func (m *Member) stateWithRights() *wire.RoomState {
+	shared := m.room.State()
+	state := &wire.RoomState{Room: shared.GetRoom(), Survive: shared.GetSurvive(), SlowModeMs: shared.GetSlowModeMs(), MessageBytes: shared.GetMessageBytes()}
+	state.Role, state.Rights = m.rights.Wire(m.room.name)
+	return state
+}
+
+// RefreshRights has the rights of all members of all rooms checked again.
+func (h *Hub) RefreshRights() {
+	for _, r := range h.allRooms() {
+		r.refreshRights(everybody)
+	}
+}
+
+func everybody(*Member) bool { return true }
+
+// refreshRights asks the owners of some members to check their rights in the room again.
+func (r *Room) refreshRights(which func(*Member) bool) {
+	for _, m := range r.matching(which) {
+		m.owner.RefreshRights(m)
+	}
+}
+
+// refreshAfterPolicy refreshes the rights that may differ between two policies.
+func (r *Room) refreshAfterPolicy(was, is *rpc.Policy) {
+	reacts := func(p *rpc.Policy) bool { return len(rpc.ReactionKinds(p)) > 0 }
+	if was.GetRole() != is.GetRole() || !slices.Equal(was.GetVerbs(), is.GetVerbs()) || reacts(was) != reacts(is) {
+		r.refreshRights(everybody)
+		return
+	}
+	if slices.Equal(was.GetOwners(), is.GetOwners()) && slices.Equal(was.GetModerators(), is.GetModerators()) {
+		return
+	}
+	named := make(map[string]bool)
+	for _, user := range slices.Concat(was.GetOwners(), was.GetModerators(), is.GetOwners(), is.GetModerators()) {
+		named[user] = true
+	}
+	r.refreshRights(func(m *Member) bool { return named[m.user] })
+}

@@ -1,0 +1,56 @@
+package rooms
+
+import (
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// abilityVerbs names the verb that each ability needs.
+var abilityVerbs = [...]struct {
+	ability hub.Abilities
+	verb    string
+}{
+	{hub.CanPublish | hub.CanReact, token.Publish},
+	{hub.CanHistory, token.History},
+	{hub.CanMembers, token.Members},
+	{hub.CanModerate, token.Moderate},
+}
+
+// RightsIn returns a member's rights in a room, or an error if the member may not be there.
+// It uses the same checks as the commands. If the room is a moderation feed, moderatedRoom is
+// the room that it belongs to.
+func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, moderatedRoom string) (hub.Rights, *protocol.Error) {
+	allowed := func(verb string) (Permission, *protocol.Error) {
+		if moderatedRoom != "" {
+			return s.AllowedInFeed(claims, verb, r.Name(), moderatedRoom)
+		}
+		return s.allowedInRoom(claims, verb, r.Name())
+	}
+	may, err := allowed(token.Join)
+	if err != nil {
+		return hub.Rights{}, err
+	}
+	moderation := r.Moderation()
+	if ban := hub.Sanction(moderation, protocol.Ban, claims.User, may.Rank); ban != nil {
+		return hub.Rights{}, hub.Refusal(r.Name(), ban)
+	}
+	rights := hub.Rights{Rank: may.Rank, Mute: hub.Sanction(moderation, protocol.Mute, claims.User, may.Rank)}
+	if may.Name == protocol.RoleMuted { // it outlasts a moderator's mute
+		rights.Mute = hub.MuteByRole
+	}
+	for _, a := range abilityVerbs {
+		if _, err := allowed(a.verb); err == nil {
+			rights.Can |= a.ability
+		}
+	}
+	if rights.Mute != nil {
+		rights.Can &^= hub.CanPublish | hub.CanReact
+	}
+	if len(rpc.ReactionKinds(may.Policy)) == 0 || s.core.State().GetLevel() < rpc.LevelReactions {
+		rights.Can &^= hub.CanReact
+	}
+	return rights, nil
+}
