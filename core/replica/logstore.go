@@ -218,6 +218,9 @@ func (g *guardedLog) Set(key, val []byte) error {
 
 func (g *guardedLog) SetUint64(key []byte, val uint64) error {
 	return g.write("write term", &g.writing, func() error {
+		if hook := g.of.node.cfg.hooks.term; hook != nil {
+			hook(val)
+		}
 		if err := g.WAL.SetUint64(key, val); err != nil || string(key) != keyCurrentTerm {
 			return err
 		}

@@ -149,6 +149,7 @@ type DiskLimits struct {
 type hooks struct {
 	store   func() error                // called before the log is written
 	failAt  func(step string) error     // called at each step of installing a snapshot
+	term    func(uint64)                // called before a term is stored
 	statfs  func() (free, total uint64) // replaces the call to the file system
 	request int64                       // replaces maxRequest
 	stall   time.Duration               // replaces maxStall

@@ -37,6 +37,7 @@ type Shard struct {
 	notify  chan bool          // whether this node leads, from Raft
 	halted  chan struct{}      // closed when Raft is asked to stop
 	halt    func() raft.Future // stops Raft; its future is done when Raft has stopped
+	beating sync.RWMutex       // read-locked while Raft handles a heartbeat
 
 	proposer   *proposer
 	notifier   commitNotifier
@@ -191,6 +192,9 @@ func (s *Shard) shutdown() error {
 	done := make(chan error, 1)
 	go func() {
 		err := s.halt().Error()
+		// Raft does not wait for the heartbeats that it is handling, and one of them may still store a term.
+		s.beating.Lock()
+		defer s.beating.Unlock()
 		_ = s.logs.settle() // a failure has been reported as fatal
 		done <- err
 	}()

@@ -69,6 +69,8 @@ func shorten(req *raft.AppendEntriesRequest, limit int) bool {
 
 func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.transport.SetHeartbeatHandler(func(call raft.RPC) {
+		t.shard.beating.RLock()
+		defer t.shard.beating.RUnlock()
 		answer := make(chan raft.RPCResponse, 1)
 		handle(raft.RPC{Command: call.Command, RespChan: answer})
 		select {

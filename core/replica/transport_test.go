@@ -5,10 +5,12 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	dto "github.com/prometheus/client_model/go"
 )
 
@@ -130,5 +132,43 @@ func TestANodeAnswersForNobodyElse(t *testing.T) {
 	leader.Shard(1).Submit(tallySection("lost"), func(_ int, _ any, err error) { got <- err })
 	if err := <-got; err == nil {
 		t.Error("an entry counts as committed, although only one of three nodes has it")
+	}
+}
+
+// Raft handles heartbeats in the transport's goroutines, which its shutdown does not wait for. It panics if it cannot
+// store the term of one.
+func TestANodeStopsWhileAHeartbeatRaisesItsTerm(t *testing.T) {
+	t.Parallel()
+	c, a := one(t, steadyLeader)
+	const term = 1000
+	held, release, stopped := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	b := c.must(c.open("b", "", func(cfg *Config) {
+		cfg.hooks.term = func(n uint64) {
+			if n == term {
+				close(held)
+				<-release
+			}
+		}
+	}))
+	c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+	c.equal(1)
+	beat := &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.cfg.Address)}, Term: term,
+	}
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	address := raft.ServerAddress(b.cfg.Address)
+	sending.Go(func() { _ = a.Shard(1).trans.AppendEntries("b", address, beat, &raft.AppendEntriesResponse{}) }) // b stops without an answer
+	<-held
+	go func() { c.stop("b"); close(stopped) }()
+	select {
+	case <-stopped:
+	case <-time.After(time.Second): // without the heartbeat, the node would have closed its log by now
+	}
+	close(release)
+	<-stopped
+	b = c.must(c.restart(b, nil))
+	if got := b.Shard(1).raft.CurrentTerm(); got < term {
+		t.Errorf("the node has term %d, want %d", got, term)
 	}
 }
