@@ -81,10 +81,11 @@ func installed(t *testing.T, dir string) {
 	}
 }
 
-// TestBrowser drives the page with Chromium, and WebTransport from it. With BARRAGE_SCREENSHOT it also
+// TestBrowser drives the page with Chromium, and the SDK over WebTransport. With BARRAGE_SCREENSHOT it also
 // writes the README's picture there.
 func TestBrowser(t *testing.T) {
 	node := browser(t)
+	installed(t, sdkDir)
 	d := startDev(t, "--quic", "127.0.0.1:0")
 	d.moderator(t)
 	web := devWebTransport.FindStringSubmatch(d.said(t))

@@ -1,5 +1,5 @@
 // Command gen writes what the JavaScript SDK takes from the Go sources: codes,
-// limits, and the types of the JSON frames.
+// limits, the types of the JSON frames, and the fields of the binary ones.
 package main
 
 import (
@@ -22,7 +22,7 @@ func main() {
 
 // files are the generated files by their names.
 func files() map[string]string {
-	return map[string]string{"codes.ts": codes(), "limits.ts": limits(), "frames.ts": frames()}
+	return map[string]string{"codes.ts": codes(), "limits.ts": limits(), "frames.ts": frames(), "webtransport-schema.ts": schema()}
 }
 
 func header(source string) string {

@@ -1,182 +1,201 @@
-// Drives a real browser over WebTransport, written from docs/reference/protocol.md alone:
-// two people meet in a room, and what one says the other gets.
+// Drives the SDK's entry /webtransport in a real browser, against a real edge, through a network that may drop UDP.
 //
 //   node webtransport.mjs http://127.0.0.1:8080/ https://127.0.0.1:8443/v1/wt FINGERPRINT
 //
 // FINGERPRINT is the SHA-256 of the server's certificate, in hexadecimal.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { fileURLToPath } from "node:url";
+import { bundle } from "../../../../protocol/js/scripts/bundle.mjs";
+import { block } from "../../../../protocol/js/scripts/guide.mjs";
 import { launch, passed, step } from "./harness.mjs";
+import { relay } from "./relay.mjs";
 
-const [page, url, fingerprint] = process.argv.slice(2);
+const [edge, url, fingerprint] = process.argv.slice(2);
 assert.match(fingerprint ?? "", /^[0-9a-f]{64}$/, "usage: node webtransport.mjs PAGE URL FINGERPRINT");
 
-const browser = await launch();
-
-// client is what runs in the page: as much of protobuf as is needed here.
-const client = () => {
-  const utf8 = new TextEncoder();
-  const varint = (n) => {
-    const b = [];
-    for (; n > 127; n = Math.floor(n / 128)) b.push((n % 128) | 128);
-    return [...b, n];
-  };
-  const text = (field, s) => {
-    const b = utf8.encode(s);
-    return [...varint(field * 8 + 2), ...varint(b.length), ...b];
-  };
-  const number = (field, n) => [...varint(field * 8), ...varint(n)];
-  const inner = (field, b) => [...varint(field * 8 + 2), ...varint(b.length), ...b];
-  // fields reads a message: field number → the last value, bytes or a number.
-  const fields = (b) => {
-    const found = {};
-    const next = () => {
-      let n = 0;
-      for (let shift = 1; ; shift *= 128) {
-        const c = b[at++];
-        n += (c % 128) * shift;
-        if (c < 128) return n;
-      }
-    };
-    let at = 0;
-    while (at < b.length) {
-      const tag = next();
-      if (tag % 8 === 0) found[tag >> 3] = next();
-      else if (tag % 8 === 2) {
-        const size = next();
-        found[tag >> 3] = b.subarray(at, (at += size));
-      } else if (tag % 8 === 1) at += 8;
-      else if (tag % 8 === 5) at += 4;
-      else throw new Error(`wire type ${tag % 8}`);
-    }
-    return found;
-  };
-  const string = (b) => new TextDecoder().decode(b);
-
-  class Client {
-    async open(address, hash) {
-      this.transport = new WebTransport(address, {
-        serverCertificateHashes: [{ algorithm: "sha-256", value: new Uint8Array(hash.match(/../g).map((h) => parseInt(h, 16))) }],
-      });
-      await this.transport.ready;
-      this.out = (await this.transport.createUnidirectionalStream()).getWriter();
-      this.frames = [];
-      this.waiting = [];
-      this.reading = this.read();
-    }
-
-    async read() {
-      const { value: stream } = await this.transport.incomingUnidirectionalStreams.getReader().read();
-      const reader = stream.getReader();
-      let rest = new Uint8Array();
-      for (;;) {
-        const { value, done } = await reader.read();
-        if (done) return;
-        rest = new Uint8Array([...rest, ...value]);
-        for (;;) {
-          let size = 0,
-            at = 0,
-            shift = 1;
-          while (at < rest.length) {
-            const c = rest[at++];
-            size += (c % 128) * shift;
-            shift *= 128;
-            if (c < 128) {
-              shift = 0;
-              break;
-            }
-          }
-          if (shift || rest.length < at + size) break;
-          this.frames.push(fields(rest.subarray(at, at + size)));
-          rest = rest.slice(at + size);
-          this.waiting.splice(0).forEach((wake) => wake());
-        }
-      }
-    }
-
-    async until(wanted) {
-      for (;;) {
-        const frame = this.frames.find(wanted);
-        if (frame) return frame;
-        await new Promise((wake) => this.waiting.push(wake));
-      }
-    }
-
-    async ask(id, field, command) {
-      const frame = [...number(1, id), ...inner(field, command)];
-      await this.out.write(new Uint8Array([...varint(frame.length), ...frame]));
-      const reply = await this.until((f) => f[1] === id);
-      if (reply[2]) throw new Error(string(fields(reply[2])[3]));
-      return reply;
-    }
-
-    async enter(name, room) {
-      const connected = await this.ask(1, 2, text(1, `anonymous:${name}`));
-      await this.ask(2, 4, text(1, room));
-      return string(fields(connected[3])[2]);
-    }
-
-    say(id, room, words) {
-      return this.ask(id, 6, [...text(1, room), ...text(2, `k${id}`), ...text(4, words)]);
-    }
-
-    // heard waits for a message of some words in a batch.
-    async heard(words) {
-      await this.until((f) => f[16] && string(f[16]).includes(words));
-    }
-  }
-  window.Client = Client;
+const source = (name) => fileURLToPath(new URL(`../../../../protocol/js/src/${name}.ts`, import.meta.url));
+const alias = {
+  "@barrage-im/client": source("index"),
+  "@barrage-im/client/share": source("share"),
+  "@barrage-im/client/webtransport": source("webtransport"),
 };
+const script = (code) => bundle(code, { alias, format: "iife", globalName: "sdk" });
+const sdk = await script(Object.keys(alias).reduce((code, entry) => `${code}export * from "${entry}";`, ""));
+
+const site = createServer((_, response) => response.setHeader("Content-Type", "text/html").end("<!doctype html>"));
+await once(site.listen(0, "127.0.0.1"), "listening");
+const browser = await launch();
+const relays = [];
+const complaints = [];
+
+const onlyUDP = { up: true, down: true, tcp: false };
+const onlyTCP = { up: false, down: false, tcp: true };
+async function network(passes) {
+  relays.push(await relay(Number(new URL(edge).port), Number(new URL(url).port), { ...passes }));
+  return relays.at(-1);
+}
+
+async function tab(code, context) {
+  const page = await (context ?? browser).newPage();
+  page.setDefaultTimeout(60_000);
+  page.on("pageerror", (error) => complaints.push(error.message));
+  await page.goto(`http://127.0.0.1:${site.address().port}/`);
+  await page.addScriptTag({ content: code });
+  return page;
+}
+
+/** Opens a page whose client has joined the room. With a context, its tabs share a connection. */
+async function join(room, networks, { hash = fingerprint, context } = {}) {
+  const page = await tab(sdk, context);
+  await page.evaluate(
+    ({ room, endpoints, hash, shared }) => {
+      const { createClient, share, webTransport } = window.sdk;
+      const state = (window.state = { connections: [], heard: [] });
+      const WebSocket = webTransport({ certificateHashes: [hash], onConnect: (info) => state.connections.push(info) });
+      window.client = createClient({
+        endpoints,
+        WebSocket: shared ? share("", { WebSocket, BroadcastChannel, navigator }) : WebSocket,
+      });
+      window.room = window.client.room(room);
+      window.room.on("message", ({ text }) => state.heard.push(text));
+      window.room.on("gap", ({ reason }) => state.heard.push(`gap: ${reason}`));
+    },
+    { room, endpoints: networks.map(({ host }) => `http://${host}`), hash, shared: !!context },
+  );
+  await page.waitForFunction(() => window.room.state.phase === "joined");
+  return page;
+}
+
+const connections = (page) => page.evaluate(() => window.state.connections);
+/** Each transport once: a client on a stalled machine may connect again. */
+const transports = async (page) => [...new Set((await connections(page)).map(({ transport }) => transport))];
+const publish = (page, texts) =>
+  page.evaluate((texts) => Promise.all(texts.map((text) => window.room.publish(text, { timeout: 60_000 }))), texts);
+async function heard(page, texts) {
+  await page.waitForFunction((last) => window.state.heard.includes(last), texts.at(-1));
+  assert.deepEqual(await page.evaluate(() => window.state.heard), texts);
+}
+const numbered = (word, count) => Array.from({ length: count }, (_, i) => `${word} ${i}`);
 
 try {
-  const tab = async () => {
-    const opened = await (await browser.newContext({ bypassCSP: true })).newPage(); // the page's own policy is for the page's own script
-    await opened.goto(page);
-    await opened.evaluate(client);
-    return opened;
-  };
-  const [ada, bob] = [await tab(), await tab()];
-  const room = `webtransport-${Date.now()}`;
-  await step("two people come in over WebTransport", async () => {
-    for (const [who, name] of [
-      [ada, "ada"],
-      [bob, "bob"],
-    ]) {
-      const user = await who.evaluate(
-        async ({ url, fingerprint, name, room }) => {
-          window.client = new window.Client();
-          await window.client.open(url, fingerprint);
-          return window.client.enter(name, room);
+  await step("the guide's sample connects over WebTransport", async () => {
+    const { host } = await network(onlyUDP);
+    const sample = block("webtransport.mjs").replace("127.0.0.1:8080", host).replace("HASH", fingerprint);
+    const page = await tab(await script(`${sample}\nwindow.client = client;`));
+    const said = page.waitForEvent("console", (message) => message.type() === "log");
+    await page.evaluate(() => void window.client.room("lobby"));
+    assert.match((await said).text(), /^webtransport/);
+    await page.close();
+  });
+
+  const [udp, tcp] = [await network(onlyUDP), await network(onlyTCP)];
+  const [ada, bob] = [await join("talk", [udp]), await join("talk", [tcp])];
+  await step("with UDP blocked, a page falls back, and does not try UDP again", async () => {
+    await bob.evaluate(() => window.client.reconnect());
+    await bob.waitForFunction(() => window.state.connections.length > 1 && window.room.state.phase === "joined");
+    assert.deepEqual(await transports(bob), ["websocket"]);
+    assert.ok(tcp.flows.size <= 1, "each attempt comes from another port");
+  });
+
+  await step("pages on both transports get the same messages, more than flow control lets through at once", async () => {
+    const texts = ["\ufeffwhat a night 好😀", ...numbered("x".repeat(4000), 100)];
+    await publish(ada, texts);
+    await publish(bob, ["it is"]);
+    for (const page of [ada, bob]) await heard(page, [...texts, "it is"]);
+    const history = (page) => page.evaluate(() => window.room.history({ limit: 200 }));
+    assert.deepEqual(await history(ada), await history(bob));
+    assert.deepEqual(await transports(ada), ["webtransport"]);
+  });
+
+  await step("bad commands have the same outcome on both transports", async () => {
+    const outcomes = (page, endpoint) =>
+      page.evaluate(
+        async ({ endpoint, hash }) => {
+          const socket = new (window.sdk.webTransport({ certificateHashes: [hash] }))(endpoint, "barrage.v1.json");
+          const replies = new Map();
+          socket.onmessage = ({ data }) => {
+            for (const frame of data.split("\n").filter(Boolean).map(JSON.parse)) replies.get(frame.id)?.(frame);
+          };
+          const closed = new Promise((resolve) => (socket.onclose = resolve));
+          await new Promise((resolve) => (socket.onopen = resolve));
+          const outcomes = [];
+          const publish = (order, text) => ({ publish: { room: "bad", key: `k${order}`, order, text } });
+          for (const command of [
+            { connect: {} },
+            { join: { room: "bad" } },
+            { history: { room: "bad", limit: 1.5 } },
+            publish(1, "half \ud83d"),
+            publish(2, "whole"),
+            { dance: {} },
+          ]) {
+            const id = outcomes.length + 1;
+            socket.send(JSON.stringify({ id, ...command }));
+            outcomes.push((await new Promise((resolve) => replies.set(id, resolve))).error?.name ?? "ok");
+          }
+          socket.send(JSON.stringify({ id: 99, ...publish(3, "x".repeat(70_000)) }));
+          return [...outcomes, (await closed).code];
         },
-        { url, fingerprint, name, room },
+        { endpoint: `ws://${endpoint}/v1/ws`, hash: fingerprint },
       );
-      assert.match(user, new RegExp(name));
-    }
+    const expected = ["ok", "ok", "malformed", "malformed", "ok", "unsupported", 4302];
+    assert.deepEqual(await outcomes(bob, tcp.host), expected);
+    assert.deepEqual(await outcomes(ada, udp.host), expected);
   });
-  await step("each gets what the other says", async () => {
-    const talk = (who, id, words) =>
-      who.evaluate(({ id, room, words }) => window.client.say(id, room, words), { id, room, words });
-    const hear = (who, words) => who.evaluate((words) => window.client.heard(words), words);
-    await Promise.all([hear(bob, "what a night 好"), talk(ada, 3, "what a night 好")]);
-    await Promise.all([hear(ada, "it is"), talk(bob, 3, "it is")]);
+  await Promise.all([ada.close(), bob.close()]);
+
+  await step("when UDP dies in a session, no message is lost or doubled", async () => {
+    const dying = await network(onlyUDP);
+    const [eve, joe] = [await join("dying", [dying]), await join("dying", [tcp])];
+    const [before, unanswered, missed, unsent] = ["before", "unanswered", "missed", "unsent"].map((word) => numbered(word, 5));
+    await publish(eve, before);
+    dying.passes.down = false; // the edge stores these, but Eve does not learn that
+    const published = [publish(eve, unanswered)];
+    await heard(joe, [...before, ...unanswered]);
+    dying.passes.up = false;
+    await publish(joe, missed);
+    published.push(publish(eve, unsent));
+    dying.passes.tcp = true;
+    await Promise.all(published);
+    for (const page of [eve, joe]) await heard(page, [...before, ...unanswered, ...missed, ...unsent]);
+    assert.deepEqual(await transports(eve), ["webtransport", "websocket"]);
+    await Promise.all([eve.close(), joe.close()]);
   });
-  await step("a browser that leaves is gone", async () => {
-    await bob.evaluate(async () => {
-      window.client.transport.close();
-      await window.client.transport.closed;
-    });
+
+  await step("a page that loses its edge uses WebTransport at the next one", async () => {
+    const first = await network(onlyUDP);
+    const page = await join("moving", [first, udp]);
+    const [{ url: before }] = await connections(page);
+    const [lost, next] = before.includes(first.host) ? [first, udp] : [udp, first];
+    lost.passes.up = false;
+    await publish(page, ["moved"]);
+    lost.passes.up = true;
+    assert.deepEqual((await connections(page)).at(-1), { transport: "webtransport", url: `https://${next.host}/v1/wt` });
+    await page.close();
   });
-  await step("another certificate is refused", async () => {
-    const outcome = await ada.evaluate(
-      ({ url, hash }) =>
-        new window.Client().open(url, hash).then(
-          () => "came in",
-          () => "refused",
-        ),
-      { url, hash: "00".repeat(32) },
-    );
-    assert.equal(outcome, "refused");
+
+  await step("tabs share one session, and another tab takes it over", async () => {
+    const context = await browser.newContext();
+    const [first, second] = [await join("tabs", [udp], { context }), await join("tabs", [udp], { context })];
+    await publish(second, ["shared"]);
+    await heard(first, ["shared"]);
+    assert.deepEqual(await transports(first), ["webtransport"]);
+    await first.close();
+    await publish(second, ["alone"]);
+    await heard(second, ["shared", "alone"]);
+    assert.deepEqual(await transports(second), ["webtransport"]);
+    await context.close();
   });
+
+  await step("another certificate is refused, and the page falls back", async () => {
+    const page = await join("pinned", [await network({ ...onlyUDP, tcp: true })], { hash: "00".repeat(32) });
+    assert.deepEqual(await transports(page), ["websocket"]);
+  });
+  assert.deepEqual(complaints, []);
 } finally {
   await browser.close();
+  site.close();
+  for (const network of relays) network.close();
 }
 console.log(`${passed.length} passed, 0 failed`);
