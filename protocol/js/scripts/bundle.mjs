@@ -16,7 +16,7 @@ export async function bundle(contents, options) {
     bundle: true,
     minify: true,
     format: "esm",
-    target: "es2022",
+    target: "es2019",
     charset: "utf8",
     write: false,
     logLevel: "silent",

@@ -10,3 +10,11 @@ export const maxEntries = 5000;
 export const maxNewer = 1000;
 /** Maximum number of concurrent connection attempts, so that clients do not multiply the load on slow edges. */
 export const maxAttempts = 3;
+/** Maximum number of pages of history or members that are requested at once. An edge closes a connection with too much unread. */
+export const maxPagesInFlight = 4;
+/** Maximum number of pages that one search of history reads, for example for the messages behind a wave of spam. */
+export const maxPagesPerSearch = 10;
+/** How many retractions, and how many purges, a room remembers for messages that arrive later. */
+export const maxRetractions = 1000;
+/** How many `message` events a room remembers, in order to name them in `retract` events after a purge. */
+export const maxDelivered = 10_000;

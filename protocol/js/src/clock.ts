@@ -24,3 +24,45 @@ export const after = (wait: number) => now() + between(wait);
 
 /** Exponential backoff: the delay doubles with each consecutive failure. */
 export const backOff = (first: number, longest: number, failures: number) => Math.min(first * 2 ** failures, longest);
+
+/** A timer with a longer delay would fire immediately. */
+const maxTimerDelay = 2 ** 31 - 1;
+
+/** Runs a function on demand, and again at the earliest deadline that the function has asked about. Runs never overlap. */
+export class Ticker {
+  private timer?: ReturnType<typeof setTimeout>;
+  private held = false;
+  private wanted = false;
+
+  constructor(private readonly work: (due: Due) => void) {}
+
+  run(): void {
+    this.wanted = true;
+    if (this.held) return;
+    this.wanted = false;
+    this.hold(() => this.runOnce());
+  }
+
+  /** Postpones runs until `change` is done, so that they never see half of it. */
+  hold(change: () => void): void {
+    if (this.held) return change();
+    this.held = true;
+    try {
+      change();
+    } finally {
+      this.held = false;
+    }
+    if (this.wanted) this.run();
+  }
+
+  private runOnce(): void {
+    const time = now();
+    let next = never;
+    clearTimeout(this.timer);
+    this.work((at) => {
+      if (at > time) next = Math.min(next, at);
+      return at <= time;
+    });
+    if (next < never) this.timer = setTimeout(() => this.run(), Math.min(next - time, maxTimerDelay));
+  }
+}

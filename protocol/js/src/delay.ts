@@ -1,20 +1,44 @@
 // The hook through which `follow` delays a room's messages. Symbol.for lets two copies of the package work together.
 import type { Arrival, Message } from "./types.js";
 
-export const delay: unique symbol = Symbol.for("barrage.pace") as never;
+export const delay: unique symbol = Symbol.for("barrage.delay") as never;
+
+/** An arrival on its way to the application. */
+export type Delivery<T> = Arrival<T> & { readonly live: boolean };
 
 export interface Delayable<T> {
-  /**
-   * Routes arrivals to `take`, in order, which shows them when they are due. Without `take`, they are shown immediately again.
-   */
-  [delay](take?: (arrivals: readonly Arrival<T>[]) => void): Shown<T>;
+  /** Routes the room's arrivals to the delayer, which shows them when they are due. Stops any earlier delayer. */
+  [delay](delayer: Delayer<T>): Screen<T>;
 }
 
-export interface Shown<T> {
-  show(arrivals: readonly Arrival<T>[]): void;
-  /** Replaces the visible messages after a seek. */
-  replace(messages: readonly Message<T>[]): void;
-  /** The user's id. The user's own messages are shown immediately. */
+/** What a room asks of `follow`. */
+export interface Delayer<T> {
+  take(deliveries: readonly Delivery<T>[]): void;
+  /** Takes the messages of an older page that are not due yet, and returns the others. */
+  holdBack(older: readonly Message<T>[]): readonly Message<T>[];
+  /** The list has started anew after this seq, and what is waiting is void. */
+  restart(seq: number): void;
+  /** The user may see more than before, so what is waiting must be read again. */
+  reload(): void;
+  stop(): void;
+}
+
+/** What `follow` asks of a room. */
+export interface Screen<T> {
+  show(deliveries: readonly Delivery<T>[]): void;
+  /** Shows a message ahead of its turn. */
+  showEarly(delivery: Delivery<T>): void;
+  /** Takes the messages from after this time off the list, and returns them. The user's own messages stay. */
+  withdraw(time: number): Delivery<T>[];
+  /** Empties the list after a seek. It continues with these messages; `more` says whether history has older ones. */
+  seekTo(epoch: string, next: number, context: readonly Message<T>[], more: boolean): void;
+  /** Empties the list and loads the newest messages. */
+  showNewest(): void;
+  /** Ends the delay. */
+  release(): void;
+  /** The last seq that the room has received. */
+  received(): number;
+  epoch(): string;
   user(): string | undefined;
   /** The server's wall-clock time. */
   now(): number;

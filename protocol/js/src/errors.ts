@@ -1,5 +1,7 @@
 // The SDK's errors: `message` says what happened, and `hint` says what a developer can do about it.
 import { type Code, codes } from "./codes.js";
+import type * as wire from "./frames.js";
+import type { Read } from "./read.js";
 
 /** Error codes that come from the SDK rather than the server. */
 export type LocalCode =
@@ -11,7 +13,22 @@ export type LocalCode =
   | "token_refused"
   | "publish_timeout"
   | "user_changed"
+  | "aborted"
   | "closed";
+
+/** A mute or a ban, or the end of a mute. */
+export interface Sanction {
+  readonly action: "mute" | "unmute" | "ban";
+  /** When the sanction ends, in Unix milliseconds. Undefined if it lasts until lifted. */
+  readonly until?: number;
+  readonly reason: string;
+  /** Caused by the user's token or role, the room's policy or the back end, rather than by a moderator. */
+  readonly byRights: boolean;
+}
+
+export function sanctionOf({ action, until, reason = "", code }: Read<wire.Sanction>): Sanction {
+  return { action: action as Sanction["action"], until, reason, byRights: !!code };
+}
 
 const hints: { [code in Code | LocalCode]?: string } = {
   no_websocket: "Before Node 22, run node --experimental-websocket, or pass the ws package's class as the WebSocket option.",
@@ -26,13 +43,22 @@ const hints: { [code in Code | LocalCode]?: string } = {
   unauthenticated: "Pass a token whose key, issuer, audience and claims the edge accepts, then call reconnect().",
   unsupported_version: "Update @barrage-im/client.",
   publish_timeout: "Publish again with the same key. The message will not be stored twice.",
-  user_changed: "The previous user wrote this message. Publish it again if the new user should send it.",
+  user_changed: "The previous user asked for this. Repeat it if the new user should do it.",
+  aborted: "The call's signal was aborted. The error's outcome says whether the command was sent.",
+  timeout: "Try again, or pass a longer timeout. The error's outcome says whether the command was sent.",
   closed: "Create a new client.",
   malformed: "Check the value types. To truncate text, slice [...text], which does not cut an emoji in half.",
   bad_room: 'See the error message for what is wrong with the name. For names that users type, use name.normalize("NFC").',
+  bad_argument: "See the error message for the value that is wrong.",
+  bad_key: "A key has 1 to 64 printable ASCII characters, without spaces.",
+  too_many_rooms: "Leave the rooms that the page no longer shows, then call room.join().",
+  trimmed: "History no longer holds these messages. Read from the error's first, or raise the retention in the room's policy.",
+  muted: "Show the end and the reason from room.state.sanction, and disable the input while room.state.can.publish is false.",
+  banned: "Show the end and the reason from room.state.sanction. The room is joined again when the ban ends.",
+  blocked: "The room's filter refused the message. Tell the user, and do not send it again.",
   too_large: "Send at most room.state.messageBytes bytes, or raise message_bytes in the room's policy.",
   key_conflict: "Use a new key for each new message.",
-  forbidden: "The user's token or the room's policy must allow this.",
+  forbidden: "The user's token or the room's policy must allow this. room.state.can says what is allowed.",
   slow_mode: "Wait for retryAfter milliseconds.",
   rate_limited: "Wait for retryAfter milliseconds.",
   held: "The message is held for review by a moderator. Do not send it again.",
@@ -47,13 +73,18 @@ export class BarrageError extends Error {
   declare readonly temporary: boolean;
   /** How long to wait before retrying, in milliseconds. */
   declare readonly retryAfter?: number;
-  /** For a failed publish. `unknown` means that it may have been accepted; retrying with `key` does not duplicate it. */
+  /**
+   * For a failed publish, and for a call that ended without a reply. `unknown` means that it may have been carried out. Retrying a
+   * publish with `key` does not duplicate it.
+   */
   declare readonly outcome?: "refused" | "not_sent" | "unknown";
   declare readonly key?: string;
   /** For `key_conflict`: the seq of the message that already has this key. */
   declare readonly seq?: number;
   /** For `trimmed`: the seq of the oldest message still in history. */
   declare readonly first?: number;
+  /** For `muted` and `banned`: the end and the reason. Edges of release 0.2.0 and earlier do not send it. */
+  declare readonly sanction?: Sanction;
   /** The server's numeric value for `code`. */
   declare readonly status?: number;
 
@@ -76,12 +107,20 @@ export const warn = (error: BarrageError) =>
 export const temporary = (code: Code | LocalCode, message: string, more?: Partial<BarrageError>) =>
   new BarrageError(code, message, { ...more, temporary: true });
 
+/** Copies an error and adds to it. One error may end many calls, each with its own outcome. */
+export const withDetails = (error: BarrageError, more: Partial<BarrageError>) =>
+  new BarrageError(error.code, error.message, { ...error, ...more });
+
+export const userChanged = (from: string, to: string) =>
+  new BarrageError("user_changed", `The user changed from ${from} to ${to}`);
+
 /** The server's error for a command, or its reason for closing the connection. */
 interface Refusal {
   code?: number;
   name?: string;
   message?: string;
   retryAfter?: number;
+  sanction?: Read<wire.Sanction>;
 }
 
 /** A code's range tells the client how to react, even to codes added later (docs/reference/protocol.md, section 10). */
@@ -90,11 +129,19 @@ export const firstCloseCode = 4000;
 const firstTokenCode = 4200;
 const firstFinalClose = 4300;
 
+/** The number of a code. If an error and a close code have the same name, that of the error. */
+export const numberOf = (name: Code) => Number(Object.entries(codes).find(([, code]) => code === name)?.[0]);
+
 /** Converts a server error to a BarrageError. A WebSocket close frame carries only the numeric code. */
-export function refusal({ code: status = 0, name, message, ...more }: Refusal): BarrageError {
+export function refusal({ code: status = 0, name, message, sanction, ...more }: Refusal): BarrageError {
   const code = name ?? (codes as Record<number, Code>)[status] ?? `closed_${status}`;
-  return new BarrageError(code, message, { ...more, status, temporary: status >= firstTemporary && status < firstFinalClose });
+  const temporary = status >= firstTemporary && status < firstFinalClose;
+  return new BarrageError(code, message, { ...more, ...(sanction && { sanction: sanctionOf(sanction) }), status, temporary });
 }
+
+/** A `reconnect` push is handled like the close code `draining`, which is the first one. */
+export const edgeAsksToMove = () =>
+  refusal({ code: firstCloseCode, message: "The edge asked its clients to reconnect elsewhere" });
 
 /** Whether the server has closed the connection because it wants a new token. */
 export const needsNewToken = ({ status = 0 }: BarrageError) => status >= firstTokenCode && status < firstFinalClose;

@@ -2,47 +2,88 @@
 // to the same room stay in order (docs/reference/protocol.md, section 5).
 import { maxPending } from "./bounds.js";
 import { randomKey, size, toBase64 } from "./bytes.js";
-import { after, backOff, now } from "./clock.js";
-import type { Core, Outbox, Publish } from "./core.js";
-import { BarrageError, temporary } from "./errors.js";
+import { checkCallOptions, checkedDraft } from "./check.js";
+import { after, backOff, type Due, now } from "./clock.js";
+import { aborted, type Deadline, deadlineOf, onAbort, timedOut } from "./deadline.js";
+import { BarrageError, temporary, userChanged, withDetails } from "./errors.js";
 import type * as wire from "./frames.js";
 import { maxClientFrame, maxPublishTimeout } from "./limits.js";
+import { type Link, offlineCause } from "./link.js";
+import type { Read } from "./read.js";
 import type { Sequence, Session } from "./session.js";
-import { minPublishBackoff, maxRetryBackoff } from "./times.js";
-import type { Ack, Draft } from "./types.js";
+import { maxRetryBackoff, minRetryBackoff } from "./times.js";
+import type { Ack, Draft, PublishOptions } from "./types.js";
 
 /** Bytes reserved in a frame for the id, order and timeout. */
 const envelope = 99;
 
+/** How many publishes may be in flight if the edge names no limit. */
+const defaultOutstanding = 64;
+
 /** Temporary errors after which the message may still have been stored. */
 const inconclusive: readonly string[] = ["unavailable", "timeout", "draining"];
 
-interface Pending extends Publish {
-  outcome: Promise<Ack>;
-  encoded: wire.Publish;
-  endsAt: number; // `triedUntil` on the monotonic clock
-  inFlight?: boolean; // sent and awaiting a reply
-  maybeSent: boolean; // an earlier attempt has an unknown outcome
-  lastError?: string; // the message of the last temporary error
-  succeed(ack: Ack): void;
-  end(error: BarrageError, outcome?: BarrageError["outcome"]): void;
+/** One message on its way. */
+export class Publish {
+  readonly outcome: Promise<Ack>;
+  draft: Draft = {};
+  encoded: wire.Publish = {};
+  deadline: Deadline = { at: 0 };
+  /** Who wrote it, if that is known yet. */
+  user?: string;
+  /** Sent and awaiting a reply. */
+  inFlight = false;
+  /** An earlier attempt may have reached the server. */
+  maybeSent = false;
+  lastError?: string;
+  /** Called when the outcome is known. */
+  onSettled?: () => void;
+  private resolve!: (ack: Ack) => void;
+  private reject!: (error: BarrageError) => void;
+
+  constructor(
+    readonly room: string,
+    readonly key: string,
+  ) {
+    this.outcome = new Promise((resolve, reject) => {
+      this.resolve = resolve;
+      this.reject = reject;
+    });
+    this.outcome.catch(() => {}); // callers may ignore the promise
+  }
+
+  /** Takes the content and the options. Throws if they cannot be sent. */
+  prepare(message: string | Draft, options: PublishOptions): void {
+    this.draft = checkedDraft(message);
+    checkCallOptions(options, "key");
+    this.deadline = deadlineOf(options, maxPublishTimeout);
+    const { text = "", data } = this.draft;
+    this.encoded = { ...this.draft, room: this.room, key: this.key, text, data: data && toBase64(data) };
+    // The server closes the connection on an oversized frame.
+    const bytes = size(JSON.stringify(this.encoded)) + envelope;
+    if (bytes > maxClientFrame) {
+      throw new BarrageError("too_large", `The message is ${bytes} bytes as JSON; the frame limit is ${maxClientFrame}`);
+    }
+  }
+
+  succeed({ verdict, ...published }: Read<wire.Published>): void {
+    const defaults = { epoch: "", seq: 0, time: 0, survive: "", duplicate: false, text: this.draft.text ?? "" };
+    this.onSettled?.();
+    this.resolve({ ...defaults, ...published, key: this.key, masked: !!verdict });
+  }
+
+  fail(error: BarrageError, outcome: BarrageError["outcome"] = "not_sent"): void {
+    this.onSettled?.();
+    this.reject(withDetails(error, { key: this.key, outcome: this.maybeSent || this.inFlight ? "unknown" : outcome }));
+  }
 }
 
-/** Converts a draft to wire format. Throws if it cannot be sent. */
-function encode(room: string, key: string, draft: Draft): wire.Publish {
-  const { text, data } = draft;
-  if (data && (typeof data !== "object" || typeof data.length !== "number")) {
-    throw new BarrageError("malformed", "Message data must be a Uint8Array", {
-      hint: "Encode it first, for example with new TextEncoder().encode(JSON.stringify(value)).",
-    });
-  }
-  const publish = { ...draft, room, key, text: `${text ?? ""}`, data: data && toBase64(data) };
-  // The server closes the connection on an oversized frame.
-  const bytes = size(JSON.stringify(publish)) + envelope;
-  if (bytes > maxClientFrame) {
-    throw new BarrageError("too_large", `The message is ${bytes} bytes as JSON; the frame limit is ${maxClientFrame}`);
-  }
-  return publish;
+/** What the caller knows about a publish besides its content. */
+export interface Circumstances {
+  /** An earlier attempt may have reached the server. */
+  maybeSent?: boolean;
+  /** The publish fails with this error and is not sent. */
+  refusal?: BarrageError;
 }
 
 function sequenceOf({ sequences }: Session, room: string): Sequence {
@@ -56,102 +97,100 @@ function sequenceOf({ sequences }: Session, room: string): Sequence {
  * from the rejected order number: one publish at first, with the window growing by one for each reply.
  */
 function pauseSequence(sequence: Sequence, order: number, retryAfter?: number) {
-  const pause = retryAfter ?? backOff(minPublishBackoff, maxRetryBackoff, sequence.refusals);
-  if (!sequence.open) sequence.refusals++;
+  const pause = retryAfter ?? backOff(minRetryBackoff, maxRetryBackoff, sequence.refusals);
+  if (sequence.open === 0) sequence.refusals++;
   sequence.order = Math.min(sequence.order, order - 1);
   sequence.maxOpen = 1 - sequence.open;
   sequence.pausedUntil = Math.max(sequence.pausedUntil, after(pause));
 }
 
-export const outbox = (core: Core): Outbox => {
-  const queue = new Set<Pending>(); // oldest first
+export class Outbox {
+  /** Oldest first. */
+  readonly pending = new Set<Publish>();
 
-  const send = (session: Session, sequence: Sequence, p: Pending) => {
+  constructor(private readonly link: Link) {}
+
+  /** Never throws: errors are the outcome of the result. */
+  add(room: string, message: string | Draft, options: PublishOptions, { maybeSent = false, refusal }: Circumstances): Publish {
+    const publish = new Publish(room, options.key ?? randomKey());
+    publish.maybeSent = maybeSent;
+    publish.user = this.link.actingUser;
+    try {
+      publish.prepare(message, options);
+    } catch (error) {
+      publish.fail(error instanceof BarrageError ? error : new BarrageError("malformed", `${error}`));
+      return publish;
+    }
+    const full = this.pending.size >= maxPending;
+    const error =
+      this.link.endedBy ?? refusal ?? (full && temporary("overloaded", `${maxPending} publishes are already pending`));
+    if (error) publish.fail(error);
+    else this.enqueue(publish);
+    return publish;
+  }
+
+  /** Sends the publishes that are ready, and fails those that have timed out or were aborted. */
+  flush(due: Due): void {
+    const { session, oldSession } = this.link;
+    let freeSlots = session?.hello?.limits?.outstanding ?? defaultOutstanding;
+    for (const publish of this.pending) {
+      if (publish.deadline.signal?.aborted) publish.fail(aborted("publish"));
+      else if (due(publish.deadline.at))
+        publish.fail(timedOut("publish_timeout", "publish", publish.lastError, offlineCause(this.link)));
+      else if (publish.inFlight) freeSlots--;
+      // Publishes to one room must never be in flight on two connections at once.
+      else if (session && !oldSession && freeSlots > 0) {
+        const sequence = sequenceOf(session, publish.room);
+        if (sequence.open >= sequence.maxOpen || !due(sequence.pausedUntil)) continue;
+        freeSlots--;
+        this.send(session, sequence, publish);
+      }
+    }
+  }
+
+  fail(error: BarrageError): void {
+    for (const publish of this.pending) publish.fail(error);
+  }
+
+  /** One user's messages are never published in the name of another. */
+  setUser(user: string): void {
+    for (const publish of this.pending) {
+      publish.user ??= user;
+      if (publish.user !== user) publish.fail(userChanged(publish.user, user));
+    }
+  }
+
+  private enqueue(publish: Publish): void {
+    const stopListening = onAbort(publish.deadline.signal, () => this.link.tick());
+    publish.onSettled = () => {
+      stopListening();
+      this.pending.delete(publish);
+    };
+    this.pending.add(publish);
+    this.link.tick();
+  }
+
+  private send(session: Session, sequence: Sequence, publish: Publish): void {
     const order = ++sequence.order;
     sequence.open++;
-    p.inFlight = true;
-    session.send({ publish: { ...p.encoded, order, timeout_ms: p.endsAt - now() } }, (refused, { published } = {}) => {
-      p.inFlight = false;
+    publish.inFlight = true;
+    const timeout = Math.max(1, publish.deadline.at - now()); // 0 would mean the server's default
+    session.send({ publish: { ...publish.encoded, order, timeout_ms: timeout } }, (error, reply) => {
+      publish.inFlight = false;
       sequence.open--;
-      if (published || (refused && !refused.temporary)) {
+      const isFinal = error ? !error.temporary : !!reply?.published;
+      if (isFinal) {
         sequence.maxOpen++;
         sequence.refusals = 0;
-        if (refused) p.end(refused, refused.code === "expired" ? "not_sent" : "refused");
-        else {
-          queue.delete(p);
-          p.succeed({
-            duplicate: false,
-            time: 0,
-            text: p.encoded.text,
-            ...published,
-            key: p.key,
-            masked: !!published?.verdict,
-          } as Ack);
-        }
+        if (error) publish.fail(error, error.code === "expired" ? "not_sent" : "refused");
+        else publish.succeed(reply?.published ?? {});
       } else {
         // No error means that the connection was lost.
-        p.lastError = refused?.message;
-        p.maybeSent ||= !refused || inconclusive.includes(refused.code);
-        pauseSequence(sequence, order, refused?.retryAfter);
+        publish.lastError = error && `The last error was: ${error.message}`;
+        publish.maybeSent ||= !error || inconclusive.includes(error.code);
+        pauseSequence(sequence, order, error?.retryAfter);
       }
-      core.tick();
+      this.link.tick();
     });
-  };
-
-  const expire = (p: Pending) => {
-    const last = p.lastError ? `. The last error was: ${p.lastError}` : "";
-    const offline = core.currentSession ? "" : ". There is no connection";
-    const cause = core.state.error ? `: ${core.state.error.message}` : "";
-    p.end(temporary("publish_timeout", `The publish timed out${last}${offline && offline + cause}`));
-  };
-
-  return {
-    pending: queue,
-    add(room, draft, { timeout, key = randomKey() } = {}, maybeSent) {
-      const timeoutMs = Math.min(timeout || 30_000, maxPublishTimeout);
-      const p = { room, key, draft, maybeSent, triedUntil: Date.now() + timeoutMs, endsAt: now() + timeoutMs } as Pending;
-      p.outcome = new Promise((resolve, reject) => {
-        p.succeed = resolve;
-        p.end = (error, outcome = "not_sent") => {
-          queue.delete(p);
-          reject(
-            new BarrageError(error.code, error.message, {
-              ...error,
-              key,
-              outcome: p.maybeSent || p.inFlight ? "unknown" : outcome,
-            }),
-          );
-        };
-      });
-      p.outcome.catch(() => {}); // callers may ignore the promise
-      queue.add(p);
-      try {
-        if (core.endedBy) throw core.endedBy;
-        if (queue.size > maxPending) throw temporary("overloaded", `${maxPending} publishes are already pending`);
-        p.encoded = encode(room, key, draft);
-        core.tick();
-      } catch (error) {
-        p.end(error instanceof BarrageError ? error : new BarrageError("malformed", `${error}`));
-      }
-      return p;
-    },
-    flush(due) {
-      const { currentSession: session, old } = core;
-      let free = session?.hello!.limits?.outstanding ?? 64; // free slots for in-flight publishes
-      for (const p of queue) {
-        if (due(p.endsAt)) expire(p);
-        else if (p.inFlight) free--;
-        // Publishes to one room must never be in flight on two connections at once.
-        else if (session && !old && free > 0) {
-          const sequence = sequenceOf(session, p.room);
-          if (sequence.open >= sequence.maxOpen || !due(sequence.pausedUntil)) continue;
-          free--;
-          send(session, sequence, p);
-        }
-      }
-    },
-    fail(error) {
-      queue.forEach((p) => p.end(error));
-    },
-  };
-};
+  }
+}

@@ -1,71 +1,85 @@
 "use client";
 // React hooks for rooms and the connection state.
 import { useCallback, useMemo, useSyncExternalStore } from "react";
-import { maxMessage } from "./limits.js";
+import { BarrageError } from "./errors.js";
+import { initialState } from "./room/state.js";
 import type { Client, ConnectionState, Entry, Room, RoomOptions, RoomState } from "./types.js";
 
-/** The result of {@link useRoom}. Its functions keep their identity until the client or the room name changes. */
-export interface RoomView<T = undefined> extends Pick<Room<T>, "publish" | "retry" | "discard" | "older"> {
+/** The result of {@link useRoom}. Its functions keep their identity until the client, the room name or the options change. */
+export interface RoomView<T = undefined>
+  extends Pick<Room<T>, "publish" | "retry" | "discard" | "older" | "pause" | "resume" | "join"> {
   readonly messages: readonly Entry<T>[];
   readonly state: RoomState;
   /** The room itself, for use in effects: events, `follow`, `members`. Undefined until the component has mounted. */
   readonly room?: Room<T>;
 }
 
-type Method = "publish" | "retry" | "discard" | "older";
-
 /**
- * Joins a room while the component is mounted, and re-renders on changes, at most 20 times a second. Options are read only once,
- * so they can be passed inline. During server-side rendering it does not connect and returns no messages.
+ * Joins a room while the component is mounted, and re-renders on changes. Options can be passed inline: the room is opened again
+ * if `recent`, `keep` or `deliverRate` changes, and `decode` is read only then. During server-side rendering it does not connect
+ * and returns no messages.
  */
-export function useRoom<T = undefined>(client: Client, name: string, options?: RoomOptions<T>): RoomView<T> {
+export function useRoom<T = undefined>(client: Client, name: string, options?: RoomOptions<T>): RoomView<T>;
+/** While the name is undefined, nothing is joined and the phase is `joining`. */
+export function useRoom<T = undefined>(client: Client, name: string | undefined, options?: RoomOptions<T>): RoomView<T>;
+export function useRoom<T>(client: Client, name: string | undefined, options: RoomOptions<T> = {}): RoomView<T> {
+  const { recent, keep, deliverRate } = options;
   // biome-ignore lint/correctness/useExhaustiveDependencies: inline options are a new object on every render.
-  const [subscribe, read, initial] = useMemo(() => store(client, name, options!), [client, name]);
-  return useSyncExternalStore(subscribe, read, initial);
+  const store = useMemo(() => roomStore(client, name, options), [client, name, recent, keep, deliverRate]);
+  return useSyncExternalStore(store.subscribe, store.current, store.initial);
 }
 
-function store<T>(client: Client, name: string, options: RoomOptions<T>) {
-  const open = () => client.room(name, options);
-  // Child effects run before this component subscribes, and callbacks may run after it unmounts. In both cases, open the room
+function roomStore<T>(client: Client, name: string | undefined, options: RoomOptions<T>) {
+  // Child effects run before this component subscribes, and callbacks may run after it unmounts. In both cases, the room is opened
   // just for the call.
-  const bind =
-    (call: Method) =>
-    (...args: unknown[]) => {
-      const room = view.room ?? open();
-      const result = (room[call] as (...args: unknown[]) => unknown)(...args);
-      const leave = () => view.room === room || room.leave();
-      Promise.resolve(result).then(leave, leave);
-      return result;
-    };
-  const initial = {
+  function withRoom<R>(call: (room: Room<T>) => Promise<R>): Promise<R> {
+    if (view.room) return call(view.room);
+    if (name === undefined) return unnamed();
+    const room = client.room(name, options);
+    const result = call(room);
+    result.then(room.leave, room.leave);
+    return result;
+  }
+
+  const initial: RoomView<T> = {
     messages: [],
-    state: { phase: "joining", members: 0, slowMode: 0, messageBytes: maxMessage },
-    publish: bind("publish"),
-    retry: bind("retry"),
-    discard: bind("discard"),
-    older: bind("older"),
-  } as unknown as RoomView<T>;
+    state: initialState,
+    publish: (...args) => withRoom((room) => room.publish(...args)),
+    retry: (...args) => withRoom((room) => room.retry(...args)),
+    older: (...args) => withRoom((room) => room.older(...args)),
+    join: (...args) => withRoom((room) => room.join(...args)),
+    discard: (entry) => view.room?.discard(entry),
+    pause: () => view.room?.pause(),
+    resume: () => view.room?.resume(),
+  };
   let view = initial;
-  return [
-    (changed: () => void) => {
-      const room = open();
-      const update = () => {
-        const { messages, state } = room;
-        if (view.room === room && view.messages === messages && view.state === state) return;
-        view = { ...view, room, messages, state };
-        changed();
-      };
-      room.on("messages", update);
-      room.on("state", update);
-      update();
-      return () => {
-        view = { ...view, room: undefined };
-        room.leave();
-      };
-    },
-    () => view,
-    () => initial,
-  ] as const;
+
+  function subscribe(changed: () => void) {
+    if (name === undefined) return () => {};
+    const room = client.room(name, options);
+    const update = () => {
+      const { messages, state } = room;
+      if (view.room === room && view.messages === messages && view.state === state) return;
+      view = { ...view, room, messages, state };
+      changed();
+    };
+    const listeners = [room.on("messages", update), room.on("state", update)];
+    update();
+    return () => {
+      view = { ...view, room: undefined };
+      for (const off of listeners) off();
+      room.leave();
+    };
+  }
+
+  return { subscribe, current: () => view, initial: () => initial };
+}
+
+function unnamed(): Promise<never> {
+  const hint = "Wait until the name is known, for example until state.can.publish is true.";
+  const refused = Promise.reject(new BarrageError("not_joined", "useRoom has no room name yet", { hint, outcome: "not_sent" }));
+  refused.catch(() => {}); // callers may ignore the promise
+  return refused;
 }
 
 const idle: ConnectionState = { phase: "idle" };

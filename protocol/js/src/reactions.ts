@@ -1,7 +1,8 @@
 // Reactions, which are delivered as totals rather than messages (docs/reference/protocol.md, section 4.4).
+import { checkCount } from "./check.js";
 import type { Extended } from "./extend.js";
 import type { Frame } from "./read.js";
-import type { Off, Room } from "./types.js";
+import type { BarrageError, CallOptions, Off, Room } from "./types.js";
 
 export interface Reaction {
   readonly kind: string;
@@ -13,16 +14,21 @@ export interface Reaction {
 
 /**
  * Adds `count` reactions (1 to 20). Never retries, so nothing is counted twice. Resolves to true if the edge counted them, and to
- * false if the room is not joined or the connection was lost. Rejects with a `BarrageError` if the server refuses.
+ * false if the room is not joined or the connection was lost. Rejects with a `BarrageError` if the server refuses, or
+ * does not reply in time.
  */
-export function react<T>(room: Room<T>, kind: string, count = 1): Promise<boolean> {
-  const outcome = new Promise<boolean>((resolve, reject) => {
-    if (room.state.phase !== "joined") return resolve(false);
-    (room as Room<T> & Extended)._send({ react: { room: room.name, kind, count } }, (refused, reply) =>
-      // `not_joined` means that the client is moving to another connection.
-      refused && refused.code !== "not_joined" ? reject(refused) : resolve(!!reply?.reacted),
-    );
-  });
+export function react<T>(room: Room<T>, kind: string, count = 1, options?: CallOptions): Promise<boolean> {
+  const send = async () => {
+    checkCount("count", count);
+    try {
+      const { reacted } = await (room as Room<T> & Extended)._sendOnce({ react: { room: room.name, kind, count } }, options);
+      return !!reacted;
+    } catch (error) {
+      if ((error as BarrageError).code === "not_joined") return false; // the edge has just removed the user
+      throw error;
+    }
+  };
+  const outcome = send();
   outcome.catch(() => {}); // callers may ignore the promise
   return outcome;
 }
@@ -37,7 +43,7 @@ export function watchReactions<T>(room: Room<T>, call: (reactions: readonly Reac
   let known: readonly Reaction[] = [];
   let stopped = false;
 
-  const take = ({ reactions }: Frame = {}) => {
+  const take = ({ reactions }: Frame) => {
     if (!reactions || stopped || room.state.phase === "left") return;
     const was = epoch === reactions.epoch ? known : undefined;
     epoch = reactions.epoch;
@@ -46,13 +52,10 @@ export function watchReactions<T>(room: Room<T>, call: (reactions: readonly Reac
       const added = Math.max(0, total - before); // this edge may be behind the previous one
       return { kind, total: before + added, added };
     });
-    if (was?.length !== known.length || known.some(({ kind, added }, i) => added || kind !== was[i]!.kind)) call(known);
+    if (was?.length !== known.length || known.some(({ kind, added }, i) => added || kind !== was[i]?.kind)) call(known);
   };
-  const watch = () => {
-    if (room.state.phase !== "joined") return;
-    // Like an event, `call` runs after the client's own work.
-    extended._send({ watch_reactions: { room: room.name } }, (_, reply) => Promise.resolve(reply).then(take));
-  };
+  // The reply arrives like a push. An edge that refuses has no totals to report, and the next join asks again.
+  const watch = () => extended._sendOnce({ watch_reactions: { room: room.name } }).catch(() => {});
   const off = extended.on("push", (frame) => (frame.joined ? watch() : take(frame)));
   watch();
   return () => {

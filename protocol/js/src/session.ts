@@ -1,9 +1,10 @@
 // One connection to an edge: sends frames and matches replies to commands.
 import { type Due, now } from "./clock.js";
+import { describeFrame, type Log } from "./debug.js";
 import { BarrageError, firstCloseCode, refusal, temporary } from "./errors.js";
 import type * as wire from "./frames.js";
 import { type Frame, type Read, read } from "./read.js";
-import { pingAfter } from "./times.js";
+import { defaultPingTimeout, pingAfter } from "./times.js";
 import type { SocketLike, WebSocketLike } from "./types.js";
 
 /** Receives a command's reply, error first. Called without arguments if the connection ended before the reply. */
@@ -22,125 +23,131 @@ export interface Sequence {
   refusals: number;
 }
 
-export interface Session {
-  endpoint: string;
+export interface SessionOwner {
+  log?: Log;
+  /** Gets every frame. For a reply, it is called before the command's answer. */
+  receive(session: Session, frame: Frame): void;
+  ended(session: Session, error?: BarrageError, hint?: Frame["reconnect"]): void;
+}
+
+export class Session {
+  endpoint = "";
   /** The edge's reply to `connect`, once it has arrived. */
   hello?: Frame["connected"];
   /** When the handshake completed or, until then, when the socket was opened. */
-  startedAt: number;
+  startedAt = now();
   /** When the last frame was sent or received, and the idle time before the last one received. */
-  lastAt: number;
-  quiet: number;
+  lastAt = now();
+  quiet = 0;
   /** Since when the edge has been silent with replies outstanding; 0 if none are. */
-  waitingSince: number;
+  waitingSince = 0;
   /** When the edge was pinged; reset to 0 by any frame from it. */
-  pingedAt: number;
+  pingedAt = 0;
   /** The server has asked the client to reconnect elsewhere. */
-  leaving?: boolean;
+  leaving = false;
   /** When the session ended; 0 while it is open. */
-  endedAt: number;
+  endedAt = 0;
   /** Keyed by room name. */
-  readonly sequences: Map<string, Sequence>;
+  readonly sequences = new Map<string, Sequence>();
+  private readonly answers = new Map<number, Answer | undefined>();
+  private socket?: SocketLike;
+  private lastId = 0;
+
+  constructor(private readonly owner: SessionOwner) {}
+
   /** Connects, unless the session has already ended. */
-  open(Socket: WebSocketLike | undefined, endpoint: string, connect: wire.Connect): void;
-  send(command: wire.ClientFrame, answer?: Answer): void;
-  /** Pings the edge. */
-  ping(): void;
+  open(Socket: WebSocketLike | undefined, endpoint: string, connect: wire.Connect): void {
+    if (this.endedAt) return;
+    if (!Socket) throw new BarrageError("no_websocket", "This runtime has no WebSocket");
+    this.endpoint = endpoint;
+    this.startedAt = now();
+    this.owner.log?.(`connecting to ${endpoint}`);
+    const socket = new Socket(endpoint, "barrage.v1.json");
+    this.socket = socket;
+    let opened = false;
+    let cause = "";
+    socket.onopen = () => {
+      opened = true;
+      this.send({ connect }, (refused) => refused && this.end(refused));
+    };
+    socket.onmessage = ({ data }) => this.receive(`${data}`);
+    socket.onerror = ({ message = "" }) => {
+      cause = message;
+      if (!opened) this.lost(cause); // Node's built-in WebSocket fires no close event after a failed attempt
+    };
+    socket.onclose = ({ code, reason }) => {
+      if (code >= firstCloseCode) this.end(refusal({ code, message: reason }));
+      else this.lost(cause);
+    };
+  }
+
+  send(command: wire.ClientFrame, answer?: Answer): void {
+    // This also covers React Native, which opens sockets even if they were closed while connecting.
+    if (this.endedAt) return answer?.();
+    this.lastAt = now();
+    const id = command.heartbeat_ack ? undefined : ++this.lastId;
+    if (id) {
+      this.answers.set(id, answer);
+      this.waitingSince ||= this.lastAt;
+    }
+    const frame = { id, ...command };
+    this.owner.log?.(`sent ${describeFrame(frame)}`);
+    this.socket?.send(JSON.stringify(frame));
+  }
+
+  ping(): void {
+    this.send({ ping: {} });
+    this.pingedAt = this.lastAt;
+  }
+
   /** Pings a silent edge, and ends the session if the ping times out. */
-  checkSilence(due: Due, policy: Read<wire.HeartbeatPolicy>): void;
-  end(error?: BarrageError, hint?: Frame["reconnect"]): void;
+  checkSilence(due: Due, policy: Read<wire.HeartbeatPolicy>): void {
+    const { interval, timeout = defaultPingTimeout } = policy;
+    const watchdog = policy.watchdog ?? (interval ? interval + timeout : Infinity);
+    if (!this.pingedAt) {
+      const replyIsLate = this.waitingSince > 0 && due(this.waitingSince + pingAfter);
+      if (replyIsLate || due(this.lastAt + watchdog)) this.ping();
+    }
+    if (this.pingedAt && due(this.pingedAt + timeout)) this.end(temporary("unreachable", `${this.endpoint} stopped responding`));
+  }
+
+  end(error?: BarrageError, hint?: Frame["reconnect"]): void {
+    if (this.endedAt) return;
+    this.endedAt = now();
+    if (this.socket) this.owner.log?.(`closed the connection to ${this.endpoint}${error ? `: ${error.message}` : ""}`);
+    this.socket?.close();
+    this.owner.ended(this, error, hint);
+    for (const answer of this.answers.values()) answer?.();
+    this.answers.clear();
+  }
+
+  private lost(cause: string): void {
+    const what = this.hello ? `The connection to ${this.endpoint} was lost` : `Cannot connect to ${this.endpoint}`;
+    this.end(temporary("unreachable", cause ? `${what}: ${cause}` : what));
+  }
+
+  private receive(text: string): void {
+    if (this.endedAt) return;
+    this.quiet = now() - this.lastAt;
+    this.lastAt = now();
+    this.pingedAt = 0;
+    if (this.waitingSince) this.waitingSince = this.lastAt;
+    for (const line of text.split("\n")) if (line && !this.endedAt) this.receiveLine(line);
+  }
+
+  private receiveLine(line: string): void {
+    let frame: Frame;
+    try {
+      frame = read(line);
+    } catch {
+      return this.end(temporary("not_barrage", `${this.endpoint} sent something that is not a Barrage frame`));
+    }
+    this.owner.log?.(`received ${describeFrame(frame)}`);
+    const { id = 0 } = frame;
+    const answer = this.answers.get(id);
+    this.answers.delete(id);
+    if (this.answers.size === 0) this.waitingSince = 0;
+    this.owner.receive(this, frame);
+    answer?.(frame.error && refusal(frame.error), frame);
+  }
 }
-
-export const newSession = (
-  receive: (session: Session, frame: Frame) => void,
-  ended: (session: Session, error?: BarrageError, hint?: Frame["reconnect"]) => void,
-): Session => {
-  const answers = new Map<number | undefined, Answer | undefined>();
-  let socket: SocketLike | undefined;
-  let id = 0;
-  let reason = "";
-  let opened = false;
-  let closed = false;
-
-  const session: Session = {
-    endpoint: "",
-    pingedAt: 0,
-    waitingSince: 0,
-    lastAt: now(),
-    startedAt: now(),
-    sequences: new Map(),
-    quiet: 0,
-    endedAt: 0,
-    open(Socket, endpoint, connect) {
-      if (closed) return;
-      if (!Socket) throw new BarrageError("no_websocket", "This runtime has no WebSocket");
-      session.endpoint = endpoint;
-      session.startedAt = now();
-      socket = new Socket(endpoint, "barrage.v1.json");
-      const lost = () => {
-        const what = session.hello ? `The connection to ${endpoint} was lost` : `Cannot connect to ${endpoint}`;
-        session.end(temporary("unreachable", reason ? `${what}: ${reason}` : what));
-      };
-      socket.onopen = () => {
-        opened = true;
-        // React Native opens sockets even if they were closed while connecting.
-        if (!closed) session.send({ connect }, (refused) => refused && session.end(refused));
-      };
-      socket.onmessage = (event) => {
-        session.quiet = now() - session.lastAt;
-        session.lastAt = now();
-        session.pingedAt = 0;
-        for (const line of `${event.data}`.split("\n")) {
-          if (!line || closed) continue;
-          let frame: Frame;
-          try {
-            frame = read(line);
-          } catch {
-            return session.end(temporary("not_barrage", `${endpoint} sent something that is not a Barrage frame`));
-          }
-          const answer = answers.get(frame.id);
-          answers.delete(frame.id);
-          receive(session, frame);
-          answer?.(frame.error && refusal(frame.error), frame);
-        }
-        session.waitingSince = answers.size ? session.lastAt : 0;
-      };
-      socket.onerror = (event) => {
-        reason = event.message ?? "";
-        if (!opened) lost(); // Node's built-in WebSocket fires no close event after a failed attempt
-      };
-      socket.onclose = ({ code, reason: message }) => {
-        if (code >= firstCloseCode) session.end(refusal({ code, message }));
-        else lost();
-      };
-    },
-    ping() {
-      session.send({ ping: {} });
-      session.pingedAt = session.lastAt;
-    },
-    checkSilence(due, { interval = 0, timeout = 4000, watchdog = interval && interval + timeout }) {
-      if (session.pingedAt) {
-        if (due(session.pingedAt + timeout)) session.end(temporary("unreachable", `${session.endpoint} stopped responding`));
-      } else if ((session.waitingSince && due(session.waitingSince + pingAfter)) || (watchdog && due(session.lastAt + watchdog)))
-        session.ping();
-    },
-    send(command, answer) {
-      session.lastAt = now();
-      if (!command.heartbeat_ack) {
-        command = { id: ++id, ...command };
-        answers.set(id, answer);
-        session.waitingSince ||= session.lastAt;
-      }
-      socket!.send(JSON.stringify(command));
-    },
-    end(error, hint) {
-      if (closed) return;
-      closed = true;
-      socket?.close();
-      ended(session, error, hint);
-      answers.forEach((answer) => answer?.());
-    },
-  };
-
-  return session;
-};

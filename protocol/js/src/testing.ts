@@ -212,13 +212,13 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
     },
     react: (kind, count = 1) => addReactions(service, room, kind, count),
     role(user, role) {
-      const was = service.role(user, room);
+      const was = room.roles.get(user) ?? "member";
       room.roles.set(user, role);
       if (was === role) return;
       const action = role === "muted" ? "mute" : was === "muted" ? "unmute" : "";
       const because = action === "mute" ? { reason: "your role does not allow it", code: 121 } : {};
       if (action) service.broadcast(room, { sanction: { room: room.name, action, ...because } }, user);
-      service.broadcast(room, { room: { ...room.state, role } }, user);
+      service.tellRights(user, room);
     },
     revoke(user) {
       room.revoked.add(user);

@@ -1,30 +1,47 @@
 // The client's timeouts and delays, in milliseconds.
 
-/** The base timeout for a connection attempt. */
+/** The timeout of a call or a publish, unless the application sets one. */
+export const defaultTimeout = 30_000;
+/** The base timeout for a connection attempt, and what each failure adds to it. */
 export const connectTimeout = 5000;
+export const connectTimeoutStep = 500;
+/** How long discovery and the token function may take. */
+export const tokenTimeout = 15_000;
 /** How long a connection attempt runs before the next endpoint is tried in parallel. */
 export const attemptDelay = 1500;
 /** How long a handover waits for replies on the old connection. An edge that has lost core never sends them. */
 export const handoverTimeout = 1000;
 /** How long the server may stay silent with replies outstanding before it is pinged. */
 export const pingAfter = 2000;
+/** How long a ping may go unanswered before the connection is closed, unless the edge names a timeout. */
+export const defaultPingTimeout = 4000;
 /** How long a ping may go unanswered before another edge is tried in parallel. */
 export const failoverAfter = 1000;
 /** A connection that lasts this long resets the backoff. */
 export const stableAfter = 10_000;
 /** How long a room stays joined without a handle. Pages often release a handle and take a new one right away. */
 export const linger = 500;
+/** The shortest time between two token renewals. */
+export const minRenewalDelay = 1000;
 /** The initial and maximum backoff after a failed token renewal. */
 export const minRenewalBackoff = 2500;
 export const maxRenewalBackoff = 20_000;
 /** How long a client stays in another region before it tries its home region again. */
 export const failbackAfter = 300_000;
-/** The maximum backoff between connection attempts. */
+/** The initial and maximum backoff between connection attempts. */
+export const minReconnectBackoff = 100;
 export const maxReconnectBackoff = 30_000;
-/** The initial and maximum backoff after a rejected join or publish, unless the server specifies a delay. */
+/** The longest delay before a client that was woken tries to connect. */
+export const maxWakeDelay = 1000;
+/** The initial and maximum backoff after a temporary error, unless the server specifies a delay. */
 export const minJoinBackoff = 200;
-export const minPublishBackoff = 100;
+export const minRetryBackoff = 100;
 export const maxRetryBackoff = 1000;
+/** The initial and maximum delay before a lost room is joined again. */
+export const minRejoinDelay = 1000;
+export const maxRejoinDelay = 15_000;
+/** The longest delay before the list is checked after a gap. Other clients have the same gap, so the delay is random. */
+export const maxRecheckDelay = 2000;
 /** The minimum time between updates to `room.messages`. */
 export const renderInterval = 50;
 /** The longest that `follow` delays a live message. A player that is further behind is treated as playing a recording. */

@@ -1,53 +1,100 @@
-// Fetches the user's token from the application.
-import { never } from "./clock.js";
-import { BarrageError } from "./errors.js";
+// Fetches the user's token from the application, and renews it before it expires.
+import { after, backOff, never, now } from "./clock.js";
+import { BarrageError, temporary } from "./errors.js";
+import type { Frame } from "./read.js";
+import type { Session } from "./session.js";
+import { maxRenewalBackoff, minRenewalBackoff, minRenewalDelay } from "./times.js";
 import type { ClientOptions } from "./types.js";
 
-export interface Tokens {
-  /** When to renew the token. */
-  renewAt: number;
-  /** When the current token expires, in server time. */
-  expires: number;
-  /** The server rejected the last token. */
-  refused: boolean;
-  /** The pending call to the token function. */
-  pending?: Promise<string>;
-  /** Calls the token function. Concurrent callers share one result. */
-  get(): Promise<string>;
-  /** Aborts the pending call. */
-  drop(): void;
+/** The part of a token's remaining lifetime after which it is renewed. */
+const renewAfter = 0.8;
+
+function tokenError(thrown: unknown): BarrageError {
+  const { name, message = `${thrown}` } = (thrown ?? {}) as Partial<Error>;
+  const text = `Could not get a token: ${message}`;
+  // The name, not the class: the application may have another copy of the package.
+  return name === "TokenRefused" ? new BarrageError("token_refused", text) : temporary("token_failed", text);
 }
 
-export const tokens = (option: ClientOptions["token"] = ""): Tokens => {
-  let controller: AbortController | undefined;
+export class Tokens {
+  /** When to renew the token. */
+  renewAt = never;
+  /** The server rejected the last token. */
+  refused = false;
+  /** The pending call to the token function. */
+  pending?: Promise<string>;
+  /** When the current token expires, in server time. */
+  private expires = never;
+  private failedRenewals = 0;
+  private controller?: AbortController;
+  /** Counts `drop` calls, so that the result of a dropped call is recognised. */
+  private drops = 0;
 
-  const fetchToken = async () => {
-    // Some runtimes lack AbortController.
-    const current = (controller = globalThis.AbortController && new AbortController());
+  constructor(
+    private readonly option: ClientOptions["token"] = "",
+    private readonly serverTime: () => number,
+  ) {}
+
+  /** Calls the token function. Concurrent callers share one result. */
+  get(): Promise<string> {
+    this.pending ??= this.fetch();
+    return this.pending;
+  }
+
+  /** Aborts the pending call. */
+  drop(): void {
+    this.drops++;
+    this.pending = undefined;
+    this.controller?.abort();
+  }
+
+  /** The edge has accepted a token. */
+  accepted(expires = never): void {
+    this.refused = false;
+    this.failedRenewals = 0;
+    this.expires = expires;
+    this.renewAt = now() + Math.max(renewAfter * (expires - this.serverTime()), minRenewalDelay);
+  }
+
+  /** Sends a new token on the session. Resolves to whether the edge took it. Rejects if the application has no more tokens. */
+  async renew(session: Session): Promise<boolean> {
+    this.renewAt = never;
     try {
-      await 0; // let `get` set `pending` first
-      const token: unknown =
-        typeof option === "function" ? await option({ signal: current?.signal, refused: self.refused }) : option;
+      const token = await this.get();
+      const reply = await new Promise<Frame | undefined>((resolve, reject) =>
+        session.send({ refresh: { token } }, (error, reply) => (error ? reject(error) : resolve(reply))),
+      );
+      if (!reply) return false; // the next connection has its own token
+      const { expires = never } = reply.refreshed ?? {};
+      // A token that expires no later than the previous one may come from the application's cache.
+      const stale = expires <= this.expires;
+      this.accepted(expires);
+      this.refused = stale;
+      return true;
+    } catch (thrown) {
+      const error = thrown as BarrageError;
+      if (session.endedAt) return false;
+      if (error.code === "token_refused") throw error;
+      this.refused = !!error.status;
+      this.renewAt = after(backOff(minRenewalBackoff, maxRenewalBackoff, this.failedRenewals++));
+      return false;
+    }
+  }
+
+  private async fetch(): Promise<string> {
+    const { option, drops } = this;
+    // Some runtimes lack AbortController.
+    this.controller = globalThis.AbortController && new AbortController();
+    const signal = this.controller?.signal;
+    try {
+      await Promise.resolve(); // let `get` set `pending` first
+      const token: unknown = typeof option === "function" ? await option({ signal, refused: this.refused }) : option;
       if (typeof token !== "string") throw Error(`the function returned ${token}`);
       return token.trim();
-    } catch (error) {
-      const { name, message = error } = (error ?? {}) as Error;
-      const temporary = name !== "TokenRefused";
-      throw new BarrageError(temporary ? "token_failed" : "token_refused", `Could not get a token: ${message}`, { temporary });
+    } catch (thrown) {
+      throw tokenError(thrown);
     } finally {
-      if (controller === current) self.pending = undefined;
+      if (drops === this.drops) this.pending = undefined;
     }
-  };
-
-  const self: Tokens = {
-    renewAt: never,
-    expires: never,
-    refused: false,
-    get: () => (self.pending ??= fetchToken()),
-    drop() {
-      self.pending = undefined;
-      controller?.abort();
-    },
-  };
-  return self;
-};
+  }
+}

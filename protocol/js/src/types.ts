@@ -1,7 +1,7 @@
 // The SDK's public types.
-import type { BarrageError, LocalCode } from "./errors.js";
+import type { BarrageError, LocalCode, Sanction } from "./errors.js";
 
-export type { BarrageError, LocalCode };
+export type { BarrageError, LocalCode, Sanction };
 
 /** Options for {@link createClient}. Either `endpoints` or `discover` is required. */
 export interface ClientOptions {
@@ -23,6 +23,8 @@ export interface ClientOptions {
   app?: string;
   /** Where pending publishes are saved so that they survive a page reload. Default `sessionStorage`; `false` disables this. */
   storage?: StorageLike | false;
+  /** Logs commands, replies and changes of state, to the console or to a function. Tokens and message content are left out. */
+  debug?: boolean | ((line: string) => void);
 }
 
 export interface TokenRequest {
@@ -67,7 +69,7 @@ export interface Client {
   background(hidden: boolean): void;
   /**
    * Reconnects with a new token. Call it when the user signs in, or their name or permissions change. It also restarts a client
-   * that an error has closed.
+   * that an error has closed. If the token is another user's, the rooms' lists are loaded anew.
    */
   reconnect(): void;
   /** Closes the client permanently. Pending publishes are rejected with the code `closed`. */
@@ -94,6 +96,14 @@ export interface ConnectionState {
   readonly region?: string;
   readonly edge?: string;
   readonly endpoint?: string;
+}
+
+/** Options of every call that waits for the server. Nothing is sent after the timeout has passed or the signal is aborted. */
+export interface CallOptions {
+  /** In milliseconds, including the wait for a connection. Default 30,000. The call then rejects with the code `timeout`. */
+  timeout?: number;
+  /** Rejects the call with the code `aborted`. */
+  signal?: AbortSignal;
 }
 
 export interface RoomOptions<T> {
@@ -126,43 +136,94 @@ export interface Room<T = undefined> {
    */
   publish(message: string | Draft, options?: PublishOptions): Promise<Ack>;
   /** Resends a failed entry from `messages` with the same key. */
-  retry(entry: Entry<T>): Promise<Ack>;
+  retry(entry: Entry<T>, options?: CallOptions): Promise<Ack>;
   /** Removes a failed entry from `messages`. */
   discard(entry: Entry<T>): void;
-  /** Prepends older messages to `messages`. Resolves to whether there are more. */
-  older(limit?: number): Promise<boolean>;
+  /** Prepends older messages to `messages`, 50 by default. Reads past retracted and hidden ones. Resolves to whether there are more. */
+  older(limit?: number, options?: CallOptions): Promise<boolean>;
+  /**
+   * For a reader who has scrolled up: `messages` keeps its entries, and new ones are counted in `state.unseen`. Retractions still
+   * apply, the messages that this client publishes still appear, and events still fire.
+   */
+  pause(): void;
+  /** Ends the pause and shows the newest messages. */
+  resume(): void;
+  /**
+   * Resolves once the room is joined. A lost room is tried again at once; if it is refused again, the call rejects. You do not have
+   * to call this: rooms join, and come back, by themselves.
+   */
+  join(options?: CallOptions): Promise<void>;
   /** Fetches a page of history, oldest first. */
   history(options?: HistoryOptions): Promise<Page<T>>;
   /** Iterates over every message and gap from now on, or after `since`. Nothing is lost, however slow the consumer is. */
   stream(options?: StreamOptions): AsyncIterable<Arrival<T>>;
-  /** Iterates over the room's members, fetching pages as needed. */
-  members(): AsyncIterable<Member>;
+  /** Iterates over the room's members, fetching pages as needed. The timeout applies to each page. */
+  members(options?: CallOptions): AsyncIterable<Member>;
   /** Performs a moderation action. Requires the moderator or owner role. */
-  moderate(action: Moderation): Promise<Moderated>;
+  moderate(action: Moderation, options?: CallOptions): Promise<Moderated>;
   leave(): void;
 }
 
 export interface RoomEvents<T> {
   /** `messages` has changed. */
   messages: readonly Entry<T>[];
-  /** A new message, delivered once and in order. Excludes retractions and retracted messages; `stream` includes them. */
+  /** A message, delivered once and in order, with `live` set. Excludes retractions and retracted messages; `stream` includes them. */
   message: Message<T>;
+  /** With `follow`: playback has reached a message again that `message` has already delivered. */
+  replay: Message<T>;
   /** A range of messages that will not be delivered. */
   gap: Gap;
-  /** The seq of a message that was retracted. */
+  /** The seq of a message that was retracted. After a purge, it fires for each of the user's messages among the last 10,000. */
   retract: number;
+  /** All of a user's messages before `seq` were retracted. */
+  purge: Purge;
+  /** `messages` was replaced. Remove what you have drawn from earlier events. */
+  reset: Reset;
   presence: Presence;
   /** The user was muted, unmuted or banned. */
   sanction: Sanction;
   state: RoomState;
 }
 
+export interface Purge {
+  readonly user: string;
+  readonly seq: number;
+}
+
+export interface Reset {
+  /**
+   * `user`: another user has signed in. `role`: the user may now see more or less. `gap`: a lost room has come back, and what
+   * happened meanwhile is unknown. `seek`: `follow` has moved to another time.
+   */
+  readonly reason: "user" | "role" | "gap" | "seek";
+}
+
+/** What the server would allow the user now. */
+export interface Permissions {
+  readonly publish: boolean;
+  readonly react: boolean;
+  readonly history: boolean;
+  readonly members: boolean;
+  readonly moderate: boolean;
+}
+
 export interface RoomState {
+  /** `away`: the connection is down. `lost`: the user may not be in the room. Both end by themselves when their cause ends. */
   readonly phase: "joining" | "joined" | "away" | "lost" | "left";
   /** When `lost`: why the join failed or the user was removed. When `joining`: the last attempt's error. */
   readonly error?: BarrageError;
   readonly members: number;
+  /** The user id, once the client has connected. */
+  readonly user?: string;
+  /** `muted` exactly while a mute is in force. */
   readonly role?: "owner" | "moderator" | "member" | "muted";
+  /** All false unless the phase is `joined` or `away`. */
+  readonly can: Permissions;
+  /** The mute or ban in force. */
+  readonly sanction?: Sanction & { readonly action: "mute" | "ban" };
+  /** Whether {@link Room.pause} is in effect, and how many messages it has kept out of `messages`. */
+  readonly paused: boolean;
+  readonly unseen: number;
   readonly survive?: string;
   /** The minimum time between a user's messages, in milliseconds. */
   readonly slowMode: number;
@@ -177,13 +238,13 @@ export interface Message<T = undefined> {
   readonly time: number;
   /** The author's user id. */
   readonly sender: string;
-  /** The author's display name, or the user id if there is none. */
+  /** The author's display name, or the user id if there is none. Empty if the message was purged. */
   readonly name: string;
   /** The application-defined message type. Empty for plain text. */
   readonly kind: string;
   readonly text: string;
   readonly data?: Uint8Array;
-  /** The result of the room's `decode` option. */
+  /** The result of the room's `decode` option. Despite its type, it is undefined for gaps and for messages that are `gone`. */
   readonly value: T;
   /** The seq of the message that this one retracts. `text` is then the reason. */
   readonly retracts?: number;
@@ -195,6 +256,11 @@ export interface Message<T = undefined> {
   readonly shadow?: boolean;
   /** The author was a moderator or an owner. Samples always include such messages. */
   readonly moderator?: boolean;
+  /**
+   * Set in `message` events only. False for messages from before the join, those missed while offline, and those that `follow`
+   * shows after their time.
+   */
+  readonly live?: boolean;
 }
 
 /** An item in `room.messages`. */
@@ -220,8 +286,8 @@ export interface Draft {
   traceparent?: string;
 }
 
-export interface PublishOptions {
-  /** The timeout in milliseconds, including retries. Default 30,000, maximum 60,000. */
+export interface PublishOptions extends CallOptions {
+  /** In milliseconds, including retries. Default 30,000, maximum 60,000. The publish then rejects with `publish_timeout`. */
   timeout?: number;
   /** An idempotency key, random by default. Set your own to resend the same message safely later. */
   key?: string;
@@ -265,15 +331,6 @@ export interface Member {
   readonly sessions: number;
 }
 
-export interface Sanction {
-  readonly action: "mute" | "unmute" | "ban";
-  /** When the sanction ends, in Unix milliseconds. Undefined if it lasts until lifted. */
-  readonly until?: number;
-  readonly reason: string;
-  /** Caused by a change to the user's token or role, or to the room's policy, rather than by a moderator. */
-  readonly byRights: boolean;
-}
-
 export type Moderation =
   | { action: "retract"; seq: number; reason?: string }
   | { action: "mute" | "ban"; user: string; for?: number; reason?: string }
@@ -289,7 +346,7 @@ export interface Moderated {
   readonly until?: number;
 }
 
-export interface HistoryOptions {
+export interface HistoryOptions extends CallOptions {
   /** Fetch the messages just before this seq. Default: the latest messages. */
   before?: number;
   /** Fetch messages starting at this seq. */

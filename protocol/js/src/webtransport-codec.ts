@@ -4,6 +4,13 @@ import { fromBase64, toBase64 } from "./bytes.js";
 import type * as wire from "./frames.js";
 import { type Field, schema } from "./webtransport-schema.js";
 
+/** Every browser with WebTransport has BigInt. Older ones must still parse this file to fall back, so it has no BigInt literals. */
+declare const BigInt: {
+  (value: number): bigint;
+  asIntN(bits: number, value: bigint): bigint;
+  asUintN(bits: number, value: bigint): bigint;
+};
+
 interface Frames {
   ClientFrame: wire.ClientFrame;
   ServerFrame: wire.ServerFrame;
@@ -37,7 +44,7 @@ export const encodeFrame = <T extends keyof Frames>(type: T, frame: Frames[T]): 
 function varint(value: number): Uint8Array {
   const bytes = [];
   let rest = BigInt.asUintN(64, BigInt(value));
-  for (; rest > 127n; rest >>= 7n) bytes.push(Number(rest & 127n) | 128);
+  for (; rest > 127; rest >>= BigInt(7)) bytes.push(Number(BigInt.asUintN(7, rest)) | 128);
   return Uint8Array.of(...bytes, Number(rest));
 }
 
@@ -106,7 +113,7 @@ class Reader {
   }
 
   varint(): number {
-    let value = 0n;
+    let value = BigInt(0);
     for (let i = 0; i < maxVarintBytes && this.remaining; i++) {
       const byte = this.bytes[this.at++]!;
       value |= BigInt(byte & 127) << BigInt(7 * i);

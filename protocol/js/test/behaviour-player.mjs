@@ -229,9 +229,11 @@ export class Player {
     room.on("retract", (seq) => this.see("retract", { seq }));
     room.on("presence", (presence) => this.see("presence", presence));
     room.on("sanction", ({ until, ...sanction }) => this.see("sanction", { ...sanction, until_ms: until }));
+    let wasLost = false;
     room.on("state", ({ phase, error, slowMode, messageBytes, role }) => {
-      if (phase === "lost") this.done || this.see("lost", { room: name, code: error?.code });
-      else this.see("rules", { slow_mode_ms: slowMode, message_bytes: messageBytes, role });
+      if (phase !== "lost") this.see("rules", { slow_mode_ms: slowMode, message_bytes: messageBytes, role });
+      else if (!wasLost && !this.done) this.see("lost", { room: name, code: error?.code });
+      wasLost = phase === "lost";
     });
   }
 }

@@ -178,6 +178,7 @@ test("data of any length arrives intact, and data that is not bytes is rejected"
   }
   for (const data of ['{"color":1}', { color: 1 }, new ArrayBuffer(3)]) {
     const { code, message } = await outcome(room.publish({ data }));
-    assert.deepEqual([code, message], ["malformed", "Message data must be a Uint8Array"]);
+    assert.equal(code, "malformed");
+    assert.match(message, /^Message data must be a Uint8Array, but is a value of type \w+/);
   }
 });

@@ -166,7 +166,7 @@ test("a ban ends the room, a mute does not", async (t) => {
   server.room("lobby").sanction("mute", "ada", { for: 1000 });
   server.room("lobby").sanction("ban", "ada", { reason: "spam" });
   await settle();
-  assert.deepEqual(lines, ["joined", "mute", "ban", "lost banned"]);
+  assert.deepEqual(lines, ["joined", "mute", "joined", "ban", "lost banned"]);
   assert.match(room.state.error.message, /spam/);
 });
 

@@ -104,24 +104,27 @@ test("room order is kept when timestamps go backwards", async (t) => {
   );
 });
 
-test("without a date from the player nothing is delayed, and the queue is flushed", async (t) => {
+test("after five seconds without a date, the queue is flushed and nothing is delayed", async (t) => {
   const { far, player, pass, shown } = await watch(t);
   far.publish("waits");
   await pass(second);
   assert.deepEqual(shown(), []);
   player.gone = true;
-  await pass(200);
+  await pass(4800);
+  assert.deepEqual(shown(), []);
+  await pass(400);
   far.publish("passes");
   await pass(200);
   assert.deepEqual(shown(), ["waits", "passes"]);
 });
 
-test("a clock that throws or returns no date delays nothing", async (t) => {
+test("a clock that throws or returns no date delays only the start", async (t) => {
   const { room, far, end, pass, shown } = await watch(t);
   end();
   let texts = 0;
   for (const clock of [() => undefined, () => Number.NaN, () => new Date("x"), () => 93.5, () => undefined.date]) {
     const off = follow(room, clock);
+    await pass(5 * second, second);
     far.publish("x");
     await pass(200);
     assert.equal(shown().length, ++texts, String(clock));
@@ -138,7 +141,7 @@ test("offset corrects a slow encoder clock", async (t) => {
   assert.deepEqual(shown(), ["hi"]);
 });
 
-test("live: a message waits at most a minute, and at most 5000 are queued", async (t) => {
+test("live: a message waits at most a minute, and those that do not fit the queue are not shown early", async (t) => {
   const { far, player, pass, events } = await watch(t);
   player.paused = Date.now() - player.delay;
   far.publish("before the pause");
@@ -148,7 +151,13 @@ test("live: a message waits at most a minute, and at most 5000 are queued", asyn
   assert.deepEqual(events, ["before the pause"]);
   for (let i = 0; i < 5010; i++) far.publish(`${i}`);
   await pass(200);
-  assert.equal(events.length, 11);
+  assert.equal(events.length, 1);
+  await pass(61 * second, second);
+  assert.deepEqual(
+    events.slice(-11),
+    Array.from({ length: 11 }, (_, i) => `${4999 + i}`),
+  );
+  assert.equal(events.length, 5011);
 });
 
 test("stopping flushes the queue", async (t) => {
@@ -303,10 +312,10 @@ test("stopping during a seek", async (t) => {
 
 test("history that cannot be read at the moment is read later", async (t) => {
   const { server, player, pass, shown } = await watch(t, { log: match, delay: 0 });
-  server.refuse("history", "overloaded", { times: 1 });
+  server.refuse("history", "unavailable", { times: 1 });
   player.delay = 150 * minute;
   await pass(second);
-  assert.equal(shown().at(-1), "719");
+  assert.deepEqual(shown(), []);
   await pass(11 * second);
   assert.equal(shown().at(-1), "181");
 });

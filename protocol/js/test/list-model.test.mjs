@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { source } from "./source.mjs";
 
-const { messageList } = await source("list");
+const { MessageList } = await source("room/list");
 
 const runs = Number(process.env.RUNS ?? 150);
 const firstSeed = Number(process.env.SEED ?? 1);
@@ -37,7 +37,7 @@ class World {
     this.past = []; // lines of earlier epochs
     this.own = [];
     this.texts = 0;
-    this.list = messageList({ keep, user: () => ({ user: "ada", name: "" }), decode: (m) => m.text, changed() {} });
+    this.list = new MessageList({ keep, user: () => ({ user: "ada", name: "" }), decode: (m) => m.text, changed() {} });
   }
 
   pick(n) {

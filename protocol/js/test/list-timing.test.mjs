@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { source } from "./source.mjs";
 
-const { messageList } = await source("list");
+const { MessageList } = await source("room/list");
 
 const message = (seq) => ({
   message: { epoch: "e", seq, time: seq, sender: "bob", name: "", kind: "", text: "x", value: undefined },
@@ -12,7 +12,7 @@ const message = (seq) => ({
 function setup(t) {
   t.mock.timers.enable({ apis: ["setTimeout", "Date"], now: 1e12 });
   const calls = [];
-  const list = messageList({
+  const list = new MessageList({
     keep: 200,
     user: () => ({ user: "ada", name: "" }),
     decode() {},

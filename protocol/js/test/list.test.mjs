@@ -3,10 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { source } from "./source.mjs";
 
-const { messageList } = await source("list");
+const { MessageList } = await source("room/list");
 
 const list = (options = {}) =>
-  messageList({ keep: 200, user: () => ({ user: "ada", name: "Ada" }), decode: (m) => m.text.length, changed() {}, ...options });
+  new MessageList({
+    keep: 200,
+    user: () => ({ user: "ada", name: "Ada" }),
+    decode: (m) => m.text.length,
+    changed() {},
+    ...options,
+  });
 
 const message = (seq, text = `m${seq}`, more = {}) => ({
   epoch: "e1",
@@ -257,7 +263,8 @@ test("a seek replaces the messages but keeps unsent ones", () => {
   l.pending("a", { text: "failed" });
   l.failed("a", { code: "blocked", outcome: "refused" });
   l.pending("b", { text: "on its way" });
-  l.replace(page(10, 12));
+  l.startAt("e1", 10);
+  l.arrive(batch(10, 11, 12));
   l.arrive(batch(13));
   assert.deepEqual(view(l), ["10 m10", "11 m11", "12 m12", "13 m13", "? failed failed", "? on its way pending"]);
 });
@@ -281,6 +288,6 @@ test("a purge removes names too, also from a page of history that was read befor
   messages.addOlder(page(1, 1));
   assert.deepEqual(
     messages.entries.map(({ name, text }) => `${name}:${text}`),
-    ["bob:", "bob:", "Bob:m4"],
+    [":", ":", "Bob:m4"],
   );
 });

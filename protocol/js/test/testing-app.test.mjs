@@ -126,7 +126,7 @@ test("a purge retracts both visible messages and those that follow is delaying",
   room.on("retract", (seq) => retracted.push(seq));
   lobby.role("ada", "moderator");
   for (const user of ["eve", "bob", "eve"]) lobby.publish(`of ${user}`, user);
-  await pass(100);
+  await pass(21_000);
   const stop = follow(room, () => Date.now() - 20_000);
   lobby.publish("waits", "eve");
   room.moderate({ action: "purge", user: "eve", seq: 3 });

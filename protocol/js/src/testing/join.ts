@@ -53,6 +53,7 @@ export function join(session: Session, request: Join): ServerFrame {
     survive: "zone",
     state: room.state,
     role,
+    rights: service.rights(user.id, room),
   };
   if (!resumes) {
     const messages = read(Math.max(first, head - recent + 1), head);

@@ -5,6 +5,7 @@ import { badUser, bytes, feedPrefix } from "./names.js";
 import { refusal } from "./refusal.js";
 import type { Role, Room, User } from "./room.js";
 import type { Service, Session } from "./service.js";
+import { after } from "./timer.js";
 
 export type SanctionOf = "mute" | "unmute" | "ban" | "unban";
 
@@ -98,9 +99,17 @@ export function slow(service: Service, room: Room, ms: number): void {
 export function sanction(service: Service, room: Room, action: SanctionOf, user: string, ms: number, reason: string): number {
   const until = ms ? Date.now() + ms : 0;
   const what = action.replace("un", "");
-  if (action !== what) room.sanctions.delete(`${what} ${user}`);
-  else room.sanctions.set(`${what} ${user}`, { until, reason });
+  const key = `${what} ${user}`;
+  clearTimeout(room.sanctions.get(key)?.timer);
+  if (action !== what) room.sanctions.delete(key);
+  else {
+    const timer = action === "mute" && ms ? after(ms, () => sanction(service, room, "unmute", user, 0, "")) : undefined;
+    room.sanctions.set(key, { until, reason, timer });
+  }
   if (action === "ban") service.expel(room, user, { until_ms: until, reason });
-  else if (what === "mute") service.broadcast(room, { sanction: { room: room.name, action, until_ms: until, reason } }, user);
+  if (what === "mute") {
+    service.broadcast(room, { sanction: { room: room.name, action, until_ms: until, reason } }, user);
+    service.tellRights(user, room);
+  }
   return until;
 }

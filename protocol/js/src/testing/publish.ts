@@ -69,7 +69,6 @@ function publishError({ service, user = { id: "" } }: Session, room: Room, p: Pu
   if (room.revoked.has(id)) return refusal(121, "the token does not allow publish in this room");
   const sanction = room.sanctioned(id, "ban", "mute");
   if (sanction) return sanction;
-  if (service.role(id, room) === "muted") return refusal(123, "you may read this room, but not publish in it");
   const size = bytes(p.text ?? "") + (p.data ? atob(p.data).length : 0);
   if (size > room.messageBytes)
     return refusal(103, `the message has ${size} bytes, but this room accepts at most ${room.messageBytes}`);

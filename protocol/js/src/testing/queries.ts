@@ -42,6 +42,6 @@ export function members(session: Session, { room: name = "", cursor = "", limit 
   }
   const rest = [...byUser.keys()].sort().filter((id) => id > cursor);
   const ids = rest.slice(0, limit || maxMembers);
-  const next = ids.length < rest.length ? ids.at(-1) : "";
+  const next = ids.length < rest.length ? ids[ids.length - 1] : "";
   return { members: { room: name, members: ids.map((id) => byUser.get(id) as Member), cursor: next ?? "", total: byUser.size } };
 }

@@ -12,7 +12,6 @@ export function react({ service, rooms, user }: Session, { room: name, kind = ""
   if (!room || !user) return notJoined();
   const sanctioned = room.sanctioned(user.id, "ban", "mute");
   if (sanctioned) return sanctioned;
-  if (service.role(user.id, room) === "muted") return refusal(123, "you may read this room, but not publish in it");
   if (!room.reactions.has(kind)) {
     return refusal(108, `this room does not allow that kind of reaction; use one of: ${[...room.reactions.keys()].join(", ")}`);
   }

@@ -99,8 +99,8 @@ function inspect(line: string): string | undefined {
   const around: (Set<string> | undefined)[] = []; // the keys of each enclosing object; undefined for an array
   let invalid: string | undefined;
   let named = false; // the next string is a key
-  for (const [token] of line.matchAll(tokens)) {
-    const names = around.at(-1);
+  for (const token of line.match(tokens) ?? []) {
+    const names = around[around.length - 1];
     if (token === "}" || token === "]") {
       around.pop();
       named = false;

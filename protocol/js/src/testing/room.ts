@@ -1,7 +1,7 @@
 // A room on the fake server: its log, idempotency keys and permissions. It knows nothing about connections.
-import type { Message, Publish, RoomState } from "../frames.js";
+import type { Message, Publish, RoomState, Sanction } from "../frames.js";
 import { keyWindow } from "../limits.js";
-import { refusal, type Refusal } from "./refusal.js";
+import { numberOf, type Refusal, refusal } from "./refusal.js";
 
 export interface User {
   id: string;
@@ -14,6 +14,8 @@ export interface Sanctioned {
   /** Unix milliseconds; 0 means until lifted. */
   until: number;
   reason: string;
+  /** Announces the end of a mute. */
+  timer?: ReturnType<typeof setTimeout>;
 }
 
 /** How many messages a room's history keeps. */
@@ -96,17 +98,27 @@ export class Room {
     return last === undefined ? 0 : Math.max(0, last + this.slowMode - Date.now());
   }
 
-  sanctioned(user: string, ...actions: ("ban" | "mute")[]): Refusal | undefined {
-    for (const action of actions) {
-      const sanction = this.sanctions.get(`${action} ${user}`);
-      if (!sanction || (sanction.until && sanction.until <= Date.now())) continue;
-      const until = sanction.until ? ` until ${new Date(sanction.until).toISOString()}` : "";
-      const why = sanction.reason && `: ${sanction.reason}`;
-      return action === "ban"
-        ? refusal(124, `you are banned from this room${until}${why}`)
-        : refusal(123, `you are muted in this room${until}${why}`);
+  /** The sanction in force. The role `muted` counts as a mute. */
+  sanctionOf(user: string, action: "ban" | "mute"): Sanction | undefined {
+    const room = this.name;
+    if (action === "mute" && this.roles.get(user) === "muted") {
+      return { room, action, reason: "your role does not allow it", code: numberOf("forbidden", "error") };
     }
-    return undefined;
+    const sanction = this.sanctions.get(`${action} ${user}`);
+    if (!sanction || (sanction.until && sanction.until <= Date.now())) return undefined;
+    return { room, action, until_ms: sanction.until, reason: sanction.reason };
+  }
+
+  /** The error for the first of these sanctions that is in force. */
+  sanctioned(user: string, ...actions: ("ban" | "mute")[]): Refusal | undefined {
+    const sanction = actions.map((action) => this.sanctionOf(user, action)).find(Boolean);
+    if (!sanction) return undefined;
+    const { action, until_ms, reason } = sanction;
+    const details = `${until_ms ? ` until ${new Date(until_ms).toISOString()}` : ""}${reason && `: ${reason}`}`;
+    const more = { sanction, retry_after_ms: until_ms && until_ms - Date.now() };
+    return action === "ban"
+      ? refusal(124, `you are banned from this room${details}`, more)
+      : refusal(123, `you are muted in this room${details}`, more);
   }
 
   /** Replaces a message with a tombstone. */
@@ -114,6 +126,7 @@ export class Room {
     const at = seq - this.first;
     const was = this.log[at];
     if (!was) return false;
+    if (was.retracts) return true;
     const { time_ms, sender, name } = was;
     this.log[at] = { seq, time_ms, sender, ...(named && { name }), gone: "retracted" } as Message;
     return true;

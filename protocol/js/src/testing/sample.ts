@@ -14,7 +14,7 @@ export function sample(batch: Batch, rate: number): Batch {
   const ordinary = all.filter((m) => !m.gone && !essential(m));
   const newest = ordinary.splice(-rate);
   const contents = new Set(newest.map(content));
-  const messages = all.filter((m) => essential(m) || newest.includes(m) || m === all.at(-1));
+  const messages = all.filter((m) => essential(m) || newest.includes(m) || m === all[all.length - 1]);
   const merged = ordinary.filter((m) => contents.has(content(m))).length;
   return { ...batch, messages, merged, dropped: all.length - messages.length - merged };
 }

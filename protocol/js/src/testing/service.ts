@@ -1,6 +1,7 @@
 // State shared by the fake server's edges: rooms, sessions and the faults that a test has injected.
-import type { Message, Reconnect, ServerFrame } from "../frames.js";
+import type { Message, Reconnect, Rights, ServerFrame } from "../frames.js";
 import { type Claims, readToken } from "./claims.js";
+import { feedPrefix } from "./names.js";
 import type { Orders } from "./orders.js";
 import type { Command } from "./read.js";
 import type { Closing, Refusal } from "./refusal.js";
@@ -100,12 +101,26 @@ export class Service {
   }
 
   role(user: string, room: Room): Role {
-    const role = room.roles.get(user) ?? "member";
-    return role === "member" && room.sanctioned(user, "mute") ? "muted" : role;
+    const { role, mute } = this.rights(user, room);
+    return mute ? "muted" : (role as Role);
+  }
+
+  rights(user: string, room: Room): Rights {
+    if (room.name.startsWith(feedPrefix)) {
+      return { role: this.rights(user, this.room(room.name.slice(feedPrefix.length))).role, can: ["history", "members"] };
+    }
+    const moderates = this.moderates(user, room);
+    const mute = room.sanctionOf(user, "mute");
+    const can = [...(mute ? [] : ["publish", "react"]), "history", "members", ...(moderates ? ["moderate"] : [])];
+    return { role: moderates ? room.roles.get(user) : "member", can, mute };
+  }
+
+  tellRights(user: string, room: Room): void {
+    this.broadcast(room, { room: { ...room.state, role: this.role(user, room), rights: this.rights(user, room) } }, user);
   }
 
   moderates(user: string, room: Room): boolean {
-    return ["owner", "moderator"].includes(this.role(user, room));
+    return ["owner", "moderator"].includes(room.roles.get(user) ?? "");
   }
 
   note(sent: Sent): void {

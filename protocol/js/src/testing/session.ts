@@ -15,6 +15,7 @@ import type { Room, User } from "./room.js";
 import { sample } from "./sample.js";
 import { maxBatch, type Service, type Session } from "./service.js";
 import type { Edges, Peer, Wire } from "./socket.js";
+import { after } from "./timer.js";
 
 const handshakeTimeout = 10_000;
 
@@ -79,7 +80,7 @@ class EdgeSession implements Session, Peer {
 
   send(frame: ServerFrame): void {
     if (this.closed) return;
-    const last = this.out.at(-1)?.batch;
+    const last = this.out[this.out.length - 1]?.batch;
     const { batch } = frame;
     if (
       last?.messages &&
@@ -137,9 +138,7 @@ class EdgeSession implements Session, Peer {
   }
 
   private after(ms: number, act: () => void): void {
-    const timer = setTimeout(act, Math.min(ms, 2 ** 31 - 1));
-    (timer as { unref?: () => void }).unref?.();
-    this.timers.push(timer);
+    this.timers.push(after(ms, act));
   }
 
   private receive(read: Read): void {

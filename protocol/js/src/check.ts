@@ -1,0 +1,92 @@
+// Checks of what applications pass in. Many pages have no types, and JSON would turn their mistakes into other values: a ban for
+// NaN milliseconds would last forever.
+import { BarrageError } from "./errors.js";
+import type { CallOptions, Draft, HistoryOptions, Moderation, RoomOptions } from "./types.js";
+
+const kindOf = (value: unknown) => Object.prototype.toString.call(value).slice(8, -1);
+
+const describe = (value: unknown) => (typeof value === "number" ? `${value}` : `a value of type ${kindOf(value)}`);
+
+const badArgument = (message: string) => new BarrageError("bad_argument", message);
+
+/** Describes the first field of `value` that is not among `known`, if there is one. */
+export function unknownField(what: string, value: object, known: readonly string[]): string | undefined {
+  const name = Object.keys(value).find((name) => !known.includes(name));
+  return name === undefined ? undefined : `Unknown field "${name}" in ${what}; use ${known.join(", ")}`;
+}
+
+function checkFields(what: string, value: unknown, known: readonly string[]): void {
+  if (!value || typeof value !== "object") throw badArgument(`Expected an object as ${what}, but got ${describe(value)}`);
+  const problem = unknownField(what, value, known);
+  if (problem) throw badArgument(problem);
+}
+
+/** A count or a seq, if it is given. */
+export function checkCount(name: string, value: unknown): void {
+  if (value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0)) return;
+  throw badArgument(`"${name}" must be a whole number, 0 or more, but is ${describe(value)}`);
+}
+
+/** `more` names the fields that this call has besides `timeout` and `signal`. */
+export function checkCallOptions(options: CallOptions, ...more: string[]): void {
+  checkFields("the options", options, [...more, "timeout", "signal"]);
+  const { timeout = 0, signal } = options;
+  if (typeof timeout !== "number" || !(timeout >= 0)) {
+    throw badArgument(`"timeout" must be a number of milliseconds, but is ${describe(timeout)}`);
+  }
+  if (signal && typeof signal.addEventListener !== "function") {
+    throw badArgument(`"signal" must be an AbortSignal, but is ${describe(signal)}`);
+  }
+}
+
+export function checkHistoryOptions(options: HistoryOptions): void {
+  checkCallOptions(options, "before", "from", "limit");
+  for (const name of ["before", "from", "limit"] as const) checkCount(name, options[name]);
+  if (options.before !== undefined && options.from) throw badArgument('Pass either "before" or "from", not both');
+}
+
+export function checkModeration(action: Moderation): void {
+  checkFields("the moderation action", action, ["action", "user", "seq", "for", "reason", "purge"]);
+  if ("seq" in action) checkCount("seq", action.seq);
+  if ("for" in action) checkCount("for", action.for);
+}
+
+export function checkRoomOptions(options: RoomOptions<unknown>): void {
+  const { recent, keep, deliverRate, decode } = options;
+  if (recent !== Infinity) checkCount("recent", recent);
+  if (keep !== Infinity) checkCount("keep", keep);
+  checkCount("deliverRate", deliverRate);
+  if (decode && typeof decode !== "function") throw badArgument(`"decode" must be a function, but is ${describe(decode)}`);
+}
+
+const isBytes = (data: unknown) =>
+  ["Uint8Array", "Uint8ClampedArray"].includes(kindOf(data)) ||
+  (Array.isArray(data) && data.every((byte) => Number.isInteger(byte) && byte >= 0 && byte <= 255));
+
+/** Returns a copy of the message, so that the application may reuse its object and its buffer. */
+export function checkedDraft(message: string | Draft): Draft {
+  if (typeof message === "string") return { text: message };
+  if (kindOf(message) !== "Object") {
+    throw new BarrageError("malformed", `A message must be a string or an object, but is ${describe(message)}`);
+  }
+  const received = "seq" in message && "epoch" in message; // a message of a room, which the application forwards
+  const problem = !received && unknownField("the message", message, ["text", "kind", "data", "traceparent"]);
+  if (problem) throw new BarrageError("malformed", problem, { hint: "Put your own fields into data." });
+
+  const draft: Draft = {};
+  for (const name of ["text", "kind", "traceparent"] as const) {
+    const value: unknown = message[name] ?? undefined;
+    if (value !== undefined && typeof value !== "string") {
+      throw new BarrageError("malformed", `Message ${name} must be a string, but is ${describe(value)}`);
+    }
+    draft[name] = value;
+  }
+  const data = message.data ?? undefined;
+  if (data !== undefined && !isBytes(data)) {
+    throw new BarrageError("malformed", `Message data must be a Uint8Array, but is ${describe(data)}`, {
+      hint: "Encode it first, for example with new TextEncoder().encode(JSON.stringify(value)).",
+    });
+  }
+  draft.data = data && Uint8Array.from(data);
+  return draft;
+}

@@ -1,0 +1,186 @@
+// Decides when and where to connect (docs/reference/protocol.md, section 9): the order of the endpoints, the backoff, attempts
+// that race each other, and the return to the home region.
+import { maxAttempts } from "./bounds.js";
+import { after, backOff, between, type Due, never, now } from "./clock.js";
+import { BarrageError, needsNewToken } from "./errors.js";
+import type { Frame } from "./read.js";
+import { endpointsOf, merge } from "./routes.js";
+import type { Session } from "./session.js";
+import {
+  attemptDelay,
+  connectTimeout,
+  connectTimeoutStep,
+  failbackAfter,
+  failoverAfter,
+  maxReconnectBackoff,
+  maxWakeDelay,
+  minReconnectBackoff,
+  stableAfter,
+  tokenTimeout,
+} from "./times.js";
+import type { ClientOptions } from "./types.js";
+
+/** What the dialer needs from the connection. */
+export interface DialerHost {
+  /** Creates the session of a new attempt. */
+  newAttempt(): Session;
+  /** Gets a token and opens the session. */
+  open(session: Session, endpoint: string): Promise<void>;
+  /** The error for an attempt that has taken too long. */
+  timeoutError(session: Session): BarrageError;
+}
+
+export class Dialer {
+  /** The endpoints in the order to try them. */
+  private urls: readonly string[] = [];
+  /** The endpoint that the application prefers, its region, and when to try it again. */
+  private preferred?: string;
+  private homeRegion?: string;
+  private homeAt = never;
+  /** The newest attempt. It has no endpoint until the token is available. */
+  private newest?: Session;
+  /** Earlier attempts that are still pending, and how many there were since the last success or failure. */
+  private slower: Session[] = [];
+  private overtaken = 0;
+  /** The earliest time for the next attempt, and whether the server chose it. */
+  private dialAt = 0;
+  private serverChoseDelay = false;
+  /** Failures since the last stable connection. */
+  failures = 0;
+
+  constructor(
+    private readonly options: ClientOptions,
+    private readonly host: DialerHost,
+  ) {}
+
+  /** Starts the attempts that are due, and ends one that has taken too long. */
+  check(due: Due, current?: Session): void {
+    if (!this.newest) this.startIfDue(due, current);
+    if (!current || current.leaving || current.pingedAt) this.raceIfDue(due);
+    const attempt = this.newest;
+    if (attempt && due(attempt.startedAt + this.timeoutOf(attempt))) attempt.end(this.host.timeoutError(attempt));
+  }
+
+  succeeded(session: Session, { region, endpoints = [] }: NonNullable<Frame["connected"]>): void {
+    this.endAttempts(session);
+    this.dialAt = 0;
+    // Known endpoints keep their order: some may have been moved back because they keep dropping clients.
+    this.urls = merge([session.endpoint, ...endpoints.filter((url) => !this.urls.includes(url))], this.urls);
+    if (session.endpoint === this.preferred) this.homeRegion = region;
+    // The jitter spreads out the return of clients that failed over together.
+    this.homeAt = region === this.homeRegion ? never : after(failbackAfter);
+  }
+
+  /** The current session has ended. */
+  disconnected(session: Session): void {
+    if (now() - session.startedAt > stableAfter) this.failures = 0;
+  }
+
+  /** Another session has ended. Returns whether it was an attempt whose end counts as a failure. */
+  attemptEnded(session: Session, error?: BarrageError): boolean {
+    this.slower = this.slower.filter((attempt) => attempt !== session);
+    if (session !== this.newest) return false;
+    if (error?.code !== "unreachable" || this.slower.length === 0) return true;
+    this.tryLast(session.endpoint);
+    this.newest = this.slower.pop();
+    return false;
+  }
+
+  /** Plans the next attempt after a session or an attempt has failed. Returns the delay. */
+  failed(session: Session, error: BarrageError, hint: Frame["reconnect"] = {}): number {
+    // An attempt in progress may still succeed first.
+    if (this.newest?.endpoint && this.newest !== session) this.slower.push(this.newest);
+    else this.endAttempts(session);
+    this.newest = undefined;
+
+    // After losing a stable connection, retry the same edge first, unless it stopped responding or closed the connection itself.
+    const closedByEdge = !!error.status && !needsNewToken(error);
+    if (session.endpoint && (this.failures > 0 || session.pingedAt || closedByEdge)) this.tryLast(session.endpoint);
+    this.urls = merge(hint.endpoints ?? [], this.urls);
+
+    const { retryAfter = 0 } = error;
+    const { waitMin = retryAfter, waitMax = 2 * retryAfter } = hint;
+    this.serverChoseDelay = waitMax > 0;
+    const delay = this.serverChoseDelay ? between(waitMin, waitMax) : this.backoff();
+    this.failures++;
+    this.dialAt = now() + delay;
+    return delay;
+  }
+
+  /** Aborts all attempts other than `except`. */
+  endAttempts(except?: Session): void {
+    const attempts = [this.newest, ...this.slower];
+    this.newest = undefined;
+    this.slower = [];
+    this.overtaken = 0;
+    for (const attempt of attempts) if (attempt !== except) attempt?.end();
+  }
+
+  /** Makes no attempts until `wake` or `restart`. */
+  suspend(): void {
+    this.dialAt = never;
+    this.serverChoseDelay = false;
+  }
+
+  /** Tries again soon. There is jitter, since all clients wake when a network comes back. */
+  wake(): void {
+    if (!this.serverChoseDelay) this.dialAt = Math.min(this.dialAt, now() + between(0, maxWakeDelay));
+  }
+
+  restart(): void {
+    this.dialAt = 0;
+    this.failures = 0;
+  }
+
+  private startIfDue(due: Due, current?: Session): void {
+    if (current && due(this.homeAt)) {
+      this.homeAt = after(failbackAfter);
+      this.dial(this.preferred);
+      return;
+    }
+    const silent = !!current?.pingedAt && due(current.pingedAt + failoverAfter);
+    if ((!current || current.leaving || silent) && due(this.dialAt)) this.dial();
+  }
+
+  /** Without this, each endpoint of a hung edge or a failed region would cost a full connect timeout. */
+  private raceIfDue(due: Due): void {
+    const attempt = this.newest;
+    const mayStartMore = this.overtaken + 1 < Math.min(maxAttempts, this.urls.length);
+    if (!attempt?.endpoint || !mayStartMore || !due(attempt.startedAt + attemptDelay)) return;
+    this.overtaken++;
+    this.slower.push(attempt);
+    this.tryLast(attempt.endpoint);
+    this.dial();
+  }
+
+  private async dial(endpoint?: string): Promise<void> {
+    const session = this.host.newAttempt();
+    this.newest = session;
+    try {
+      const allHaveFailed = this.failures > this.urls.length;
+      if (!this.preferred || (this.options.discover && allHaveFailed)) this.urls = await endpointsOf(this.options, this.urls);
+      const [best = ""] = this.urls;
+      this.preferred ??= best;
+      if (this.newest === session) await this.host.open(session, endpoint ?? best);
+    } catch (error) {
+      session.end(error instanceof BarrageError ? error : new BarrageError("bad_endpoint", `${error}`));
+    }
+  }
+
+  /** The timeout grows with each failure, up to twice its base, for slow networks. */
+  private timeoutOf(attempt: Session): number {
+    if (!attempt.endpoint) return tokenTimeout;
+    return connectTimeout + Math.min(this.failures * connectTimeoutStep, connectTimeout);
+  }
+
+  /** Each round tries every endpoint without delay. The delay between rounds grows exponentially. */
+  private backoff(): number {
+    const perRound = Math.max(1, this.urls.length);
+    if (this.failures % perRound !== 0) return 0;
+    return between(0, backOff(minReconnectBackoff, maxReconnectBackoff, this.failures / perRound));
+  }
+
+  private tryLast(endpoint: string): void {
+    this.urls = [...this.urls.filter((url) => url !== endpoint), endpoint];
+  }
+}

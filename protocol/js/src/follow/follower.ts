@@ -1,0 +1,237 @@
+// Holds a room's messages in a queue until the player reaches their time. Near the live edge, the queue is fed by what the room
+// receives. After a seek, and while the queue is behind the room, it is fed from history.
+import type { Delayer, Delivery, Screen } from "../delay.js";
+import { maxLiveDelay } from "../times.js";
+import type { BarrageError, Message, Page, Room } from "../types.js";
+import { noDate, notStarted, type Player } from "./player.js";
+import { pageAround, pageFrom } from "./search.js";
+
+/** How often the player's clock is polled, in milliseconds. */
+const pollInterval = 100;
+/** A jump of more than this many milliseconds counts as a seek. */
+const seekBack = 2000;
+const seekForward = 10_000;
+/** The delay before a failed history request is retried, in milliseconds. */
+const historyRetryDelay = 10_000;
+/** The queue length at which the next page is fetched. */
+const lowWater = 50;
+/** The maximum queue length. Later messages are read from history when there is room for them. */
+const maxWaiting = 5000;
+
+const lastSeqOf = ({ message, gap }: Delivery<unknown>) => (message ? message.seq : (gap.last ?? 0));
+
+export class Follower<T> implements Delayer<T> {
+  private readonly screen: Screen<T>;
+  private readonly timer = setInterval(() => this.poll(), pollInterval);
+  private queue: Delivery<T>[] = [];
+  /** The last seq that is queued or shown, and the newest seq in the room. */
+  private queuedUpTo: number;
+  private head: number;
+  /** The player's time at the last poll. */
+  private moment = notStarted;
+  /** The viewer has chosen a time in the past. Otherwise a player that falls behind holds chat back for a minute at most. */
+  private recorded = false;
+  private seekWanted = false;
+  /** Cancels the history request in progress, if there is one. */
+  private loading?: AbortController;
+  /** The earliest server time for the next history request. */
+  private loadAt = 0;
+  private stopped = false;
+
+  constructor(
+    private readonly room: Room<T>,
+    private readonly player: Player,
+    attach: (delayer: Delayer<T>) => Screen<T>,
+  ) {
+    this.screen = attach(this);
+    this.head = this.screen.received();
+    this.queuedUpTo = this.head;
+    this.poll();
+  }
+
+  take(deliveries: readonly Delivery<T>[]): void {
+    this.readPlayer();
+    for (const delivery of deliveries) this.receive(delivery);
+    this.poll();
+  }
+
+  holdBack(older: readonly Message<T>[]): readonly Message<T>[] {
+    const due = this.dueUntil();
+    const firstEarly = older.findIndex((message) => this.isEarly(message, due));
+    if (firstEarly < 0) return older;
+    this.queue = [...this.fromHistory(older.slice(firstEarly)), ...this.queue];
+    this.limitQueue();
+    return older.slice(0, firstEarly);
+  }
+
+  restart(seq: number): void {
+    this.cancelLoading();
+    this.queue = [];
+    this.queuedUpTo = seq;
+    this.head = seq;
+    this.moment = notStarted;
+    this.recorded = false;
+    this.seekWanted = false;
+  }
+
+  reload(): void {
+    if (this.queue.length > 0 || this.loading) this.wantSeek();
+  }
+
+  stop(): void {
+    if (this.stopped) return;
+    this.stopped = true;
+    clearInterval(this.timer);
+    this.cancelLoading();
+    this.screen.release();
+    if (this.queuedUpTo < this.head) this.screen.showNewest();
+    else this.screen.show(this.queue.map((delivery) => ({ ...delivery, live: false })));
+  }
+
+  private receive(delivery: Delivery<T>): void {
+    const { message, gap } = delivery;
+    const seq = lastSeqOf(delivery);
+    const isNewEpoch = gap?.reason === "epoch";
+    const isNext = this.queuedUpTo >= this.head && seq > this.queuedUpTo && this.queue.length < maxWaiting;
+    this.head = isNewEpoch ? seq : Math.max(this.head, seq);
+    if (isNext || isNewEpoch) this.queuedUpTo = seq;
+
+    if (message?.retracts) {
+      const isRetracted = ({ seq, sender }: Message<T>) =>
+        seq === message.retracts || (sender === message.purge && seq < message.seq);
+      this.queue = this.queue.filter((waiting) => !waiting.message || !isRetracted(waiting.message));
+      this.screen.showEarly(delivery);
+    } else if (message && message.sender === this.screen.user()) {
+      this.screen.showEarly(delivery);
+    } else if (isNext || isNewEpoch) {
+      this.queue.push({ ...delivery, live: delivery.live || (!!message && message.time > this.moment) });
+    }
+  }
+
+  private poll(): void {
+    if (this.room.state.phase === "left") return this.stop();
+    this.readPlayer();
+    const isBehind = this.queuedUpTo < this.head;
+    if (!isBehind && !this.seekWanted && this.moment > this.liveEdge()) this.recorded = false;
+    if (!this.loading && this.room.state.phase === "joined" && this.screen.now() >= this.loadAt) {
+      if (this.seekWanted) this.load(true);
+      else if (isBehind && this.queue.length <= lowWater) this.load(false);
+    }
+    if (!(this.seekWanted && this.loading)) this.showDue();
+  }
+
+  /** Takes the player's time, and reacts if it has jumped. */
+  private readPlayer(): void {
+    const previous = this.moment;
+    this.moment = this.player.read();
+    if (this.moment === previous) return;
+    if (this.moment === noDate) {
+      if (this.recorded) this.wantSeek();
+      return this.markLive();
+    }
+    const isFirstDate = !Number.isFinite(previous);
+    const jumpedBack = !isFirstDate && this.moment < previous - seekBack;
+    const jumpedForward = !isFirstDate && this.moment > previous + seekForward;
+    const leftLive = !this.recorded && this.moment < this.liveEdge();
+    if (isFirstDate || jumpedBack || leftLive) this.queue = [...this.screen.withdraw(this.moment), ...this.queue];
+    if (isFirstDate || jumpedForward) this.markLive();
+    if (jumpedBack || leftLive || (this.recorded && (jumpedForward || isFirstDate))) this.wantSeek();
+  }
+
+  /** Only the messages that are still to come will be live. */
+  private markLive(): void {
+    this.queue = this.queue.map((waiting) => ({ ...waiting, live: !!waiting.message && waiting.message.time > this.moment }));
+  }
+
+  private wantSeek(): void {
+    this.cancelLoading();
+    this.seekWanted = true;
+    this.recorded = true;
+  }
+
+  private cancelLoading(): void {
+    this.loading?.abort();
+    this.loading = undefined;
+  }
+
+  private async load(seek: boolean): Promise<void> {
+    const loading = new AbortController();
+    const { signal } = loading;
+    this.loading = loading;
+    try {
+      const page = await (seek ? pageAround(this.room, this.moment, signal) : pageFrom(this.room, this.queuedUpTo + 1, signal));
+      if (signal.aborted) return;
+      if (seek) this.seekTo(page);
+      this.append(page);
+    } catch (error) {
+      if (signal.aborted) return;
+      this.loadAt = this.screen.now() + historyRetryDelay;
+      if (!(error as BarrageError).temporary) this.continueWithoutHistory();
+    }
+    this.loading = undefined;
+    this.poll();
+  }
+
+  private seekTo({ epoch, first, head, messages }: Page<T>): void {
+    const next = messages[0]?.seq ?? head + 1;
+    this.seekWanted = false;
+    this.queue = [];
+    this.queuedUpTo = next - 1;
+    this.screen.seekTo(epoch, next, messages, next > first);
+  }
+
+  private append({ epoch, head, messages }: Page<T>): void {
+    const next = messages[0]?.seq ?? head + 1;
+    if (next > this.queuedUpTo + 1) this.skipTo(next - 1, epoch, "trimmed");
+    this.queue.push(...this.fromHistory(messages));
+    this.queuedUpTo = next - 1 + messages.length;
+    this.head = Math.max(this.head, this.queuedUpTo);
+    if (messages.length === 0) this.loadAt = this.screen.now() + historyRetryDelay; // this edge is behind
+  }
+
+  /** The user may not read history, so only what the room receives from now on can be shown. */
+  private continueWithoutHistory(): void {
+    this.seekWanted = false;
+    if (this.queuedUpTo < this.head) this.skipTo(this.head, this.screen.epoch(), "slow");
+  }
+
+  private skipTo(last: number, epoch: string, reason: string): void {
+    this.queue.push({ gap: { first: this.queuedUpTo + 1, last, reason, epoch }, live: false });
+    this.queuedUpTo = last;
+  }
+
+  /** Retractions are left out: they were reported when they arrived, and history has applied them. */
+  private fromHistory(messages: readonly Message<T>[]): Delivery<T>[] {
+    return messages.filter(({ retracts }) => !retracts).map((message) => ({ message, live: message.time > this.moment }));
+  }
+
+  private limitQueue(): void {
+    const last = this.queue[maxWaiting - 1];
+    if (!last || this.queue.length === maxWaiting) return;
+    if (!this.seekWanted) this.cancelLoading();
+    this.queue.length = maxWaiting;
+    this.queuedUpTo = lastSeqOf(last);
+  }
+
+  private showDue(): void {
+    const due = this.dueUntil();
+    const firstEarly = this.queue.findIndex(({ message }) => message && this.isEarly(message, due));
+    const ready = this.queue.splice(0, firstEarly < 0 ? this.queue.length : firstEarly);
+    if (ready.length > 0) this.screen.show(ready);
+  }
+
+  /** A timestamp far in the future comes from a server with a wrong clock, and is not waited for. */
+  private isEarly({ time }: Message<T>, due: number): boolean {
+    return time > due && time < this.screen.now() + maxLiveDelay;
+  }
+
+  /** The time up to which messages are due. */
+  private dueUntil(): number {
+    return this.recorded || this.moment === notStarted ? this.moment : Math.max(this.moment, this.liveEdge());
+  }
+
+  /** A player that is further behind than this time is not live. */
+  private liveEdge(): number {
+    return this.screen.now() - maxLiveDelay;
+  }
+}

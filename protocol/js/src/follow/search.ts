@@ -1,0 +1,38 @@
+// Finds the messages around a moment. History is read by seq, so this takes a binary search.
+import type { BarrageError, Page, Room } from "../types.js";
+
+/** How many messages from before the moment are shown. */
+const context = 50;
+const pageSize = 200;
+/** How often a read is repeated because the oldest messages have just left the history. */
+const trimmedTries = 3;
+
+/** Reads from a seq, or from the oldest message that is still kept. */
+export async function pageFrom<T>(room: Room<T>, seq: number, signal: AbortSignal, limit = pageSize): Promise<Page<T>> {
+  let from = seq;
+  for (let tries = 1; ; tries++) {
+    try {
+      return await room.history({ from, limit, signal });
+    } catch (thrown) {
+      const { code, first } = thrown as BarrageError;
+      if (code !== "trimmed" || !first || tries === trimmedTries) throw thrown;
+      from = first;
+    }
+  }
+}
+
+/** Reads a page that starts a little before the moment. */
+export async function pageAround<T>(room: Room<T>, moment: number, signal: AbortSignal): Promise<Page<T>> {
+  const newest = await room.history({ limit: 1, signal });
+  if (newest.messages.length === 0) return newest;
+  // The first message after the moment is in low…high. The search leaves out the start, which the context covers anyway.
+  let low = newest.first + context;
+  let high = newest.head + 1;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    const [message] = (await pageFrom(room, middle, signal, 1)).messages;
+    if (message && message.time > moment) high = middle;
+    else low = middle + 1;
+  }
+  return pageFrom(room, low - context, signal);
+}

@@ -1,0 +1,43 @@
+// The internal interfaces between the connection and its users: rooms, calls and the outbox.
+import type { Log } from "./debug.js";
+import type { BarrageError } from "./errors.js";
+import type { Frame } from "./read.js";
+import type { Session } from "./session.js";
+import type { ConnectionState } from "./types.js";
+
+/** The connection, as its users see it. */
+export interface Link {
+  readonly state: ConnectionState;
+  /** The error that closed the client. */
+  readonly endedBy?: BarrageError;
+  /** The current session, and the previous one while it still has replies outstanding. */
+  readonly session?: Session;
+  readonly oldSession?: Session;
+  /** The user in whose name the application acts. Unknown before the first connection, and after `reconnect()`. */
+  readonly actingUser?: string;
+  readonly log?: Log;
+  /** The server's wall-clock time. The device's clock may be off by a day. */
+  time(): number;
+  /** Checks all deadlines, sends what is waiting, and connects or disconnects as needed. */
+  tick(): void;
+}
+
+/** A room, as the connection sees it. */
+export interface OpenRoom {
+  /** There is a new session. */
+  connected(): void;
+  disconnected(): void;
+  /** The edge has accepted a new token on the current session. */
+  tokenRenewed(): void;
+  /** The application has called `reconnect()`, so the user or the rights may change. */
+  restarted(): void;
+  /** The client has stopped. */
+  ended(error: BarrageError): void;
+  receive(push: Frame): void;
+}
+
+/** Says why there is no connection, for the message of a timeout. */
+export function offlineCause({ session, state }: Link): string | undefined {
+  if (session) return undefined;
+  return state.error ? `There is no connection: ${state.error.message}` : "There is no connection";
+}

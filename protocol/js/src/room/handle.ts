@@ -1,0 +1,199 @@
+// The object that `client.room()` returns. It checks the application's arguments, and shares one room with other handles.
+import { checkCallOptions, checkCount, checkHistoryOptions, checkModeration, checkRoomOptions, unknownField } from "../check.js";
+import type { Connection } from "../connection.js";
+import { deadlineOf, onAbort } from "../deadline.js";
+import { type Delayable, type Delayer, delay, type Screen } from "../delay.js";
+import { BarrageError, warn } from "../errors.js";
+import type { Extended } from "../extend.js";
+import { maxHistory } from "../limits.js";
+import { linger } from "../times.js";
+import type { Room, RoomOptions, RoomState, StreamOptions } from "../types.js";
+import { membersOf } from "./message.js";
+import { noPermissions } from "./rights.js";
+import { SharedRoom } from "./room.js";
+import { type Received, stream } from "./stream.js";
+
+const optionNames = ["recent", "keep", "deliverRate", "decode"] as const;
+
+const defaultOlder = 50;
+
+/** Serves `client.room()`. Never throws: invalid options are reported in the room's state. */
+export function openRoom<T>(connection: Connection, name: string, options: RoomOptions<T>): Room<T> {
+  const problem = unknownField("the room's options", options, optionNames);
+  if (problem) warn(new BarrageError("bad_argument", problem));
+  try {
+    checkRoomOptions(options);
+  } catch (error) {
+    return newHandle(refusedRoom<T>(connection, name, error as BarrageError));
+  }
+
+  const open = connection.rooms.get(name) as SharedRoom<T> | undefined;
+  if (open && canShare(open, options)) {
+    if (open.state.phase === "lost") open.membership.join();
+    return newHandle(open);
+  }
+  open?.close();
+  const room = new SharedRoom(connection, name, options);
+  room.open();
+  return newHandle(room);
+}
+
+/** A room that is lost from the start and is never joined. */
+function refusedRoom<T>(connection: Connection, name: string, error: BarrageError): SharedRoom<T> {
+  const room = new SharedRoom<T>(connection, name, {});
+  room.membership.close(error);
+  room.lost(error);
+  warn(error);
+  return room;
+}
+
+function canShare<T>(room: SharedRoom<T>, options: RoomOptions<T>): boolean {
+  // Functions are compared by their text, since an inline `decode` is a new function each time.
+  const differing = optionNames.filter((name) => `${options[name]}` !== `${room.options[name]}`);
+  if (room.handles === 0) return differing.length === 0 && room.state.phase !== "lost";
+  const ignored = differing.filter((name) => options[name] !== undefined);
+  if (ignored.length > 0) {
+    const hint = "All handles of a room use the options of the first one. Pass the same options everywhere.";
+    warn(new BarrageError("bad_argument", `The room ${room.name} is open with another ${ignored.join(" and ")}`, { hint }));
+  }
+  return true;
+}
+
+function newHandle<T>(room: SharedRoom<T>): Room<T> {
+  const { name, connection, view } = room;
+  const { lines } = view.list;
+  /** The state at the time when the handle was left. */
+  let left: RoomState | undefined;
+  room.handles++;
+
+  const handle: Room<T> & Delayable<T> & Pick<Extended, "_sendOnce"> = {
+    name,
+    get state() {
+      return left ?? room.state;
+    },
+    get messages() {
+      return view.list.entries;
+    },
+    on: (event, call) => room.events.on(event, (value) => left || call(value as never)),
+    publish: (message, options) => room.publish(message, options ?? {}),
+    retry: ({ text, kind, data, key }, options) => room.publish({ text, kind, data }, { ...options, key }),
+    discard: ({ key = "" }) => view.list.discard(key),
+    pause() {
+      lines.startPause();
+      room.setState({ paused: true });
+    },
+    resume() {
+      if (lines.paused) lines.showNewest();
+      room.setState({ paused: false, unseen: 0 });
+    },
+    async join(options = {}) {
+      checkCallOptions(options);
+      if (left) throw new BarrageError("not_joined", `This handle has left ${name}`, { hint: "Call client.room() again." });
+      await room.membership.wait(deadlineOf(options));
+    },
+    async older(limit = defaultOlder, options = {}) {
+      checkCount("limit", limit);
+      checkCallOptions(options);
+      const deadline = deadlineOf(options);
+      if (room.state.phase === "lost") throw room.state.error;
+      if (!room.receiver) await room.membership.wait(deadline);
+      return room.pager.older(Math.min(limit || maxHistory, maxHistory), deadline);
+    },
+    async history(options = {}) {
+      checkHistoryOptions(options);
+      return room.history.read(options, deadlineOf(options));
+    },
+    async moderate(moderation, options = {}) {
+      checkModeration(moderation);
+      checkCallOptions(options);
+      const { for: duration, ...action } = moderation as { action: string; for?: number };
+      const reply = await connection.calls.add(
+        { moderate: { ...action, room: name, duration_ms: duration } },
+        deadlineOf(options),
+      );
+      return reply.moderated ?? {};
+    },
+    async *members(options = {}) {
+      checkCallOptions(options);
+      let cursor: string | undefined;
+      do {
+        const { members: page } = await connection.calls.add({ members: { room: name, cursor } }, deadlineOf(options));
+        yield* membersOf(page?.members);
+        cursor = page?.cursor;
+      } while (cursor);
+    },
+    stream: (options = {}) => streamOf(room, options, () => !!left),
+    leave() {
+      if (left) return;
+      left = { ...room.state, phase: "left", can: noPermissions };
+      room.wakeStreams();
+      if (--room.handles > 0) return;
+      handle.resume();
+      setTimeout(() => closeIfUnused(room), linger);
+    },
+    async _sendOnce(command, options = {}) {
+      checkCallOptions(options);
+      if (left || !room.membership.isJoined) return {};
+      return connection.calls.add(command, deadlineOf(options), { once: true });
+    },
+    [delay]: (delayer) => screenOf(room, delayer),
+  };
+  return handle;
+}
+
+function closeIfUnused(room: SharedRoom<any>): void {
+  if (room.handles > 0) return;
+  room.close();
+  room.connection.tick();
+}
+
+function streamOf<T>(room: SharedRoom<T>, { since, signal }: StreamOptions, hasLeft: () => boolean) {
+  const next = () =>
+    new Promise<Received<T>>((resolve, reject) => {
+      if (room.state.phase === "lost" && !room.hopeful) return reject(room.state.error);
+      const stopListening = onAbort(signal, () => room.wakeStreams());
+      const off = room.events.on("received", (received) => {
+        off();
+        stopListening();
+        resolve(received);
+      });
+    });
+  return stream(
+    {
+      ended: () => hasLeft() || !!signal?.aborted,
+      position: () => room.receiver?.position,
+      next,
+      page: (query) => room.history.page(query, deadlineOf({ signal })),
+    },
+    since ?? room.receiver?.position,
+  );
+}
+
+function screenOf<T>(room: SharedRoom<T>, delayer: Delayer<T>): Screen<T> {
+  const { view, connection } = room;
+  view.delayer?.stop();
+  view.delayer = delayer;
+  return {
+    show: (deliveries) => view.show(deliveries),
+    showEarly: (delivery) => view.showEarly(delivery),
+    withdraw: (time) => view.withdraw(time),
+    seekTo(epoch, next, context, more) {
+      view.startAfter({ epoch, seq: next - 1 });
+      view.reportReset("seek");
+      if (more) room.pager.fill(context, room.recent);
+    },
+    showNewest() {
+      if (!room.receiver || room.handles === 0) return;
+      view.startAfter(room.receiver.position);
+      view.reportReset("seek");
+      room.pager.fill([], room.recent);
+    },
+    release() {
+      view.delayer = undefined;
+    },
+    received: () => room.receiver?.position.seq ?? 0,
+    epoch: () => room.receiver?.position.epoch ?? "",
+    user: () => connection.state.user,
+    now: () => connection.time(),
+  };
+}

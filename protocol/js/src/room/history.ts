@@ -1,0 +1,42 @@
+// Reads a room's history (docs/reference/protocol.md, section 6).
+import type { Calls } from "../calls.js";
+import type { Deadline } from "../deadline.js";
+import type { BarrageError } from "../errors.js";
+import type * as wire from "../frames.js";
+import type { HistoryOptions, Page } from "../types.js";
+import { type Decode, messageOf } from "./message.js";
+
+const defaultLimit = 100;
+
+export class History<T> {
+  constructor(
+    private readonly calls: Calls,
+    private readonly room: string,
+    private readonly decode: Decode<T>,
+  ) {}
+
+  async page(query: wire.History, deadline: Deadline): Promise<Page<T>> {
+    const reply = await this.calls.add({ history: { room: this.room, ...query } }, deadline);
+    const { epoch = "", first = 0, head = 0, more = false, messages = [] } = reply.messages ?? {};
+    return { epoch, first, head, more, messages: messages.map((message) => messageOf(message, epoch, this.decode)) };
+  }
+
+  /** Like `page`, but returns undefined if history no longer holds the start of the page. */
+  async pageIfKept(query: wire.History, deadline: Deadline): Promise<Page<T> | undefined> {
+    try {
+      return await this.page(query, deadline);
+    } catch (error) {
+      if (["trimmed", "not_found", "epoch_changed"].includes((error as BarrageError).code)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Serves `room.history()`. */
+  async read({ before, from, limit = defaultLimit }: HistoryOptions, deadline: Deadline): Promise<Page<T>> {
+    if (from) return this.page({ from, limit }, deadline);
+    if (before === undefined) return this.page({ limit, reverse: true }, deadline);
+    if (before > 1) return this.page({ from: before - 1, limit, reverse: true }, deadline);
+    // Nothing precedes the first message, but the page still needs the room's epoch and bounds.
+    return { ...(await this.page({ limit: 1, reverse: true }, deadline)), more: false, messages: [] };
+  }
+}

@@ -1,0 +1,189 @@
+// The sorted lines of a room's list: which of them are kept, which are shown, and where scrolling back continues.
+import { maxEntries, maxNewer } from "../bounds.js";
+import type { Entry } from "../types.js";
+
+/** Where a line sorts. */
+export interface Place {
+  /** Counts the epochs that the list has seen. Infinity for pending messages, which come last. */
+  readonly era: number;
+  readonly seq: number;
+  /** 0 for the message with this seq. Gaps and failed messages follow it, in the order in which they were added. */
+  readonly rank: number;
+}
+
+export interface Line<T> {
+  readonly place: Place;
+  /** Never changed, only replaced. */
+  entry: Entry<T>;
+  /** Added during a pause, and not shown until it ends. */
+  hidden?: boolean;
+}
+
+export function compare(a: Place, b: Place): number {
+  if (a.era !== b.era) return a.era < b.era ? -1 : 1;
+  return a.seq - b.seq || a.rank - b.rank;
+}
+
+interface Pause {
+  /** Lines after this place are hidden. */
+  readonly after: Place;
+  /** The last hidden line that did not fit, and how many of those were messages. */
+  droppedUpTo?: Place;
+  dropped: number;
+}
+
+export class Lines<T> {
+  era = 0;
+  /** The lowest seq of this era that the list covers, with a line or without one. Older history ends just before it. */
+  cursor = 1;
+  private lines: Line<T>[] = [];
+  private limit: number;
+  private shown?: readonly Entry<T>[] = [];
+  private pause?: Pause;
+
+  constructor(
+    private readonly keep: number,
+    private readonly changed: () => void,
+  ) {
+    this.limit = keep;
+  }
+
+  get all(): readonly Line<T>[] {
+    return this.lines;
+  }
+
+  /** Built when it is read, since a busy room changes far more often than it is drawn. */
+  get entries(): readonly Entry<T>[] {
+    this.shown ??= this.lines.filter((line) => !line.hidden).map((line) => line.entry);
+    return this.shown;
+  }
+
+  get paused(): boolean {
+    return !!this.pause;
+  }
+
+  get unseen(): number {
+    if (!this.pause) return 0;
+    return this.pause.dropped + this.lines.filter((line) => line.hidden && line.entry.status === "sent").length;
+  }
+
+  get full(): boolean {
+    return this.lines.length >= maxEntries;
+  }
+
+  placeOf(seq: number): Place {
+    return { era: this.era, seq, rank: 0 };
+  }
+
+  /** Whether the line is a message of the current epoch. */
+  isMessage({ place }: Line<T>): boolean {
+    return place.era === this.era && place.rank === 0;
+  }
+
+  find(seq: number): Line<T> | undefined {
+    const place = this.placeOf(seq);
+    const line = this.lines[this.indexAfter(place) - 1];
+    return line && compare(line.place, place) === 0 ? line : undefined;
+  }
+
+  /** The last place in use, not counting pending messages. */
+  end(): Place {
+    const pending = this.indexAfter({ era: Infinity, seq: 0, rank: 0 });
+    return this.lines[pending - 1]?.place ?? this.placeOf(this.cursor - 1);
+  }
+
+  add(place: Place, entry: Entry<T>): void {
+    const { pause } = this;
+    const hidden = !!pause && !entry.key && compare(place, pause.after) > 0;
+    if (hidden && pause.droppedUpTo && compare(place, pause.droppedUpTo) <= 0) return;
+    this.lines.splice(this.indexAfter(place), 0, { place, entry, hidden });
+    if (hidden) return this.trimHidden(pause);
+    this.trim();
+    this.touch();
+  }
+
+  update(line: Line<T>, entry: Entry<T>): void {
+    line.entry = entry;
+    if (entry.key) line.hidden = false;
+    if (!line.hidden) this.touch();
+  }
+
+  /** Removes and returns the lines that match. */
+  remove(matches: (line: Line<T>) => boolean): Line<T>[] {
+    const removed = this.lines.filter(matches);
+    if (removed.length === 0) return removed;
+    this.lines = this.lines.filter((line) => !matches(line));
+    if (removed.some((line) => !line.hidden)) this.touch();
+    return removed;
+  }
+
+  /** Makes room for older lines, and keeps them while the next messages arrive. */
+  grow(older: number): void {
+    if (!this.full) this.limit = Math.max(this.keep, this.lines.length + older + maxNewer);
+  }
+
+  startPause(): void {
+    // The user's own messages may be ahead of the others, so they do not say how far the list has come.
+    const others = this.lines.filter(({ entry, place }) => !entry.own && place.era === this.era);
+    this.pause ??= { after: others[others.length - 1]?.place ?? this.placeOf(this.cursor - 1), dropped: 0 };
+  }
+
+  /** Ends a pause, and shrinks the list to its normal size. */
+  showNewest(): void {
+    const droppedUpTo = this.pause?.droppedUpTo;
+    this.pause = undefined;
+    for (const line of this.lines) line.hidden = false;
+    // The lines before the dropped ones must go too, or the list would have a hole.
+    if (droppedUpTo) {
+      this.dropOldest(this.indexAfter(droppedUpTo));
+      if (droppedUpTo.era === this.era) this.cursor = Math.max(this.cursor, droppedUpTo.seq + 1);
+    }
+    this.limit = this.keep;
+    this.trim();
+    this.touch();
+  }
+
+  private trim(): void {
+    if (this.pause) return this.dropOldest(this.linesBeyond(maxEntries + maxNewer + this.keep));
+    if (this.lines.length <= this.limit) return;
+    this.limit = this.keep;
+    this.dropOldest(this.linesBeyond(this.keep));
+  }
+
+  private linesBeyond(limit: number): number {
+    return Math.max(0, this.lines.length - limit);
+  }
+
+  private dropOldest(count: number): void {
+    for (const { place, entry } of this.lines.splice(0, count)) {
+      if (place.era === this.era && entry.seq) this.cursor = Math.max(this.cursor, (entry.gap?.last ?? entry.seq) + 1);
+    }
+  }
+
+  private trimHidden(pause: Pause): void {
+    const start = this.indexAfter(pause.after);
+    const hidden = this.lines.slice(start).filter((line) => line.hidden);
+    const [oldest] = hidden;
+    if (!oldest || hidden.length <= this.keep) return;
+    this.lines.splice(this.lines.indexOf(oldest, start), 1);
+    pause.droppedUpTo = oldest.place;
+    if (oldest.entry.status === "sent") pause.dropped++;
+  }
+
+  /** The index of the first line after a place. */
+  private indexAfter(place: Place): number {
+    let low = 0;
+    let high = this.lines.length;
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (compare((this.lines[middle] as Line<T>).place, place) > 0) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  private touch(): void {
+    this.shown = undefined;
+    this.changed();
+  }
+}

@@ -1,0 +1,249 @@
+// The list behind `room.messages`. It turns messages, gaps, retractions and the user's own publishes into lines. The result does
+// not depend on the order in which they arrive.
+import { maxNewer } from "../bounds.js";
+import { renderInterval } from "../times.js";
+import type { Ack, Arrival, BarrageError, Draft, Entry, Gap, Message } from "../types.js";
+import { compare, type Line, Lines, type Place } from "./lines.js";
+import { type Decode, messageOf, noValue, tombstone } from "./message.js";
+import { Retractions } from "./retractions.js";
+
+export interface ListOptions<T> {
+  keep: number;
+  user(): { readonly user?: string; readonly name?: string };
+  decode: Decode<T>;
+  /** Called when `entries` has changed: at most 20 times a second, and never while the page is hidden. */
+  changed(): void;
+  /** Called when a line loses its content. */
+  erased?(seq: number): void;
+}
+
+/** Calls `call` a little after the result was called, however often that was. */
+function throttled(call: () => void): () => void {
+  let scheduled = false;
+  const run = () => {
+    scheduled = false;
+    call();
+  };
+  return () => {
+    // Animation frames do not fire while the page is hidden.
+    if (!scheduled) setTimeout(() => (globalThis.requestAnimationFrame ?? setTimeout)(run), renderInterval);
+    scheduled = true;
+  };
+}
+
+const isUnsent = ({ entry }: Line<unknown>) => entry.status === "pending" || entry.status === "failed";
+
+/** Whether a publish that was held, or whose outcome is unknown, has become this message. */
+function hasBecome(failed: Entry<unknown>, message: Message<unknown>): boolean {
+  if (failed.error?.outcome !== "unknown" && failed.error?.code !== "held") return false;
+  const [written, published] = [[...failed.text], [...message.text]];
+  // The filter may have masked letters with asterisks.
+  const sameText = written.length === published.length && published.every((letter, i) => letter === "*" || letter === written[i]);
+  return sameText && failed.kind === message.kind && `${failed.data ?? ""}` === `${message.data ?? ""}`;
+}
+
+export class MessageList<T> {
+  readonly lines: Lines<T>;
+  retractions = new Retractions();
+  epoch = "";
+  private lastRank = 0;
+  /** Pending messages will get places after this one. */
+  private pendingAfter: Place = { era: 0, seq: 0, rank: 0 };
+  /**
+   * The user's own message may arrive in a batch, without its key, before its ack. So while a publish is pending, messages from
+   * that user wait here until the ack identifies the right one by seq. Acks arrive in room order.
+   */
+  private undecided: Message<T>[] = [];
+
+  constructor(private readonly options: ListOptions<T>) {
+    this.lines = new Lines(options.keep, throttled(options.changed));
+  }
+
+  get entries(): readonly Entry<T>[] {
+    return this.lines.entries;
+  }
+
+  /** The lowest seq that has a line, or 0 if there is none. */
+  get oldest(): number {
+    return this.lines.all.find((line) => this.lines.isMessage(line))?.entry.seq ?? 0;
+  }
+
+  /** Starts anew at the seq `next`. What this client has published stays, unless it lies before that. */
+  startAt(epoch: string, next: number): void {
+    const isAhead = ({ entry }: Line<T>) => !!entry.key && entry.epoch === epoch && entry.seq >= next;
+    this.lines.remove((line) => !isUnsent(line) && !isAhead(line));
+    this.lines.showNewest();
+    this.enterEpoch(epoch);
+    this.lines.cursor = next;
+  }
+
+  /** Removes everything. */
+  clear(): void {
+    this.lines.remove(() => true);
+    this.lines.showNewest();
+    this.undecided = [];
+  }
+
+  /** Adds live messages and gaps in room order. The user's own messages may arrive early. */
+  arrive(arrivals: readonly Arrival<T>[]): void {
+    for (const { message, gap } of arrivals) {
+      if (message) this.add(message);
+      else this.addGap(gap);
+    }
+  }
+
+  /** Adds consecutive messages from history. Returns whether the list can take more. */
+  addOlder(messages: readonly Message<T>[]): boolean {
+    const { lines } = this;
+    const first = messages[0]?.seq;
+    if (first === undefined) return !lines.full;
+    const fills = (gap?: Gap) => !!gap?.last && gap.last >= first && gap.last < first + messages.length;
+    lines.remove(({ place, entry }) => place.era === lines.era && fills(entry.gap));
+    if (first < Math.max(this.oldest, lines.cursor)) lines.grow(messages.length);
+    lines.cursor = Math.min(lines.cursor, first);
+    for (const message of messages) this.add(message);
+    this.decide();
+    return !lines.full;
+  }
+
+  /** Adds a message that the user is sending or retrying. */
+  pending(key: string, { kind = "", text = "", data }: Draft): void {
+    this.takeUnsent(key);
+    if (this.lines.all.some(({ entry }) => entry.key === key)) return;
+    if (!this.hasPending()) this.pendingAfter = this.lines.end();
+    const message = this.byUser({ ...this.blank(), kind, text, data });
+    this.lines.add({ era: Infinity, seq: 0, rank: ++this.lastRank }, { ...message, id: key, key, status: "pending", own: true });
+  }
+
+  accepted(key: string, { epoch, seq, time, text, duplicate }: Ack): void {
+    const sent = this.takeUnsent(key);
+    // A duplicate may have been accepted so long ago that its place is no longer in the list.
+    const start = Math.max(this.oldest, this.lines.cursor);
+    const isInList = epoch !== this.epoch || seq >= start || this.undecided.some((message) => message.seq === seq);
+    if (sent && isInList) {
+      this.enterEpoch(epoch);
+      this.pendingAfter = this.lines.placeOf(seq);
+      const line = this.lines.find(seq);
+      if (line && (duplicate || line.entry.time === time)) this.lines.update(line, { ...line.entry, id: key, key });
+      else this.put(this.byUser({ ...this.blank(), seq, time, text, kind: sent.kind, data: sent.data }), key);
+    }
+    this.decide();
+  }
+
+  failed(key: string, error: BarrageError): void {
+    const unsent = this.takeUnsent(key);
+    if (unsent) this.lines.add({ ...this.lines.end(), rank: ++this.lastRank }, { ...unsent, status: "failed", error });
+    this.decide();
+  }
+
+  /** Removes an unsent message. */
+  discard(key: string): void {
+    this.takeUnsent(key);
+    this.decide();
+  }
+
+  /** Applies a retraction, a purge or a tombstone to the lines, and to messages that arrive later. */
+  retract(message: Message<T>): void {
+    this.retractions.add(message);
+    for (const line of this.lines.all) {
+      const now = this.lines.isMessage(line) ? this.retractions.apply(line.entry) : line.entry;
+      if (now !== line.entry) this.replace(line, now);
+    }
+  }
+
+  private add(message: Message<T>): void {
+    this.enterEpoch(message.epoch);
+    if (message.retracts) return this.retract(message);
+    const line = this.lines.find(message.seq);
+    if (message.gone === "withheld") {
+      if (line) this.lines.remove((other) => other === line);
+    } else if (line?.entry.time === message.time) {
+      this.correct(line, message);
+    } else if (message.sender !== this.options.user().user) {
+      this.put(message);
+    } else if (this.hasPending() && compare(this.lines.placeOf(message.seq), this.pendingAfter) > 0) {
+      this.postpone(message);
+    } else {
+      const key = this.lines.all.find(({ entry }) => hasBecome(entry, message))?.entry.key;
+      if (key) this.takeUnsent(key);
+      this.put(message, key);
+    }
+  }
+
+  /** A message has arrived again. It may have been retracted since, and the server knows more about it than an ack says. */
+  private correct(line: Line<T>, message: Message<T>): void {
+    const known = line.entry;
+    if (known.gone) {
+      if (known.name && message.gone && !message.name) this.replace(line, tombstone(message));
+      return;
+    }
+    const fields = ["gone", "name", "text", "shadow", "moderator"] as const;
+    if (fields.some((field) => known[field] !== message[field])) this.replace(line, message);
+  }
+
+  private put(message: Message<T>, key?: string): void {
+    // A room that has lost its newest messages reuses their seqs.
+    const reused = this.lines.find(message.seq);
+    if (reused) this.lines.remove((line) => line === reused);
+    this.lines.add(this.lines.placeOf(message.seq), this.entryOf(this.retractions.apply(message), key));
+  }
+
+  private replace(line: Line<T>, message: Message<T>): void {
+    if (message.gone && !line.entry.gone) this.options.erased?.(message.seq);
+    this.lines.update(line, this.entryOf(message, line.entry.key));
+  }
+
+  private entryOf(message: Message<T>, key?: string): Entry<T> {
+    const own = !!key || message.sender === this.options.user().user;
+    return { ...message, id: key ?? `${message.epoch} ${message.seq}`, key, status: message.gone ? "gone" : "sent", own };
+  }
+
+  private addGap(gap: Gap): void {
+    this.enterEpoch(gap.epoch);
+    if (gap.reason === "epoch") this.lines.cursor = (gap.last ?? 0) + 1;
+    if (gap.reason === "merged") return; // very busy rooms merge messages constantly
+    const seq = gap.last ? gap.first : 0;
+    const place = { ...this.lines.placeOf(Math.max(0, seq - 1)), rank: ++this.lastRank };
+    this.lines.add(place, { ...this.blank(), seq, id: `${gap.epoch} ${seq}-`, status: "gap", own: false, gap });
+  }
+
+  private enterEpoch(epoch: string): void {
+    if (epoch === this.epoch) return;
+    this.epoch = epoch;
+    this.lines.era++;
+    this.lines.cursor = 1;
+    this.retractions = new Retractions();
+    this.undecided = [];
+  }
+
+  private postpone(message: Message<T>): void {
+    const copy = this.undecided.findIndex(({ seq }) => seq === message.seq);
+    if (copy < 0) this.undecided = [...this.undecided, message].slice(-maxNewer);
+    else if (message.gone) this.undecided[copy] = message;
+  }
+
+  /** Tries the undecided messages again. */
+  private decide(): void {
+    for (const message of this.undecided.splice(0)) this.add(message);
+  }
+
+  private hasPending(): boolean {
+    const { all } = this.lines;
+    return all[all.length - 1]?.entry.status === "pending";
+  }
+
+  private takeUnsent(key: string): Entry<T> | undefined {
+    return this.lines.remove((line) => line.entry.key === key && isUnsent(line))[0]?.entry;
+  }
+
+  private blank(): Message<T> {
+    return messageOf({ time: Date.now() }, this.epoch, () => noValue);
+  }
+
+  /** Sets the sender. The user may have been unknown when the message was written. */
+  private byUser(message: Message<T>): Message<T> {
+    const { user = "", name = "" } = this.options.user();
+    const signed = { ...message, sender: user, name, value: undefined };
+    return { ...signed, value: this.options.decode(signed) };
+  }
+}

@@ -1,0 +1,171 @@
+// Keeps the connection in a room: joins on each new session, retries after errors, and returns to a lost room when it may. No push
+// tells of the end of a ban or of new rights, so only another join finds that out.
+import { backOff, between, type Due, Ticker } from "../clock.js";
+import { aborted, type Deadline, onAbort, timedOut } from "../deadline.js";
+import type { BarrageError } from "../errors.js";
+import type * as wire from "../frames.js";
+import { type Link, offlineCause } from "../link.js";
+import type { Read } from "../read.js";
+import type { Session } from "../session.js";
+import { maxRejoinDelay, maxRetryBackoff, minJoinBackoff, minRejoinDelay } from "../times.js";
+
+/** How often a join is retried while the edge's replica is behind this client. The retries take at most 15 s. */
+const futureTries = 8;
+
+/** Errors whose cause can end without the application doing anything. */
+const passing: readonly string[] = ["forbidden", "banned"];
+
+/** How much a rejoin may be late, as a factor. Users who lost a room together should not return together. */
+const rejoinJitter = 1.25;
+
+/** What the membership needs from the room. */
+export interface Member {
+  /** With `rewind`, the room has lost its newest messages, and the join must not name the position. */
+  joinRequest(rewind: boolean): wire.Join;
+  joined(reply: Read<wire.Joined>, rewind: boolean): void;
+  /** A join failed and will be retried shortly. */
+  delayed(error: BarrageError): void;
+  lost(error: BarrageError): void;
+}
+
+/** A call of `room.join()`. */
+interface Waiter {
+  readonly deadline: Deadline;
+  settle(error?: BarrageError): void;
+}
+
+export class Membership {
+  /** The session on which a join is in flight, and the one on which the room is joined. */
+  private sentOn?: Session;
+  private joinedOn?: Session;
+  /** Something has changed since the join in flight was sent, so its refusal would be out of date. */
+  private outdated = false;
+  private closedBy?: BarrageError;
+  private timer?: ReturnType<typeof setTimeout>;
+  /** Consecutive temporary errors, how many of those were `future`, and consecutive final errors. */
+  private delays = 0;
+  private futures = 0;
+  private refusals = 0;
+  private lastError?: BarrageError;
+  private readonly waiters = new Set<Waiter>();
+  private readonly ticker = new Ticker((due) => this.expireWaiters(due));
+
+  constructor(
+    private readonly link: Link,
+    private readonly room: string,
+    private readonly member: Member,
+  ) {}
+
+  get isJoined(): boolean {
+    return !!this.joinedOn && this.joinedOn === this.link.session;
+  }
+
+  /** Joins now, unless the room is joined or there is no connection. */
+  join(): void {
+    const { session } = this.link;
+    if (!session || this.closedBy || this.isJoined) return;
+    this.outdated = this.sentOn === session;
+    if (this.outdated) return;
+    clearTimeout(this.timer);
+    this.sentOn = session;
+    const rewind = this.futures > futureTries;
+    session.send({ join: this.member.joinRequest(rewind) }, (error, reply) => {
+      if (this.closedBy && reply?.joined) session.send({ leave: { room: this.room } });
+      if (this.closedBy || session !== this.link.session) return;
+      this.sentOn = undefined;
+      if (error) this.refused(error);
+      else if (reply?.joined) this.accepted(session, reply.joined, rewind);
+      this.link.tick();
+    });
+    this.link.tick();
+  }
+
+  /** Joins now, and resolves when the room is joined. */
+  wait(deadline: Deadline): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const stopListening = onAbort(deadline.signal, () => this.ticker.run());
+      const waiter: Waiter = {
+        deadline,
+        settle: (error) => {
+          this.waiters.delete(waiter);
+          stopListening();
+          if (error) reject(error);
+          else resolve();
+        },
+      };
+      this.waiters.add(waiter);
+      this.ticker.run();
+      if (!this.waiters.has(waiter)) return;
+      const error = this.closedBy ?? this.link.endedBy;
+      if (this.isJoined || error) this.settleWaiters(error);
+      else this.join();
+    });
+  }
+
+  /** The edge has refused the join or removed the user, or the client has stopped. */
+  lose(error: BarrageError): void {
+    this.joinedOn = undefined;
+    this.delays = 0;
+    clearTimeout(this.timer);
+    if (passing.includes(error.code) && !this.link.endedBy) this.joinIn(this.rejoinDelay(error));
+    this.member.lost(error);
+    this.settleWaiters(error);
+  }
+
+  close(error: BarrageError): void {
+    if (this.isJoined) this.joinedOn?.send({ leave: { room: this.room } });
+    this.closedBy = error;
+    this.joinedOn = undefined;
+    clearTimeout(this.timer);
+    this.settleWaiters(error);
+  }
+
+  private accepted(session: Session, reply: Read<wire.Joined>, rewind: boolean): void {
+    this.joinedOn = session;
+    this.delays = 0;
+    this.futures = 0;
+    this.refusals = 0;
+    this.lastError = undefined;
+    this.member.joined(reply, rewind);
+    this.settleWaiters();
+  }
+
+  private refused(error: BarrageError): void {
+    // `future`: the edge is lagging, or the room has lost its newest messages. Only waiting tells which.
+    // `already_joined`: the previous leave is still in flight.
+    if (error.temporary || error.code === "future" || error.code === "already_joined") {
+      if (error.code === "future") this.futures++;
+      this.lastError = error;
+      this.joinIn(between(error.retryAfter ?? backOff(minJoinBackoff, maxRetryBackoff, this.delays++)));
+      this.member.delayed(error);
+    } else if (this.outdated) this.join();
+    else this.lose(error);
+  }
+
+  /** A ban may be lifted early, so its end is only the latest time to try. */
+  private rejoinDelay({ sanction }: BarrageError): number {
+    const delay = backOff(minRejoinDelay, maxRejoinDelay / rejoinJitter, this.refusals++);
+    const untilEnd = (sanction?.until ?? Infinity) - this.link.time();
+    if (untilEnd <= 0 || untilEnd > delay * rejoinJitter) return between(delay, delay * rejoinJitter);
+    this.refusals = 0; // if the edge's clock is a little behind, the next try follows soon
+    return untilEnd + between(minJoinBackoff / 2);
+  }
+
+  private joinIn(delay: number): void {
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => this.join(), delay);
+  }
+
+  private settleWaiters(error?: BarrageError): void {
+    for (const waiter of this.waiters) waiter.settle(error);
+    this.ticker.run();
+  }
+
+  private expireWaiters(due: Due): void {
+    for (const { deadline, settle } of this.waiters) {
+      const lastError = this.lastError && `The last error was: ${this.lastError.message}`;
+      if (deadline.signal?.aborted) settle(aborted("join"));
+      else if (due(deadline.at)) settle(timedOut("timeout", "join", lastError, offlineCause(this.link)));
+    }
+  }
+}

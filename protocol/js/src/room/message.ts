@@ -1,0 +1,55 @@
+// Converts wire messages to the form that applications see.
+import { fromBase64 } from "../bytes.js";
+import type * as wire from "../frames.js";
+import type { Read } from "../read.js";
+import type { Member, Message } from "../types.js";
+
+/** Computes a message's `value`. Never throws. */
+export type Decode<T> = (message: Message) => T;
+
+/** The `value` of an entry without content. */
+export const noValue = undefined as never;
+
+/** Wraps the application's `decode`. Any user can send data that it cannot read. */
+export function safely<T>(decode?: (message: Message) => T): Decode<T> {
+  return (message) => {
+    try {
+      return decode ? decode(message) : noValue;
+    } catch {
+      return noValue;
+    }
+  };
+}
+
+export function messageOf<T>(received: Read<wire.Message>, epoch: string, decode: Decode<T>): Message<T> {
+  const { seq = 0, time = 0, sender = "", name, kind = "", text = "", data, ...marks } = received;
+  const bytes = data === undefined ? undefined : fromBase64(data);
+  const message = { ...marks, epoch, seq, time, sender, name: name ?? sender, kind, text, data: bytes, value: undefined };
+  return message.gone ? tombstone(message, message.gone) : { ...message, value: decode(message) };
+}
+
+/**
+ * The message without its content. It keeps the display name, but a user id does not stand in for a missing one: a purge removes
+ * the name, and the id would show instead.
+ */
+export function tombstone<T>({ epoch, seq, time, sender, name }: Message<unknown>, gone = "retracted"): Message<T> {
+  return {
+    epoch,
+    seq,
+    time,
+    sender,
+    name: name === sender ? "" : name,
+    kind: "",
+    text: "",
+    data: undefined,
+    value: noValue,
+    gone,
+  };
+}
+
+/** Whether the message has something to read. */
+export const hasContent = (message: Message<unknown>) => !message.gone && !message.retracts;
+
+export function membersOf(list: readonly Read<wire.Member>[] = []): Member[] {
+  return list.map(({ user = "", name = user, sessions = 0 }) => ({ user, name, sessions }));
+}

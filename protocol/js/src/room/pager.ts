@@ -1,0 +1,133 @@
+// Completes a room's list from history: scrolling back, the messages behind a wave of spam, and what a gap may have changed.
+import { maxPagesPerSearch } from "../bounds.js";
+import { backOff, between } from "../clock.js";
+import { type Deadline, deadlineOf } from "../deadline.js";
+import type { BarrageError } from "../errors.js";
+import { maxHistory } from "../limits.js";
+import type { Link } from "../link.js";
+import { maxRecheckDelay, maxRejoinDelay } from "../times.js";
+import type { Message, Page } from "../types.js";
+import type { History } from "./history.js";
+import { hasContent } from "./message.js";
+import type { View } from "./view.js";
+
+/** The end of a page that holds at most `wanted` messages with content. */
+function newest<T>(messages: readonly Message<T>[], wanted: number): readonly Message<T>[] {
+  const readable = messages.filter(hasContent);
+  const first = readable.length > wanted ? readable[readable.length - wanted] : undefined;
+  return first ? messages.slice(messages.indexOf(first)) : messages;
+}
+
+export class Pager<T> {
+  private recheckTimer?: ReturnType<typeof setTimeout>;
+  /** The list may be out of date, and a check is due as soon as the room is joined. */
+  private doubtful = false;
+  private failures = 0;
+
+  constructor(
+    private readonly link: Link,
+    private readonly history: History<T>,
+    private readonly view: View<T>,
+    /** The last seq received, or undefined while the room is not joined. */
+    private readonly received: () => number | undefined,
+  ) {}
+
+  /**
+   * Adds up to `limit` older messages, and reads on until at least `atLeast` of them have content. Returns whether there are more.
+   */
+  async older(limit: number, deadline: Deadline, atLeast = 1): Promise<boolean> {
+    const { view } = this;
+    const { lines } = view.list;
+    let found = 0;
+    for (let pages = 0; pages < maxPagesPerSearch && found < atLeast; pages++) {
+      if (lines.cursor <= 1 || lines.full) return false;
+      lines.grow(0); // in a busy room, the oldest lines would leave while the page is read
+      const { version } = view;
+      const before = lines.cursor;
+      const query = { from: before - 1, limit: Math.min(limit * 2 ** pages, maxHistory), reverse: true, epoch: view.list.epoch };
+      const page = await this.history.pageIfKept(query, deadline);
+      if (version !== view.version || before !== lines.cursor) continue; // the page no longer adjoins the list
+      const messages = newest(page?.messages ?? [], limit - found);
+      if (!page || !messages[0]) return false;
+      const due = view.delayer?.holdBack(messages) ?? messages;
+      const hasSpace = view.addPage(due);
+      if (due.length === 0) lines.cursor = messages[0].seq;
+      if (!hasSpace || (!page.more && messages.length === page.messages.length)) return false;
+      found += messages.filter(hasContent).length;
+    }
+    return true;
+  }
+
+  /** Loads older messages if most of those that a list starts with have no content. */
+  fill(start: readonly Message<T>[], wanted: number): void {
+    const missing = wanted - start.filter(hasContent).length;
+    if (missing <= wanted / 2) return;
+    this.older(missing, deadlineOf(), missing).catch((error) => this.link.log?.(`could not fill the list: ${error.message}`));
+  }
+
+  /** Reads the list's messages again, after a random delay or at once. */
+  recheck(delay = between(0, maxRecheckDelay)): void {
+    this.doubtful = true;
+    if (delay === 0) this.stop();
+    this.recheckTimer ??= setTimeout(() => this.runRecheck(), delay);
+  }
+
+  /** The room is joined again, or the user's rights have changed. */
+  resume(): void {
+    if (this.doubtful) this.recheck();
+  }
+
+  stop(): void {
+    clearTimeout(this.recheckTimer);
+    this.recheckTimer = undefined;
+  }
+
+  private async runRecheck(): Promise<void> {
+    this.recheckTimer = undefined;
+    if (this.received() === undefined) return;
+    this.doubtful = false;
+    try {
+      await this.readAgain();
+      this.failures = 0;
+    } catch (thrown) {
+      const error = thrown as BarrageError;
+      this.link.log?.(`could not check the list: ${error.message}`);
+      this.doubtful = true;
+      const mayPass = (error.temporary || error.code === "future") && this.received() !== undefined;
+      if (mayPass) this.recheck(between(backOff(maxRecheckDelay, maxRejoinDelay, this.failures++)));
+    }
+  }
+
+  private async readAgain(): Promise<void> {
+    const { view } = this;
+    const { lines } = view.list;
+    let from: number | undefined = lines.cursor;
+    for (let pages = 0; pages < maxPagesPerSearch && from !== undefined; pages++) {
+      const { version } = view;
+      const page = await this.pageFrom(from);
+      const last = page?.messages[page.messages.length - 1]?.seq;
+      if (!page || !last) return;
+      if (version !== view.version) return this.recheck();
+      view.catchUp(page.messages);
+      // `follow` may be delaying the newest messages.
+      view.addPage(page.messages.filter(({ seq }) => seq >= lines.cursor && seq <= view.shownUpTo));
+      from = this.nextToCheck(last);
+    }
+  }
+
+  /** Continues right after a page if little is left, and otherwise at the next line. */
+  private nextToCheck(checked: number): number | undefined {
+    const { lines } = this.view.list;
+    if ((this.received() ?? 0) - checked <= maxHistory) return checked + 1;
+    return lines.all.find((line) => lines.isMessage(line) && line.entry.seq > checked)?.entry.seq;
+  }
+
+  /** Reads from a seq, or from the oldest message that is kept, up to the last one received. */
+  private async pageFrom(from: number): Promise<Page<T> | undefined> {
+    const limit = Math.min((this.received() ?? 0) - from + 1, maxHistory);
+    if (limit <= 0) return undefined;
+    const { epoch } = this.view.list;
+    const page = await this.history.pageIfKept({ from, limit, epoch }, deadlineOf());
+    return page ?? this.history.pageIfKept({ from: 0, limit, epoch }, deadlineOf());
+  }
+}

@@ -1,0 +1,292 @@
+// A room, shared by all its handles. It passes what the edge sends on to the state and the view.
+import type { Connection } from "../connection.js";
+import { describeState } from "../debug.js";
+import { BarrageError, sanctionOf, temporary } from "../errors.js";
+import { events } from "../events.js";
+import type * as wire from "../frames.js";
+import { maxRecent } from "../limits.js";
+import type { OpenRoom } from "../link.js";
+import type { Publish } from "../publish.js";
+import type { Frame, Read } from "../read.js";
+import { maxRejoinDelay } from "../times.js";
+import type { Ack, Arrival, Draft, PublishOptions, RoomEvents, RoomOptions, RoomState } from "../types.js";
+import { History } from "./history.js";
+import { type Member, Membership } from "./membership.js";
+import { type Decode, membersOf, safely } from "./message.js";
+import { Pager } from "./pager.js";
+import { type Position, positionAfter, Receiver, startOf } from "./position.js";
+import { type Rights, rightsAfterMute, rightsAfterPush, rightsAtJoin, seesShadows, stateOf } from "./rights.js";
+import { banOf, changeState, initialState, outside, rulesOf } from "./state.js";
+import type { Received } from "./stream.js";
+import { mayHideRetractions, View } from "./view.js";
+
+const defaultRecent = 50;
+const defaultKeep = 200;
+
+/** The events for streams and for the package's other entries. */
+interface InternalEvents<T> {
+  received: Received<T>;
+  push: Frame;
+}
+
+export class SharedRoom<T> implements OpenRoom, Member {
+  state: RoomState;
+  handles = 0;
+  receiver?: Receiver<T>;
+  readonly events = events<RoomEvents<T> & InternalEvents<T>>();
+  readonly recent: number;
+  readonly history: History<T>;
+  readonly view: View<T>;
+  readonly pager: Pager<T>;
+  readonly membership: Membership;
+  private readonly decode: Decode<T>;
+  private rights?: Rights;
+  private muteTimer?: ReturnType<typeof setTimeout>;
+  /** The room is lost, but the next join will have a new token. */
+  hopeful = false;
+  /** The room has been lost since it was last joined. */
+  private wasLost = false;
+
+  constructor(
+    readonly connection: Connection,
+    readonly name: string,
+    readonly options: RoomOptions<T>,
+  ) {
+    this.state = { ...initialState, user: connection.actingUser };
+    this.recent = Math.min(options.recent ?? defaultRecent, maxRecent);
+    this.decode = safely(options.decode);
+    this.history = new History(connection.calls, name, this.decode);
+    this.membership = new Membership(connection, name, this);
+    this.view = new View<T>({
+      link: connection,
+      keep: options.keep ?? defaultKeep,
+      decode: this.decode,
+      emit: this.events.emit as never,
+      counted: () => this.setState({ paused: this.view.list.lines.paused, unseen: this.view.list.lines.unseen }),
+      missed: () => this.pager.recheck(),
+    });
+    const received = () => (this.membership.isJoined ? this.receiver?.position.seq : undefined);
+    this.pager = new Pager(connection, this.history, this.view, received);
+  }
+
+  open(): void {
+    this.connection.rooms.set(this.name, this);
+    for (const publish of this.ownPublishes()) this.watch(publish);
+    if (this.connection.endedBy) this.ended(this.connection.endedBy);
+    this.membership.join();
+    this.connection.tick();
+  }
+
+  close(): void {
+    if (this.connection.rooms.get(this.name) === this) this.connection.rooms.delete(this.name);
+    this.membership.close(new BarrageError("not_joined", `The room ${this.name} was left`));
+    this.view.delayer?.stop();
+    this.stopTimers();
+  }
+
+  publish(message: string | Draft, options: PublishOptions): Promise<Ack> {
+    const earlier = options.key && this.view.list.lines.all.find(({ entry }) => entry.key === options.key)?.entry;
+    const maybeSent = !!earlier && earlier.error?.outcome === "unknown";
+    // The user would write without hearing anybody.
+    const refusal = this.state.phase === "lost" && !this.hopeful ? this.state.error : undefined;
+    return this.watch(this.connection.outbox.add(this.name, message, options, { maybeSent, refusal }));
+  }
+
+  connected(): void {
+    const { user } = this.connection.state;
+    if (this.state.user !== undefined && this.state.user !== user) this.changeUser();
+    this.membership.join();
+  }
+
+  disconnected(): void {
+    if (this.state.phase === "joined") this.setState({ phase: "away" });
+  }
+
+  tokenRenewed(): void {
+    if (this.state.phase === "lost") this.membership.join();
+  }
+
+  restarted(): void {
+    this.hopeful = true;
+  }
+
+  ended(error: BarrageError): void {
+    this.membership.lose(error);
+  }
+
+  receive(frame: Frame): void {
+    const { receiver, rights } = this;
+    // Otherwise the frame is left over from before the room was left and opened again.
+    if (!receiver || !rights || !this.membership.isJoined) return;
+    const after = receiver.position;
+    if (frame.batch) this.deliver({ after, arrivals: receiver.batch(frame.batch) });
+    else if (frame.gap) this.deliver({ after, arrivals: receiver.gap(frame.gap) });
+    else if (frame.room) this.setRights(rightsAfterPush(rights, frame.room), rulesOf(frame.room));
+    else if (frame.sanction) this.sanctioned(frame.sanction, rights);
+    else if (frame.presence) {
+      const { members = 0, joined, left } = frame.presence;
+      this.setState({ members });
+      this.events.emit("presence", { members, joined: membersOf(joined), left: membersOf(left) });
+    } else this.events.emit("push", frame);
+  }
+
+  joinRequest(rewind: boolean): wire.Join {
+    const since = rewind ? undefined : this.receiver?.position;
+    const { deliverRate } = this.options;
+    const recent = rewind ? maxRecent : this.recent;
+    return {
+      room: this.name,
+      recent,
+      epoch: since?.epoch,
+      since: since?.seq,
+      samples: deliverRate !== 0,
+      deliver_rate: deliverRate,
+    };
+  }
+
+  joined(reply: Read<wire.Joined>, rewound: boolean): void {
+    const since = rewound ? undefined : this.receiver?.position;
+    const isFirst = !this.receiver;
+    const state = { phase: "joined", error: undefined, members: reply.members ?? 0, ...rulesOf(reply.state) } as const;
+    this.setRights(rightsAtJoin(reply, this.rights), state);
+    this.events.emit("push", { joined: reply });
+
+    const receiver = this.receiver ?? this.startAfter(startOf(reply));
+    if (rewound) this.rewind(receiver, reply);
+    // What was retracted while the user was out can no longer be found out.
+    if (this.wasLost && since && !reply.recovered) {
+      this.restartView(since);
+      this.view.reportReset("gap");
+    }
+    this.hopeful = false;
+    this.wasLost = false;
+
+    const after = receiver.position;
+    const arrivals = receiver.joined(reply, since, this.options.deliverRate !== 0);
+    this.deliver({ after, arrivals, rewound });
+    const hasOlder = after.seq >= (reply.first ?? 1);
+    if (isFirst && hasOlder && this.state.can.history) this.pager.fill(messagesIn(arrivals), this.recent);
+  }
+
+  delayed(error: BarrageError): void {
+    if (this.state.phase !== "lost") this.setState({ error });
+  }
+
+  lost(error: BarrageError): void {
+    this.hopeful = false;
+    this.wasLost = true;
+    this.setRights(undefined, { ...outside, phase: "lost", error, sanction: banOf(error, this.state.sanction) });
+    this.stopTimers();
+    this.wakeStreams();
+  }
+
+  wakeStreams(): void {
+    this.events.emit("received", { arrivals: [] });
+  }
+
+  setState(changes: Partial<RoomState>): void {
+    const before = this.state;
+    this.state = changeState(before, changes);
+    if (this.state === before) return;
+    if (changes.phase) this.connection.log?.(`room ${this.name}: ${describeState(this.state)}`);
+    this.events.emit("state", this.state);
+  }
+
+  private startAfter(position: Position): Receiver<T> {
+    this.receiver = new Receiver(position, this.decode, (problem) =>
+      this.connection.session?.end(temporary("internal", `In room ${this.name}, ${problem}`)),
+    );
+    this.restartView(position);
+    return this.receiver;
+  }
+
+  private restartView(position: Position): void {
+    this.view.startAfter(position);
+    this.view.delayer?.restart(position.seq);
+  }
+
+  private rewind(receiver: Receiver<T>, { head = 0 }: Read<wire.Joined>): void {
+    receiver.position = { ...receiver.position, seq: Math.min(receiver.position.seq, head) };
+    this.view.rewind(receiver.position.seq);
+  }
+
+  private deliver(received: Received<T>): void {
+    const { arrivals } = received;
+    this.view.receive(arrivals.map((arrival) => ({ ...arrival, live: !!this.receiver?.isLive(positionAfter(arrival)) })));
+    // `follow` shows a gap late, but retractions are never delayed.
+    if (arrivals.some(({ gap }) => gap && mayHideRetractions(gap.reason))) this.pager.recheck();
+    this.events.emit("received", received);
+  }
+
+  private sanctioned(push: Read<wire.Sanction>, rights: Rights): void {
+    const sanction = sanctionOf(push);
+    this.events.emit("sanction", sanction);
+    if (sanction.action !== "ban") return this.setRights(rightsAfterMute(rights, sanction));
+    // The error is the one that a join would get now.
+    const hasNoRights = sanction.byRights && !sanction.until;
+    this.membership.lose(
+      hasNoRights ? new BarrageError("forbidden", sanction.reason) : new BarrageError("banned", sanction.reason, { sanction }),
+    );
+  }
+
+  /** `more` are changes of the state that belong to the same event. */
+  private setRights(rights: Rights | undefined, more?: Partial<RoomState>): void {
+    this.rights = rights;
+    this.setState({ user: this.connection.state.user, ...(rights && stateOf(rights)), ...more });
+    this.watchMute();
+    if (rights) this.pager.resume();
+
+    const { view } = this;
+    if (view.seesShadows === seesShadows(rights)) return;
+    view.seesShadows = seesShadows(rights);
+    if (!this.receiver) return;
+    view.version++;
+    if (view.seesShadows) {
+      this.pager.recheck(0);
+      view.delayer?.reload();
+    } else view.hideShadows();
+    if (rights) view.reportReset("role");
+  }
+
+  /** Ends a mute on time if the edge will not say so. */
+  private watchMute(): void {
+    clearTimeout(this.muteTimer);
+    const { rights } = this;
+    if (!rights?.inferred || !rights.mute?.until) return;
+    const left = rights.mute.until - this.connection.time();
+    if (left <= 0) this.setRights(rightsAfterMute(rights));
+    else this.muteTimer = setTimeout(() => this.watchMute(), Math.min(left, maxRejoinDelay));
+  }
+
+  private changeUser(): void {
+    this.receiver = undefined;
+    this.hopeful = true;
+    this.view.clear();
+    const phase = this.state.phase === "lost" ? {} : ({ phase: "joining", error: undefined } as const);
+    this.setRights(undefined, { ...outside, ...phase });
+    for (const { key, draft } of this.ownPublishes()) this.view.list.pending(key, draft);
+    this.view.reportReset("user");
+  }
+
+  private ownPublishes(): Publish[] {
+    return [...this.connection.outbox.pending].filter(({ room }) => room === this.name);
+  }
+
+  /** Shows a publish in the list, and later its outcome. */
+  private watch({ key, draft, outcome }: Publish): Promise<Ack> {
+    const { list } = this.view;
+    list.pending(key, draft);
+    outcome.then(
+      (ack) => list.accepted(key, ack),
+      (error) => list.failed(key, error),
+    );
+    return outcome;
+  }
+
+  private stopTimers(): void {
+    clearTimeout(this.muteTimer);
+    this.pager.stop();
+  }
+}
+
+const messagesIn = <T>(arrivals: readonly Arrival<T>[]) => arrivals.flatMap(({ message }) => (message ? [message] : []));

@@ -1,0 +1,201 @@
+// What the application sees of a room's messages: the list and the events.
+import type { Delayer, Delivery } from "../delay.js";
+import type { Events } from "../events.js";
+import type { Link } from "../link.js";
+import type { Message, Reset, RoomEvents } from "../types.js";
+import type { Line } from "./lines.js";
+import { MessageList } from "./list.js";
+import { type Decode, tombstone } from "./message.js";
+import { type Position, positionAfter } from "./position.js";
+import { Delivered, Retractions } from "./retractions.js";
+
+export interface ViewOptions<T> {
+  link: Link;
+  keep: number;
+  decode: Decode<T>;
+  emit: Events<RoomEvents<T>>["emit"];
+  /** `paused` or `unseen` may have changed. */
+  counted(): void;
+  /** A gap was shown that may have contained retractions. */
+  missed(): void;
+}
+
+export class View<T> {
+  readonly list: MessageList<T>;
+  delayer?: Delayer<T>;
+  /** Whether the user may see the shadowed messages of others. */
+  seesShadows = false;
+  /** The last seq that was shown in its turn. */
+  shownUpTo = 0;
+  /** Grows whenever the pages that are being read become void. */
+  version = 0;
+  private delivered = new Delivered();
+  private deliveredEpoch = "";
+  /** Messages that were retracted and have not been reported yet. */
+  private readonly retracted = new Set<number>();
+
+  constructor(private readonly options: ViewOptions<T>) {
+    this.list = new MessageList({
+      keep: options.keep,
+      decode: options.decode,
+      user: () => options.link.state,
+      changed: () => options.emit("messages", this.list.entries),
+      erased: (seq) => this.retracted.add(seq),
+    });
+  }
+
+  /** Takes what the room has received. */
+  receive(deliveries: readonly Delivery<T>[]): void {
+    if (this.delayer) this.delayer.take(deliveries);
+    else this.show(deliveries);
+  }
+
+  show(deliveries: readonly Delivery<T>[]): void {
+    for (const delivery of deliveries) {
+      this.shownUpTo = positionAfter(delivery).seq;
+      this.present(delivery);
+    }
+    this.options.counted();
+  }
+
+  showEarly(delivery: Delivery<T>): void {
+    this.present(delivery);
+    this.options.counted();
+  }
+
+  /** Adds consecutive messages from history, without events for them. Returns whether the list can take more. */
+  addPage(messages: readonly Message<T>[]): boolean {
+    const hasSpace = this.list.addOlder(messages.map((message) => this.permitted(message)));
+    this.reportRetracted();
+    this.options.counted();
+    return hasSpace;
+  }
+
+  /** Finds the retractions in a page of history that the room has missed, and applies and reports them. */
+  catchUp(messages: readonly Message<T>[]): void {
+    for (const message of messages) {
+      if (message.purge) {
+        if (!this.list.retractions.hasPurge(message.purge, message.seq)) this.purge(message.purge, message);
+      } else if (message.gone === "retracted" || message.retracts) {
+        const seq = message.retracts ?? message.seq;
+        if (this.delivered.remove(seq)) this.retracted.add(seq);
+        if (seq > this.shownUpTo) this.list.retractions.add(message); // `follow` may be holding it
+      }
+    }
+    this.reportRetracted();
+  }
+
+  /** Empties the list, except for unsent messages. It continues after `position`. */
+  startAfter({ epoch, seq }: Position): void {
+    this.version++;
+    this.shownUpTo = seq;
+    this.list.startAt(epoch, seq + 1);
+    this.options.counted();
+  }
+
+  /** Forgets everything, because another user has signed in. */
+  clear(): void {
+    this.version++;
+    this.list.clear();
+    this.delivered = new Delivered();
+    this.delayer?.restart(0);
+    this.options.counted();
+  }
+
+  /** The room has lost its messages after this seq, and will give their seqs to others. */
+  rewind(seq: number): void {
+    const { lines } = this.list;
+    lines.remove((line) => lines.isMessage(line) && line.entry.seq > seq);
+    lines.cursor = Math.min(lines.cursor, seq + 1);
+    this.shownUpTo = Math.min(this.shownUpTo, seq);
+    this.list.retractions = new Retractions();
+    this.delivered = new Delivered();
+  }
+
+  /** Removes the lines that only moderators may see. */
+  hideShadows(): void {
+    const { lines } = this.list;
+    lines.remove(({ entry }) => !!entry.shadow && !entry.own);
+    for (const line of lines.all) if (line.entry.shadow) lines.update(line, withoutShadow(line.entry));
+    this.options.counted();
+  }
+
+  withdraw(time: number): Delivery<T>[] {
+    const { lines } = this.list;
+    const isOthers = ({ place, entry }: Line<T>) => place.era === lines.era && !entry.own;
+    const first = lines.all.find((line) => isOthers(line) && lines.isMessage(line) && line.entry.time > time)?.entry.seq;
+    if (!first) return [];
+    const removed = lines.remove((line) => isOthers(line) && line.entry.seq >= first);
+    this.shownUpTo = first - 1;
+    this.reportReset("seek");
+    this.options.counted();
+    return removed.map(({ entry: { id, status, own, key, gap, ...message } }) =>
+      gap ? { gap, live: false } : { message, live: true },
+    );
+  }
+
+  reportReset(reason: Reset["reason"]): void {
+    this.options.emit("reset", { reason });
+  }
+
+  private present({ message, gap, live }: Delivery<T>): void {
+    this.enterEpoch(message ? message.epoch : gap.epoch);
+    if (gap) {
+      this.list.arrive([{ gap }]);
+      this.options.emit("gap", gap);
+      if (mayHideRetractions(gap.reason)) this.options.missed();
+    } else if (message.retracts) {
+      this.retract(message.retracts, message);
+    } else {
+      this.add(this.permitted(message), live);
+    }
+    this.reportRetracted();
+  }
+
+  private add(message: Message<T>, live: boolean): void {
+    const wasListed = !!this.list.lines.find(message.seq);
+    this.list.arrive([{ message }]);
+    if (this.list.retractions.apply(message).gone) return;
+    if (this.delivered.add(message)) this.options.emit("message", { ...message, live });
+    else if (live && !wasListed) this.options.emit("replay", { ...message, live });
+  }
+
+  private retract(seq: number, retraction: Message<T>): void {
+    // A purge that names no message names itself.
+    if (seq !== retraction.seq) this.retracted.add(seq);
+    if (retraction.purge) this.purge(retraction.purge, retraction);
+    else this.list.arrive([{ message: retraction }]);
+  }
+
+  private purge(user: string, purge: Message<T>): void {
+    for (const seq of this.delivered.purge(user, purge.seq)) this.retracted.add(seq);
+    this.list.arrive([{ message: purge }]);
+    this.options.emit("purge", { user, seq: purge.seq });
+  }
+
+  private reportRetracted(): void {
+    for (const seq of [...this.retracted].sort((a, b) => a - b)) {
+      this.delivered.remove(seq);
+      this.options.emit("retract", seq);
+    }
+    this.retracted.clear();
+  }
+
+  /** A message may have been sent while the user was still a moderator. */
+  private permitted(message: Message<T>): Message<T> {
+    if (!message.shadow || this.seesShadows) return message;
+    return message.sender === this.options.link.state.user ? withoutShadow(message) : tombstone(message, "withheld");
+  }
+
+  private enterEpoch(epoch: string): void {
+    if (epoch !== this.deliveredEpoch) this.delivered = new Delivered();
+    this.deliveredEpoch = epoch;
+  }
+}
+
+/** Samples never omit retractions, and those of another epoch do not matter. */
+export const mayHideRetractions = (reason: string) => reason !== "merged" && reason !== "epoch";
+
+function withoutShadow<M extends Message<unknown>>({ shadow, ...message }: M): M {
+  return message as M;
+}

@@ -1,0 +1,191 @@
+// A tab's socket on a shared connection. A Web Lock decides which tab owns the connection. When that tab closes or crashes, the
+// browser passes the lock to another.
+import { randomKey } from "../bytes.js";
+import { firstCloseCode } from "../errors.js";
+import type { SocketLike, WebSocketLike } from "../types.js";
+import { abnormalClosure, Multiplexer } from "./multiplex.js";
+
+/** The browser APIs that `share` needs. */
+export interface Browser {
+  WebSocket: WebSocketLike;
+  BroadcastChannel: new (name: string) => Channel;
+  navigator: { locks: Pick<LockManager, "request"> };
+}
+
+export interface Channel {
+  onmessage: ((event: any) => void) | null;
+  postMessage(message: unknown): void;
+  close(): void;
+}
+
+/** A message between tabs. */
+type TabMessage =
+  /** A tab's connect frame, for whoever owns the connection. */
+  | { type: "hello"; from: string; frame: string }
+  | { type: "command"; from: string; owner: string; frame: string }
+  /** From the owner. Without a frame, it only says that the owner is alive. */
+  | { type: "deliver"; from: string; tabs: string[]; frame?: string }
+  | { type: "closed"; from: string; code?: number }
+  | { type: "new owner"; from: string };
+
+/**
+ * How many milliseconds a tab waits for a busy owner before it opens its own connection. There is no wait when the owner closes,
+ * crashes or is frozen.
+ */
+const ownerTimeout = 3000;
+
+/** The close code for a connection that ended with its tab. The network is fine, so the client reconnects. */
+const moved = firstCloseCode;
+
+/** The version of the protocol between tabs. Tabs with different versions do not share. */
+const version = 2;
+
+export class SharedSocket implements SocketLike {
+  readyState = 1;
+  readonly bufferedAmount = 0;
+  onopen: SocketLike["onopen"] = null;
+  onmessage: SocketLike["onmessage"] = null;
+  onclose: SocketLike["onclose"] = null;
+  onerror: SocketLike["onerror"] = null;
+  private readonly me = randomKey();
+  private readonly closed = new AbortController();
+  private channel?: Channel;
+  private connectFrame = "";
+  /** The tab whose connection this one uses. */
+  private owner?: string;
+  /** This tab's own connection. It serves other tabs only while it holds the lock. */
+  private own?: { socket: SocketLike; multiplexer: Multiplexer };
+  private serving = false;
+  private timer?: ReturnType<typeof setTimeout>;
+
+  constructor(
+    private readonly browser: Browser,
+    private readonly name: string,
+    private readonly url: string,
+    private readonly protocol: string,
+  ) {
+    this.fire("onopen", {});
+  }
+
+  send(frame: string): void {
+    if (this.own) return this.own.multiplexer.fromTab(this.me, frame);
+    this.timer ??= setTimeout(() => (this.owner ? this.end(moved) : this.dial()), ownerTimeout);
+    if (this.owner) this.post({ type: "command", from: this.me, owner: this.owner, frame });
+    else if (!this.connectFrame) this.findOwner(frame);
+  }
+
+  close(): void {
+    this.handOver(this.me);
+  }
+
+  private findOwner(connectFrame: string): void {
+    this.connectFrame = connectFrame;
+    const { client, token } = JSON.parse(connectFrame).connect;
+    const group = JSON.stringify([version, this.name, this.url, client, identityOf(token)]);
+    this.channel = new this.browser.BroadcastChannel(group);
+    this.channel.onmessage = ({ data }) => (this.serving ? this.serve(data) : this.listen(data));
+    this.lock(this.me, () => this.greet());
+    this.lock(group, () => this.becomeOwner());
+  }
+
+  private greet(): void {
+    if (!this.owner) this.post({ type: "hello", from: this.me, frame: this.connectFrame });
+  }
+
+  private becomeOwner(): void {
+    if (this.owner) return this.handOver(this.owner); // the owner has crashed
+    this.dial();
+    this.serving = true;
+    this.post({ type: "new owner", from: this.me });
+  }
+
+  /** Handles a message as the owner. */
+  private serve(message: TabMessage): void {
+    const isForMe = message.type === "hello" || (message.type === "command" && message.owner === this.me);
+    if (!isForMe) return;
+    const { from, frame } = message;
+    this.post({ type: "deliver", from: this.me, tabs: [from] });
+    // A tab holds the lock with its own name, so the owner gets that lock once the tab is gone.
+    if (message.type === "hello") this.lock(from, () => this.own?.multiplexer.tabClosed(from));
+    this.own?.multiplexer.fromTab(from, frame);
+  }
+
+  /** Handles a message as any other tab. */
+  private listen(message: TabMessage): void {
+    if (message.type === "new owner") {
+      if (this.owner || this.own) this.end(moved);
+      else this.greet();
+    } else if (message.type === "closed") {
+      if (message.from === this.owner) this.end(message.code);
+    } else if (message.type === "deliver" && message.tabs.includes(this.me)) {
+      if (this.own) return this.end(moved); // the owner was only busy
+      clearTimeout(this.timer);
+      this.timer = undefined;
+      this.owner = message.from;
+      if (message.frame) this.fire("onmessage", { data: message.frame });
+    }
+  }
+
+  private dial(): void {
+    if (this.own) return;
+    const { me } = this;
+    const socket = new this.browser.WebSocket(this.url, this.protocol);
+    socket.onclose = ({ code, reason }) => {
+      this.post({ type: "closed", from: me }); // the other tabs already got the server's reason in a frame
+      this.end(code, reason);
+    };
+    const multiplexer = new Multiplexer(socket, me, this.connectFrame, (tabs, frame) => {
+      if (tabs.includes(me)) this.fire("onmessage", { data: frame });
+      if (tabs.some((tab) => tab !== me)) this.post({ type: "deliver", from: me, tabs, frame });
+    });
+    this.own = { socket, multiplexer };
+  }
+
+  /** An owner is gone: makes every tab that used it reconnect. */
+  private handOver(owner: string): void {
+    this.post({ type: "closed", from: owner, code: moved });
+    this.end(moved);
+  }
+
+  private end(code = abnormalClosure, reason = code === moved ? "The shared connection has moved to another tab" : ""): void {
+    if (this.closed.signal.aborted) return;
+    this.readyState = 3;
+    clearTimeout(this.timer);
+    this.channel?.close();
+    this.channel = undefined;
+    this.closed.abort();
+    this.own?.socket.close();
+    this.fire("onclose", { code, reason });
+  }
+
+  /** Holds a lock for the life of this socket. If locks are blocked, no owner replies and each tab connects on its own. */
+  private lock(name: string, granted: () => void): void {
+    const { signal } = this.closed;
+    const hold = () =>
+      new Promise<void>((release) => {
+        if (signal.aborted) return release();
+        signal.addEventListener("abort", () => release());
+        granted();
+      });
+    this.browser.navigator.locks.request(name, { signal }, hold).catch(() => {});
+  }
+
+  private post(message: TabMessage): void {
+    this.channel?.postMessage(message);
+  }
+
+  private fire(event: "onopen" | "onmessage" | "onclose", value: unknown): void {
+    Promise.resolve().then(() => this[event]?.(value));
+  }
+}
+
+/** A token's identity and permissions: all claims except its timestamps and id. */
+function identityOf(token = ""): unknown {
+  try {
+    const [, payload = ""] = token.split(".");
+    const { iat, nbf, exp, jti, ...claims } = JSON.parse(atob(payload.replace(/-/g, "+").replace(/_/g, "/")));
+    return claims;
+  } catch {
+    return token;
+  }
+}

@@ -1,0 +1,49 @@
+// What a client keeps over a page reload: its user, its unanswered publishes, and the resume token.
+import { fromBase64 } from "./bytes.js";
+import { now } from "./clock.js";
+import type { Connection } from "./connection.js";
+import type * as wire from "./frames.js";
+import type { ClientOptions, StorageLike } from "./types.js";
+
+/** The stored form. Pages with older versions of the SDK read and write it too. `until` is in Unix milliseconds. */
+type Saved = [user: string | null, resume: string | null, publishes: [publish: wire.Publish, until: number][]];
+
+/** Storage may be full, blocked or hold foreign data. In that case nothing survives a page reload. */
+function withStorage(options: ClientOptions, use: (storage: StorageLike, name: string) => void): void {
+  if (options.storage === false) return;
+  try {
+    use(options.storage ?? sessionStorage, `barrage ${options.endpoints ?? options.discover}`);
+  } catch {}
+}
+
+/** Pass `resume` only when the page is suspended, so that a duplicated tab cannot take the session over. */
+export function save(options: ClientOptions, connection: Connection, resume?: string): void {
+  withStorage(options, (storage, name) => {
+    storage.removeItem(name); // leave no stale state behind if the new state does not fit
+    const saved: Saved = [
+      connection.state.user ?? null,
+      resume ?? null,
+      [...connection.outbox.pending].map(({ encoded, deadline }) => [encoded, Date.now() + deadline.at - now()]),
+    ];
+    storage.setItem(name, JSON.stringify(saved));
+  });
+}
+
+export function restore(options: ClientOptions, connection: Connection): void {
+  withStorage(options, (storage, name) => {
+    const text = storage.getItem(name);
+    if (!text) return;
+    storage.removeItem(name);
+    const [user, resume, publishes] = JSON.parse(text) as Saved;
+    if (!Array.isArray(publishes)) return;
+    connection.resume = resume ?? undefined;
+    connection.state = { ...connection.state, user: user ?? undefined };
+    for (const [{ room = "", key, text, kind, data, traceparent }, until] of publishes) {
+      const timeout = until - Date.now();
+      if (!(timeout > 0)) continue; // after the timeout, the server may have forgotten the key
+      const draft = { text, kind, traceparent, data: data ? fromBase64(data) : undefined };
+      const publish = connection.outbox.add(room, draft, { key, timeout }, { maybeSent: true });
+      publish.user = user ?? undefined;
+    }
+  });
+}
