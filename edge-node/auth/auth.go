@@ -32,6 +32,7 @@ type Claims struct {
 	Expires time.Time // zero: never
 	Issued  time.Time // when the token was made; zero: it does not say
 	Rooms   []token.Grant
+	Service bool // the token is that of an application's server
 }
 
 // May reports whether the claims allow the verb on the room. A room's policy
@@ -249,7 +250,7 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, error) {
 	if err := c.Check(); err != nil {
 		return nil, refuse("claims", "the token's claims are invalid: %v", err)
 	}
-	claims := &Claims{User: c.Subject, Name: protocol.CleanName(c.Name), Rooms: c.Rooms}
+	claims := &Claims{User: c.Subject, Name: protocol.CleanName(c.Name), Rooms: c.Rooms, Service: c.Service || token.ForServers(c.Rooms)}
 	if c.ExpiresAt != nil {
 		claims.Expires = c.ExpiresAt.Time
 	}

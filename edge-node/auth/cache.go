@@ -4,8 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"sync"
-
-	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // maxCached bounds the tokens that are remembered. A service needs one at a time.
@@ -57,8 +55,8 @@ func (v *Verifier) VerifyRequest(ctx context.Context, raw string) (*Claims, erro
 
 // forClients refuses a token that only applications' servers may have.
 func forClients(claims *Claims) error {
-	if !token.ForServers(claims.Rooms) {
+	if !claims.Service {
 		return nil
 	}
-	return refuse("for_servers", "the token has the verb speak or manage, which is only for the server API; give clients a token without them")
+	return refuse("for_servers", "the token has the claim service, or the verb speak or manage, which are only for the server API; give clients a token without them")
 }

@@ -89,7 +89,8 @@ func isList[T any](v any) bool {
 
 // A Payload reads Claims as issuers write them. Optional claims with a wrong type must
 // not lock users out: a name, a token id or an admin role that is not a string is
-// ignored, such as the "admin": true of many services.
+// ignored, such as the "admin": true of many services. So is a service that is not true or
+// false.
 type Payload struct{ Claims }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -97,14 +98,16 @@ func (p *Payload) UnmarshalJSON(text []byte) error {
 	type plain Claims
 	in := struct {
 		*plain
-		ID    optional `json:"jti"`
-		Name  optional `json:"name"`
-		Admin optional `json:"admin"`
+		ID      optional `json:"jti"`
+		Name    optional `json:"name"`
+		Admin   optional `json:"admin"`
+		Service any      `json:"service"`
 	}{plain: (*plain)(&p.Claims)}
 	if err := json.Unmarshal(text, &in); err != nil {
 		return err
 	}
 	p.ID, p.Name, p.Admin = string(in.ID), string(in.Name), string(in.Admin)
+	p.Service, _ = in.Service.(bool)
 	return nil
 }
 

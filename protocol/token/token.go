@@ -40,7 +40,8 @@ const (
 	// Speak lets an application's server publish as any user. No role implies Speak or
 	// Manage.
 	Speak = "speak"
-	// Manage lets an application's server remove users from rooms and disconnect them.
+	// Manage lets an application's server remove users from rooms and disconnect them,
+	// and puts it above all roles of a room.
 	Manage = "manage"
 )
 
@@ -109,6 +110,9 @@ type Claims struct {
 	Name  string  `json:"name,omitempty"`  // display name
 	Rooms []Grant `json:"rooms,omitempty"` // rights in addition to those from the rooms' policies
 	Admin string  `json:"admin,omitempty"` // role in the admin API; edges ignore it
+	// Service marks the token of an application's server. It has a service's rate limit
+	// instead of a user's, and cannot open a connection. ForServers implies it.
+	Service bool `json:"service,omitempty"`
 }
 
 // Check checks the sizes and names in the claims. Display names are not checked: readers

@@ -49,6 +49,8 @@ owner, moderator, member and muted; each implies verbs.`,
 				Examples: `
 barrage token sign --key key.pem --user ann --room 'lobby:*=join,publish'
 barrage token sign --key key.pem --user mia --room 'lobby:*=moderator'
+# For a back end that only reads:
+barrage token sign --key key.pem --user export --service --room '*=history'
 # For the admin API:
 barrage token sign --key admin.pem --user olga --admin operator`,
 				Action: cli.Do(func() signOptions { return signOptions{Key: "key.pem", TTL: time.Hour} }, sign),
@@ -96,15 +98,16 @@ func publicPath(private string) string {
 }
 
 type signOptions struct {
-	Key   string        `yaml:"key" value:"FILE" help:"file with the private key, or with the HS256 secret"`
-	ID    string        `yaml:"kid" value:"ID" help:"key id for the token's header"`
-	User  string        `yaml:"user" value:"ID" help:"user id (sub); required"`
-	Name  string        `yaml:"name" help:"display name"`
-	Room  roomList      `yaml:"room" value:"GRANT" help:"PATTERN=VERB,VERB or PATTERN=ROLE; may be repeated"`
-	Admin string        `yaml:"admin" value:"ROLE" help:"role in the admin API: viewer, moderator, operator or admin"`
-	TTL   time.Duration `yaml:"ttl" help:"how long the token is valid; 0 means no expiry"`
-	Aud   []string      `yaml:"aud" help:"audience (aud)"`
-	Iss   string        `yaml:"iss" help:"issuer (iss)"`
+	Key     string        `yaml:"key" value:"FILE" help:"file with the private key, or with the HS256 secret"`
+	ID      string        `yaml:"kid" value:"ID" help:"key id for the token's header"`
+	User    string        `yaml:"user" value:"ID" help:"user id (sub); required"`
+	Name    string        `yaml:"name" help:"display name"`
+	Room    roomList      `yaml:"room" value:"GRANT" help:"PATTERN=VERB,VERB or PATTERN=ROLE; may be repeated"`
+	Admin   string        `yaml:"admin" value:"ROLE" help:"role in the admin API: viewer, moderator, operator or admin"`
+	Service bool          `yaml:"service" help:"the token is for a back end: it has a service's rate limit, and cannot open a connection. The verbs speak and manage imply this"`
+	TTL     time.Duration `yaml:"ttl" help:"how long the token is valid; 0 means no expiry"`
+	Aud     []string      `yaml:"aud" help:"audience (aud)"`
+	Iss     string        `yaml:"iss" help:"issuer (iss)"`
 }
 
 func sign(_ context.Context, c *cli.Call, o *signOptions) error {
@@ -129,7 +132,7 @@ func sign(_ context.Context, c *cli.Call, o *signOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	claims, now := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin}, time.Now()
+	claims, now := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin, Service: o.Service}, time.Now()
 	claims.Subject, claims.Issuer, claims.Audience = o.User, o.Iss, o.Aud
 	claims.IssuedAt = jwt.NewNumericDate(now)
 	if o.TTL > 0 {
