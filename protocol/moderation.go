@@ -144,3 +144,14 @@ func RecordSender(record []byte) []byte {
 	}
 	return fields[3]
 }
+
+// RecordBody returns the body of a record and the text in it, or nil if the record is
+// damaged. Both are parts of the record.
+func RecordBody(record []byte) (body, text []byte) {
+	r, ok := openRecord(record)
+	var fields bodyFields
+	if !ok || !parseBody(r.body, &fields) {
+		return nil, nil
+	}
+	return r.body, fields[6]
+}

@@ -70,7 +70,7 @@ func (s *Server) findKeysHere(ctx context.Context, shard *replica.Shard, req *rp
 	defer s.historyReads.Release()
 	sought := make([]room.SoughtKey, len(req.GetKeys()))
 	for i, k := range req.GetKeys() {
-		sought[i] = room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs()}
+		sought[i] = room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()}
 	}
 	reader, closer := shard.Reader()
 	// The info must not be older than the reader. Otherwise a message that was trimmed in between would count as new.
@@ -87,7 +87,7 @@ func (s *Server) findKeysHere(ctx context.Context, shard *replica.Shard, req *rp
 	}
 	out := &rpc.FindKeysResponse{Epoch: info.Epoch}
 	for _, f := range found {
-		out.Keys = append(out.Keys, &rpc.FoundKey{Seq: f.Seq, TimeMs: f.TimeMS, Body: f.Body, Lost: f.Lost})
+		out.Keys = append(out.Keys, &rpc.FoundKey{Seq: f.Seq, TimeMs: f.TimeMS, Body: f.Body, Lost: f.Lost, Masked: f.Masked})
 	}
 	return out, nil
 }

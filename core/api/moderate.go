@@ -1,9 +1,9 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -151,15 +151,19 @@ func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest)
 	}
 	var out *rpc.Moderation
 	shards.ViewRooms(shard, func(rooms *room.Shard) { out = rooms.Moderation(req.GetRoom()) })
-	return cmp.Or(patterns.In(req.GetRoom(), out), &rpc.Moderation{}), nil
+	out = patterns.In(req.GetRoom(), out)
+	listed := slices.DeleteFunc(slices.Clone(out.GetSanctions()), func(x *rpc.Sanction) bool { return x.GetAction() == rpc.ActionOut })
+	return &rpc.Moderation{Sanctions: listed, SlowModeMs: out.GetSlowModeMs()}, nil
 }
 
-// banned reports whether a reader is banned from a room. An empty user is never banned.
-func (s *Server) banned(shard *replica.Shard, info *room.Info, user string, rank uint32) bool {
+// ban returns the ban that keeps a reader out of a room, or nil. An empty user is never banned.
+func (s *Server) ban(shard *replica.Shard, info *room.Info, user string, rank uint32) *rpc.Sanction {
 	if x := s.shards.State().GetSanctions().Covering(info.Room, user, protocol.Ban); x != nil && rank < x.GetRank() {
-		return true
+		return x
 	}
 	now, _ := shard.Time()
-	code, _ := room.Sanctioned(info.Moderation, user, rank, now)
-	return user != "" && code == protocol.Banned
+	if x := room.Sanctioned(info.Moderation, user, rank, now); room.Refusal(x) == protocol.Banned {
+		return x
+	}
+	return nil
 }

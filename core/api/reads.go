@@ -42,8 +42,10 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 	if code == protocol.OK && req.GetEpoch() != 0 && req.GetEpoch() != info.Epoch {
 		code = protocol.EpochChanged
 	}
-	if code == protocol.OK && s.banned(shard, &info, req.GetUser(), req.GetRank()) {
-		return &rpc.HistoryPage{Code: uint32(protocol.Banned), Crc: protocol.CRC(nil)}, nil
+	if code == protocol.OK {
+		if ban := s.ban(shard, &info, req.GetUser(), req.GetRank()); ban != nil {
+			return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban, Crc: protocol.CRC(nil)}, nil
+		}
 	}
 	out := &rpc.HistoryPage{Code: uint32(code), Epoch: info.Epoch, First: info.First, Head: info.Head, Crc: protocol.CRC(nil)}
 	if code != protocol.OK {
@@ -70,8 +72,10 @@ func (c coreService) ListMembers(_ context.Context, req *rpc.MembersRequest) (*r
 
 func (s *Server) listMembers(req *rpc.MembersRequest) *rpc.MembersResponse {
 	shard, info, code := s.info(req.GetRoom())
-	if code == protocol.OK && s.banned(shard, &info, req.GetUser(), req.GetRank()) {
-		return &rpc.MembersResponse{Code: uint32(protocol.Banned)}
+	if code == protocol.OK {
+		if ban := s.ban(shard, &info, req.GetUser(), req.GetRank()); ban != nil {
+			return &rpc.MembersResponse{Code: uint32(protocol.Banned), Ban: ban}
+		}
 	}
 	out := &rpc.MembersResponse{Code: uint32(code), Epoch: info.Epoch}
 	if code != protocol.OK {

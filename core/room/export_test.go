@@ -27,6 +27,9 @@ func (s *Shard) SetModerationLimits(sanctions, all, names, audit int) {
 // SetEventLimit sets the limit of the events that wait for webhooks, in bytes.
 func (s *Shard) SetEventLimit(bytes int) { s.limits.eventBytes = int64(bytes) }
 
+// SetPauseLimit sets the limit of the users who wait in slow mode.
+func (s *Shard) SetPauseLimit(users int) { s.limits.pauses = users }
+
 // QueueOf returns the queue of a room's events.
 func QueueOf(room string) uint32 { return uint32(queueOf(room)) }
 
@@ -73,6 +76,9 @@ func (s *Shard) Check(r machine.Reader) error {
 	}
 	if err := s.checkModeration(r); err != nil {
 		return err
+	}
+	if n := len(machinetest.Keys(r, keyPause)); n != len(s.pauses.byKey) || n != len(s.pauses.byEnd) || n > s.limits.pauses {
+		return fmt.Errorf("%d pauses are stored, %d known, %d in the heap", n, len(s.pauses.byKey), len(s.pauses.byEnd))
 	}
 	if err := s.checkOutbox(r); err != nil {
 		return err

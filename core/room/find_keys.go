@@ -12,7 +12,8 @@ const MaxSearched = 16 << 20
 // A SoughtKey is a publish that may be in a room's history.
 type SoughtKey struct {
 	User, Key string
-	SinceMS   int64 // it was not published before this time of day
+	SinceMS   int64  // it was not published before this time of day
+	Seq       uint64 // in place of the other fields, if the message is known; only for a search for one message
 }
 
 // A FoundKey is the result for a SoughtKey.
@@ -21,12 +22,16 @@ type FoundKey struct {
 	TimeMS int64  // time of day
 	Body   uint64 // protocol.BodyHash of what was published
 	Lost   bool   // not found, but the history may have had it since SinceMS
+	Masked string // the stored text, if it is not the one that was sent
 }
 
 // FindKeys searches a room's history for publishes by their keys, from the newest message backward. A shard remembers
 // keys for protocol.KeyWindow; this is for publishes that are repeated later. All keys are searched for in one pass.
 // info is of the time of the reader's snapshot, or later.
 func FindKeys(r machine.Reader, info Info, sought []SoughtKey) ([]FoundKey, *protocol.Error) {
+	if len(sought) == 1 && sought[0].Seq != 0 {
+		return findSeq(r, info, sought[0].Seq)
+	}
 	found := make([]FoundKey, len(sought))
 	wanted := make(map[keyHash][]int, len(sought))
 	since := int64(maxTime)
@@ -40,9 +45,9 @@ func FindKeys(r machine.Reader, info Info, sought []SoughtKey) ([]FoundKey, *pro
 	oldest, searched, more := info.ActiveMS, 0, true // oldest: when the oldest message that was searched was published
 	err := scan(r, info, 0, info.Head, true, func(b block) (bool, *protocol.Error) {
 		for i := range b.count {
-			h, body := b.hashes(i)
+			h, _ := b.hashes(i)
 			for _, at := range wanted[h] {
-				found[at] = FoundKey{Seq: b.first + uint64(i), TimeMS: b.day, Body: body}
+				found[at] = b.found(i)
 			}
 			delete(wanted, h)
 		}
@@ -64,4 +69,30 @@ func FindKeys(r machine.Reader, info Info, sought []SoughtKey) ([]FoundKey, *pro
 		found[i].Lost = found[i].Seq == 0 && oldest > k.SinceMS
 	}
 	return found, nil
+}
+
+// findSeq reads one message. Its block is kept as long as its key, even if it has left the history.
+func findSeq(r machine.Reader, info Info, seq uint64) ([]FoundKey, *protocol.Error) {
+	found := FoundKey{Lost: true}
+	err := scan(r, info, 0, min(seq, info.Head), true, func(b block) (bool, *protocol.Error) {
+		if seq <= b.last() {
+			found = b.found(uint32(seq - b.first))
+		}
+		return false, nil
+	})
+	return []FoundKey{found}, err
+}
+
+// found describes the block's message i.
+func (b *block) found(i uint32) FoundKey {
+	_, body := b.hashes(i)
+	f := FoundKey{Seq: b.first + uint64(i), TimeMS: b.day, Body: body}
+	var record []byte
+	for n, rest := uint32(0), b.records; n <= i; n++ {
+		record, _, rest, _ = protocol.NextRecord(rest)
+	}
+	if text, masked := maskedText(record, body); masked {
+		f.Masked = string(text)
+	}
+	return f
 }

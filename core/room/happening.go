@@ -54,7 +54,7 @@ func (h *happening) empty() bool {
 
 // noteSanction records a sanction that was given or has ended. actor and reason say who did it and why.
 func (s *Shard) noteSanction(room string, x *rpc.Sanction, given bool, actor, reason string) {
-	if s.outbox.active() {
+	if s.outbox.active() && x.Action != rpc.ActionOut {
 		s.sanctionChanges = append(s.sanctionChanges, sanctionChange{
 			room: room, given: given, user: x.User, action: x.Action, until: x.UntilMs, actor: actor, reason: reason,
 		})

@@ -153,6 +153,9 @@ func describeResult(r *rpc.Result) string {
 	if r.Duplicate {
 		out += " duplicate"
 	}
+	if r.Masked {
+		out += " masked"
+	}
 	if r.RetryAfterMs != 0 {
 		out += fmt.Sprintf(" retry_after=%d", r.RetryAfterMs)
 	}

@@ -1,6 +1,9 @@
 package room
 
-import "hash/maphash"
+import (
+	"hash/maphash"
+	"sort"
+)
 
 // keys holds the message keys of a room's recent publishes, in the order of their seqs. Keys are forgotten in that
 // order, and found by key. If an expired key was published again, find returns the newer publish.
@@ -12,6 +15,8 @@ type keys struct {
 	kept  queue[remembered] // at most 1<<slotSeqBits
 	slots []uint64          // length is a power of two; at most 3/4 are used; nil while empty
 	used  int               // number of used slots, <= kept.len()
+
+	masked queue[uint64] // seqs of the publishes in kept whose stored body is not the one that was sent; ascending
 }
 
 type remembered struct {
@@ -78,6 +83,13 @@ func (k *keys) find(h *keyHash) (seq, body uint64, ok bool) {
 	return seq, k.at(seq).body, true
 }
 
+// isMasked reports whether the stored body of a remembered publish is not the one that was sent.
+func (k *keys) isMasked(seq uint64) bool { return k.maskedBefore(seq+1) > k.maskedBefore(seq) }
+
+func (k *keys) maskedBefore(seq uint64) int {
+	return sort.Search(k.masked.len(), func(i int) bool { return *k.masked.at(i) >= seq })
+}
+
 // add remembers a publish that follows the newest one.
 func (k *keys) add(h *keyHash, body uint64) {
 	if (k.used+1)*4 > len(k.slots)*3 {
@@ -100,6 +112,9 @@ func (k *keys) forget(n int) {
 	}
 	k.kept.pop(n)
 	k.first += uint64(n)
+	if gone := k.maskedBefore(k.first); gone > 0 {
+		k.masked.pop(gone)
+	}
 	n = len(k.slots)
 	for n > leastSlots && k.used*8 < n {
 		n /= 2

@@ -32,7 +32,7 @@ type lane struct {
 	until        int64 // the lease is valid while time <= until
 	generation   uint64
 	next         uint64              // ordinal of the generation's next command; >= 2
-	held         map[string]struct{} // rooms in which a publish was refused temporarily
+	held         map[string]struct{} // rooms in which a publish was refused temporarily, and users in rooms (slow mode)
 
 	rooms map[*room]struct{} // rooms in which the edge has sessions
 	dirty bool

@@ -30,6 +30,7 @@ func (s *Shard) Load(r machine.Reader) error {
 		{keyPurge, s.loadPurge},
 		{keySanction, s.loadSanction},
 		{keySlow, s.loadSlow},
+		{keyPause, s.loadPause},
 		{keyPatterns, s.loadPatterns},
 		{keyAudit, s.loadAudit},
 		{keyNumbers, s.loadNumbers},
@@ -186,6 +187,9 @@ func (s *Shard) loadBlock(k, v []byte) bool {
 			h, bodyHash := b.hashes(i)
 			plantForgottenKey(&h)
 			r.keys.add(&h, bodyHash)
+			if _, masked := maskedText(record, bodyHash); masked {
+				r.keys.masked.push(seq)
+			}
 		}
 	}
 	return true
@@ -277,4 +281,10 @@ func parseBlock(v []byte) (block, bool) {
 func (b *block) hashes(i uint32) (keyHash, uint64) {
 	h := b.head[int(i)*blockRecord:]
 	return keyHash(h[:16]), binary.LittleEndian.Uint64(h[16:])
+}
+
+// maskedText returns the text of a record, and whether the record's body is not the one that was sent.
+func maskedText(record []byte, sent uint64) (text []byte, masked bool) {
+	body, text := protocol.RecordBody(record)
+	return text, protocol.BodyHash(body) != sent
 }

@@ -16,7 +16,7 @@ import (
 func (s *Shard) moderate(body []byte, top rpc.Rank, res *rpc.Result) {
 	m := &rpc.Moderate{}
 	if proto.Unmarshal(body, m) != nil || !validName(m.Room, protocol.MaxRoomName) || !validName(m.Actor, protocol.MaxUser) ||
-		len(m.Name) > protocol.MaxName || m.Rank > uint32(top) {
+		len(m.Name) > protocol.MaxName || !mayUse(top, m.Rank) {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
@@ -28,11 +28,32 @@ func (s *Shard) moderate(body []byte, top rpc.Rank, res *rpc.Result) {
 		if mod := s.moderated[m.Room]; mod != nil {
 			s.expire(mod)
 		}
-		code = s.moderation(m, res)
+		if res.Sanction = s.banOfActor(m); res.Sanction != nil {
+			code = protocol.Banned
+		} else {
+			code = s.moderation(m, res)
+		}
 	}
 	if res.Code = uint32(code); code == protocol.OK && res.TimeMs == 0 {
 		res.TimeMs = s.day.Of(s.time)
 	}
+}
+
+// banOfActor returns the ban that keeps a moderator or an owner from moderating, or nil.
+func (s *Shard) banOfActor(m *rpc.Moderate) *rpc.Sanction {
+	if m.Rank > uint32(rpc.Rank_OWNER) || s.Level() < rpc.LevelBackEnd {
+		return nil
+	}
+	actor := &rpc.PublishView{Room: []byte(m.Room), User: []byte(m.Actor), Rank: uint64(m.Rank)}
+	if x, _ := s.sanctioned(s.moderated[m.Room], actor); Refusal(x) == protocol.Banned {
+		return x
+	}
+	return nil
+}
+
+// mayUse reports whether a caller may act with a rank.
+func mayUse(top rpc.Rank, rank uint32) bool {
+	return rank == uint32(top) || rank <= uint32(rpc.Rank_OWNER)
 }
 
 func (s *Shard) moderation(m *rpc.Moderate, res *rpc.Result) protocol.Code {
@@ -45,6 +66,10 @@ func (s *Shard) moderation(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return s.retract(m, res)
 	case protocol.Mute, protocol.Ban, protocol.Unmute, protocol.Unban, protocol.Purge:
 		if m.Action == protocol.Purge && !purges || !validName(m.User, protocol.MaxUser) || m.DurationMs > uint64(protocol.MaxSanction.Milliseconds()) {
+			return protocol.BadArgument
+		}
+	case rpc.ActionOut:
+		if m.Rank != uint32(rpc.Rank_BACK_END) || !validName(m.User, protocol.MaxUser) || m.DurationMs == 0 || m.DurationMs > maxOut {
 			return protocol.BadArgument
 		}
 	case protocol.Slow:
@@ -67,8 +92,28 @@ func (s *Shard) moderation(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return s.sanction(m)
 	case protocol.Unmute, protocol.Unban:
 		return s.lift(m)
+	case rpc.ActionOut:
+		return s.takeOut(m, res)
 	}
 	return s.slow(m)
+}
+
+// maxOut bounds how long a user who was taken out must stay out, in ms. A longer time would be a ban that nobody sees.
+const maxOut = 60_000
+
+// takeOut keeps a user out of a room for a moment, and reports whether the user is banned as well.
+func (s *Shard) takeOut(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	r := s.rooms[m.Room]
+	if r == nil {
+		return protocol.NotFound
+	}
+	if r.mod != nil {
+		_, res.Duplicate = r.mod.find(m.User, protocol.Ban)
+	}
+	if Refusal(s.patterns.sanctioned([]byte(m.Room), []byte(m.User), 0)) == protocol.Banned {
+		res.Duplicate = true
+	}
+	return s.sanction(m)
 }
 
 // sanction mutes or bans a user. It replaces an earlier sanction of the same kind, unless a user with a higher rank
@@ -87,7 +132,7 @@ func (s *Shard) sanction(m *rpc.Moderate) protocol.Code {
 		if i, found = mod.find(m.User, m.Action); found {
 			before := mod.now.Sanctions[i]
 			switch {
-			case before.Rank > m.Rank:
+			case rpc.Outranks(before.Rank, m.Rank):
 				return protocol.Forbidden
 			case proto.Equal(before, x):
 				return protocol.OK
@@ -128,7 +173,7 @@ func (s *Shard) lift(m *rpc.Moderate) protocol.Code {
 		return protocol.OK
 	}
 	x := mod.now.Sanctions[i]
-	if x.Rank > m.Rank {
+	if rpc.Outranks(x.Rank, m.Rank) {
 		return protocol.Forbidden
 	}
 	list := slices.Delete(slices.Clone(mod.now.Sanctions), i, i+1)
@@ -188,6 +233,8 @@ func rankName(rank uint32) string {
 		return "owner"
 	case rpc.Rank_OPERATOR:
 		return "operator"
+	case rpc.Rank_BACK_END:
+		return "back end"
 	case rpc.Rank_MEMBER:
 	}
 	return "member"

@@ -88,17 +88,17 @@ func TestSanctionedDoesNotAllocate(t *testing.T) {
 		if n := testing.AllocsPerRun(10, func() { room.Sanctioned(m, b, 0, 1000) }); n != 0 {
 			t.Errorf("%v allocations", n)
 		}
-		if code, left := room.Sanctioned(m, b, 0, 1000); code != want || want != protocol.OK && left != 4000 {
-			t.Errorf("%s: %s for %d ms, want %s", user, code, left, want)
+		if x := room.Sanctioned(m, b, 0, 1000); room.Refusal(x) != want {
+			t.Errorf("%s: %v, want %s", user, x, want)
 		}
-		if code, _ := room.Sanctioned(m, b, 1, 1000); code != protocol.OK {
+		if code := room.Refusal(room.Sanctioned(m, b, 1, 1000)); code != protocol.OK {
 			t.Errorf("%s of the same rank: %s", user, code)
 		}
-		if code, _ := room.Sanctioned(m, b, 0, 5000); code != protocol.OK {
+		if code := room.Refusal(room.Sanctioned(m, b, 0, 5000)); code != protocol.OK {
 			t.Errorf("%s after the end of the sanction: %s", user, code)
 		}
 	}
-	if code, _ := room.Sanctioned((*rpc.Moderation)(nil), "u", 0, 0); code != protocol.OK {
+	if code := room.Refusal(room.Sanctioned((*rpc.Moderation)(nil), "u", 0, 0)); code != protocol.OK {
 		t.Error(code)
 	}
 }

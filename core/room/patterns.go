@@ -22,39 +22,38 @@ func newPatterns(p *rpc.PatternSanctions) patterns {
 	return out
 }
 
-// sanctioned returns Banned, Muted or OK for a user in a room, and for how long that still applies by the time of day
-// (in ms; 0: until it is lifted).
-func (p *patterns) sanctioned(room, user []byte, rank uint32, today int64) (code protocol.Code, left int64) {
+// sanctioned returns the strongest sanction that applies to a user in a room, or nil.
+func (p *patterns) sanctioned(room, user []byte, rank uint32) (found *rpc.Sanction) {
 	for _, x := range p.byUser[string(user)] {
 		if rank >= x.Rank || !protocol.MatchPattern(x.Rooms, string(room)) {
 			continue
 		}
-		still := int64(0)
-		if x.UntilMs != 0 {
-			still = max(x.UntilMs-today, 1)
-		}
 		if x.Action == protocol.Ban {
-			return protocol.Banned, still
+			return x
 		}
-		if code == protocol.OK || still == 0 || left != 0 && still > left { // the one that lasts longest
-			code, left = protocol.Muted, still
+		if found == nil || x.UntilMs == 0 || found.UntilMs != 0 && x.UntilMs > found.UntilMs { // the one that lasts longest
+			found = x
 		}
 	}
-	return code, left
+	return found
 }
 
-// sanctioned returns the strongest sanction that forbids a publish, in the room itself or for a pattern.
-func (s *Shard) sanctioned(mod *moderation, p *rpc.PublishView) (code protocol.Code, left int64) {
-	if mod != nil {
-		code, left = Sanctioned(mod.now, p.User, uint32(p.Rank), s.time)
+// sanctioned returns the strongest sanction that forbids a publish, in the room itself or for a pattern, and for how
+// long it still applies (in ms; 0: until it is lifted).
+func (s *Shard) sanctioned(mod *moderation, p *rpc.PublishView) (x *rpc.Sanction, left int64) {
+	x = Sanctioned(mod.current(), p.User, uint32(p.Rank), s.time)
+	if Refusal(x) != protocol.Banned && len(s.patterns.byUser) > 0 {
+		if wide := s.patterns.sanctioned(p.Room, p.User, uint32(p.Rank)); x == nil || Refusal(wide) == protocol.Banned {
+			x = wide
+		}
 	}
-	if code == protocol.Banned || len(s.patterns.byUser) == 0 {
-		return code, left
+	switch {
+	case x.GetUntilMs() == 0:
+		return x, 0
+	case x.Rooms != "": // control ends it, by the time of day
+		return x, max(x.UntilMs-s.day.Of(s.time), 1)
 	}
-	if wide, still := s.patterns.sanctioned(p.Room, p.User, uint32(p.Rank), s.day.Of(s.time)); wide == protocol.Banned || code == protocol.OK {
-		return wide, still
-	}
-	return code, left
+	return x, overAt(x) - s.time
 }
 
 // PatternsVersion returns the version of the sanctions of patterns in the log, or 0 if there are none yet.

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -24,9 +25,12 @@ var (
 )
 
 // validPublish returns false for a publish that no edge sends.
-func validPublish(p *rpc.PublishView) bool {
+func (s *Shard) validPublish(p *rpc.PublishView) bool {
+	if p.Verdict == rpc.VerdictRefused && s.Level() < rpc.LevelLookUp || p.Service && s.Level() < rpc.LevelSlowMode {
+		return false
+	}
 	return validName(p.Room, protocol.MaxRoomName) && validName(p.User, protocol.MaxUser) && validName(p.Key, protocol.MaxKey) &&
-		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictShadow && protocol.PlainBody(p.Body)
+		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictRefused && protocol.PlainBody(p.Body)
 }
 
 func validName[T string | []byte](name T, limit int) bool {
@@ -37,16 +41,14 @@ func validName[T string | []byte](name T, limit int) bool {
 // that outcome, even if the publish would be refused now.
 func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 	p := &s.pub
-	if !p.Decode(body) || !validPublish(p) {
+	if !p.Decode(body) || !s.validPublish(p) {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
 	var h keyHash
 	h, s.scratch = hashKey(s.scratch, p.User, p.Key)
-	bodyHash := p.Origin
-	if bodyHash == 0 {
-		bodyHash = protocol.BodyHash(p.Body)
-	}
+	stored := protocol.BodyHash(p.Body)
+	bodyHash := cmp.Or(p.Origin, stored)
 
 	r := s.last
 	if r == nil || r.name != string(p.Room) {
@@ -56,13 +58,13 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 	if r != nil {
 		s.touch(r)
 		res.Epoch, res.SlowModeMs = r.epoch, r.mod.slow()
-		if seq, body, ok := r.lookup(h, s.time); ok {
-			res.Seq, res.TimeMs = seq, r.dayOf(seq, s.day.Of(s.time))
-			if res.Duplicate = body == bodyHash; !res.Duplicate {
-				res.Code = uint32(protocol.KeyConflict)
-			}
+		if s.answerRetry(r, h, bodyHash, res) {
 			return
 		}
+	}
+	if p.Verdict == rpc.VerdictRefused {
+		res.Code = uint32(protocol.NotFound)
+		return
 	}
 	if p.DeadlineMS != 0 && s.time > p.DeadlineMS {
 		res.Code = uint32(protocol.Expired)
@@ -76,8 +78,8 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 		policy, mod = s.table.match(string(p.Room)).Policy, s.moderated[string(p.Room)]
 		res.SlowModeMs = mod.slow()
 	}
-	if code, left := s.sanctioned(mod, p); code != protocol.OK {
-		res.Code, res.RetryAfterMs = uint32(code), uint64(left)
+	if x, left := s.sanctioned(mod, p); x != nil {
+		res.Code, res.RetryAfterMs, res.Sanction = uint32(Refusal(x)), uint64(left), x
 		return
 	}
 	if len(p.Body) > int(policy.MessageBytes)+bodyOverhead {
@@ -86,6 +88,11 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 	}
 	if l.holds(p.Room) {
 		res.Code = uint32(protocol.OutOfOrder)
+		return
+	}
+	pause := s.pauseFor(p, policy, mod)
+	if code, wait := s.slowed(l, p, pause); code != protocol.OK {
+		res.Code, res.RetryAfterMs = uint32(code), uint64(wait)
 		return
 	}
 	if r == nil {
@@ -104,6 +111,31 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 		return
 	}
 	r.tokens -= 1000
+	s.appendPublish(r, p, h, bodyHash, res)
+	if stored != bodyHash {
+		r.keys.masked.push(res.Seq)
+	}
+	if pause > 0 {
+		s.beginPause(p, pause)
+	}
+}
+
+// answerRetry answers a publish whose key the room remembers, and reports whether it does.
+func (s *Shard) answerRetry(r *room, h keyHash, bodyHash uint64, res *rpc.Result) bool {
+	seq, body, ok := r.lookup(h, s.time)
+	if !ok {
+		return false
+	}
+	res.Seq, res.TimeMs = seq, r.dayOf(seq, s.day.Of(s.time))
+	if body == bodyHash {
+		res.Duplicate, res.Masked = true, r.keys.isMasked(seq)
+	} else {
+		res.Code = uint32(protocol.KeyConflict)
+	}
+	return true
+}
+
+func (s *Shard) appendPublish(r *room, p *rpc.PublishView, h keyHash, bodyHash uint64, res *rpc.Result) {
 	if r.entry.block == nil {
 		s.beginBlock(r)
 	}

@@ -47,11 +47,10 @@ func holds(s *rpc.Sanction, rank uint32, now int64) bool {
 // overAt returns the shard's time at which a limited sanction ends.
 func overAt(s *rpc.Sanction) int64 { return cmp.Or(s.OverMs, s.UntilMs) }
 
-// Sanctioned returns Banned, Muted or OK for a user with a rank, and for how long that still applies (in ms; 0: until
-// it is lifted). m may be nil.
-func Sanctioned[T string | []byte](m *rpc.Moderation, user T, rank uint32, now int64) (code protocol.Code, left int64) {
+// Sanctioned returns the strongest sanction that applies to a user with a rank, or nil. m may be nil.
+func Sanctioned[T string | []byte](m *rpc.Moderation, user T, rank uint32, now int64) (found *rpc.Sanction) {
 	if m == nil {
-		return protocol.OK, 0
+		return nil
 	}
 	list := m.Sanctions
 	lo, hi := 0, len(list)
@@ -63,20 +62,22 @@ func Sanctioned[T string | []byte](m *rpc.Moderation, user T, rank uint32, now i
 		}
 	}
 	for ; lo < len(list) && list[lo].User == string(user); lo++ {
-		s := list[lo]
-		if !holds(s, rank, now) {
-			continue
+		if s := list[lo]; holds(s, rank, now) && Refusal(found) != protocol.Banned {
+			found = s
 		}
-		left = 0
-		if s.UntilMs != 0 {
-			left = overAt(s) - now
-		}
-		if s.Action == protocol.Ban {
-			return protocol.Banned, left
-		}
-		code = protocol.Muted
 	}
-	return code, left
+	return found
+}
+
+// Refusal returns the code for a user under a sanction: Muted or Banned, or OK if x is nil.
+func Refusal(x *rpc.Sanction) protocol.Code {
+	switch {
+	case x == nil:
+		return protocol.OK
+	case x.Action == protocol.Mute:
+		return protocol.Muted
+	}
+	return protocol.Banned // or taken out
 }
 
 // slow returns how long a user must wait between two messages, in ms; 0: the policy decides.
@@ -266,6 +267,8 @@ func (s *Shard) loadSanction(k, v []byte) bool {
 		x.Action = protocol.Mute
 	case protocol.Ban[0]:
 		x.Action = protocol.Ban
+	case rpc.ActionOut[0]:
+		x.Action = rpc.ActionOut
 	default:
 		return false
 	}

@@ -24,7 +24,7 @@ const (
 type limits struct {
 	rooms, lanes, holds, keys          int
 	sanctions, allSanctions, moderated int
-	audit                              int
+	audit, pauses                      int
 	eventBytes                         int64
 }
 
@@ -44,6 +44,7 @@ type Shard struct {
 
 	moderated map[string]*moderation  // by room name; only names with a sanction or a slow mode
 	patterns  patterns                // sanctions for many rooms
+	pauses    pauses                  // of users in slow mode
 	audit     queue[*rpc.AuditRecord] // consecutive indexes, at most limits.audit
 	outbox    *outbox                 // events for webhooks; nil until there are any
 
@@ -85,6 +86,7 @@ func New(shard uint32) *Shard {
 	s := &Shard{id: shard, limits: limits{
 		rooms: MaxRooms, lanes: MaxLanes, holds: MaxHolds, keys: MaxKeys,
 		sanctions: MaxSanctions, allSanctions: MaxShardSanctions, moderated: MaxModerated, audit: MaxAudit, eventBytes: rpc.MaxEventBytes,
+		pauses: MaxPauses,
 	}}
 	s.reset()
 	return s
@@ -123,6 +125,7 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 	}
 	s.expireLeases()
 	s.expireDue()
+	s.endPauses()
 	for range sweepRooms {
 		if len(s.timers) == 0 || s.timers[0].due > s.time {
 			break
@@ -193,7 +196,11 @@ func (s *Shard) laneCommand(l *lane, c command, res *rpc.Result) {
 	case opPresence:
 		s.presence(l, c.body, res)
 	case opModerate:
-		s.moderate(c.body, rpc.Rank_OWNER, res)
+		top := rpc.Rank_OWNER
+		if s.Level() >= rpc.LevelBackEnd {
+			top = rpc.Rank_BACK_END
+		}
+		s.moderate(c.body, top, res)
 	case opReact:
 		s.react(l, c.body, res)
 	case opLease:
@@ -287,14 +294,14 @@ func (s *Shard) finish() *Effects {
 	return effects
 }
 
-// Due returns when the leader should propose a tick: when the next lease or sanction ends, when a room must be checked,
+// Due returns when the leader should propose a tick: when the next lease, sanction or pause ends, when a room must be checked,
 // or when events for webhooks are too old.
 func (s *Shard) Due() int64 {
 	due := s.nextLeaseEnd
 	if due < never {
 		due++
 	}
-	due = min(due, s.eventsDue())
+	due = min(due, s.eventsDue(), s.pauses.due())
 	if len(s.timers) > 0 {
 		due = min(due, s.timers[0].due)
 	}

@@ -41,6 +41,11 @@ import (
 //	i room                     totals of reactions: for each, the kind and the total (uvarint)
 //	j edge                     the edge's cumulative count of reactions, and the entry that last raised it (uvarints)
 //
+// From level 3 on:
+//
+//	s length room o user       a user who was taken out, as a sanction
+//	z room 0 user              in slow mode: when the user's last message was stored, and when its pause ends (uvarints)
+//
 // Every value has a checksum (machine.EndValue).
 const (
 	keyClock    = 'm'
@@ -67,6 +72,8 @@ const (
 
 	keyReactions = 'i'
 	keyReacted   = 'j'
+
+	keyPause = 'z'
 )
 
 func appendRoomKey(dst []byte, epoch uint64, name string) []byte {

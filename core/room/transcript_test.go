@@ -30,6 +30,7 @@ var update = flag.Bool("update", false, "write the results into the transcripts"
 //	delivered webhook=w queue=3 cursor=7                                      part of a leader's section
 //	events webhook=w after=0    all queues, in order of the queue · event_limit bytes=
 //	rules                                      the stored rules of purges
+//	pauses · pause_limit users=                the stored pauses of slow mode
 //	audit after=0 limit=0 · moderation room=a · moderation_limits sanctions= all= names= audit=
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
@@ -142,6 +143,9 @@ func (p *player) run(lines []string) string {
 	case "moderation_limits":
 		p.SetModerationLimits(int(a.number("sanctions")), int(a.number("all")), int(a.number("names")), int(a.number("audit")))
 		return ""
+	case "pause_limit":
+		p.SetPauseLimit(int(a.number("users")))
+		return ""
 	case "event_limit":
 		p.SetEventLimit(int(a.number("bytes")))
 		return ""
@@ -176,9 +180,9 @@ func (p *player) run(lines []string) string {
 		return describeInfo(info)
 	case "history":
 		return p.history(a)
-	case "rules":
+	case "rules", "pauses":
 		out := ""
-		for _, k := range machinetest.Keys(&p.store, 'x') {
+		for _, k := range machinetest.Keys(&p.store, map[string]byte{"rules": 'x', "pauses": 'z'}[words[0]]) {
 			out += fmt.Sprintf("%q\n", k)
 		}
 		return cmp.Or(out, "none\n")
@@ -254,14 +258,14 @@ func (p *player) command(text string) []byte {
 		}
 		return encode(&rpc.Command{Op: &rpc.Command_Publish{Publish: &rpc.Publish{
 			Origin: origin, Room: a["room"], User: a["user"], Key: a["key"], Body: body, DeadlineMs: int64(a.number("deadline")),
-			Rank: uint32(a.number("rank")), Verdict: uint32(a.number("verdict")), Rules: a.number("rules"),
+			Rank: uint32(a.number("rank")), Verdict: uint32(a.number("verdict")), Rules: a.number("rules"), Service: a["service"] != "",
 		}}})
 	case "moderate": // moderate room=a by=m rank=1 mute=u for=1000 reason=x, or retract=SEQ, or slow=MS, or ban=u purge clicked=SEQ
 		m := &rpc.Moderate{
 			Room: a["room"], Actor: a["by"], Rank: uint32(a.number("rank")), Name: strings.ToUpper(a["by"]),
 			DurationMs: a.number("for"), Reason: a["reason"], DeadlineMs: int64(a.number("deadline")),
 		}
-		for _, action := range []string{"mute", "unmute", "ban", "unban", "retract", "slow", "shout", "purge"} {
+		for _, action := range []string{"mute", "unmute", "ban", "unban", "retract", "slow", "shout", "out", "purge"} {
 			if v, ok := a[action]; ok {
 				m.Action = action
 				switch action {
@@ -328,7 +332,7 @@ func (p *player) command(text string) []byte {
 			Pattern: a["pattern"], RetainMessages: uint32(a.number("messages")), RetainBytes: a.number("bytes"),
 			RetainAgeMs: a.number("age"), RosterLimit: uint32(a.number("roster")), MessageBytes: uint32(a.number("message")),
 			PublishRate: uint32(a.number("rate")), PublishBurst: uint32(a.number("burst")), IdleMs: a.number("idle"),
-			PresenceEvents: a["events"] != "",
+			PresenceEvents: a["events"] != "", SlowModeMs: uint32(a.number("slow")),
 		})
 	}
 	p.t.Fatalf("unknown command %q", text)

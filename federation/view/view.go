@@ -112,6 +112,7 @@ func OfModeration(room string, m *rpc.Moderation) Moderation {
 func rankName(rank uint32) string {
 	names := map[rpc.Rank]string{
 		rpc.Rank_MEMBER: protocol.RoleMember, rpc.Rank_MODERATOR: protocol.RoleModerator, rpc.Rank_OWNER: protocol.RoleOwner, rpc.Rank_OPERATOR: "operator",
+		rpc.Rank_BACK_END: "back end",
 	}
 	return cmp.Or(names[rpc.Rank(rank)], fmt.Sprint("rank ", rank))
 }

@@ -32,6 +32,7 @@ const (
 	Rank_MODERATOR Rank = 1
 	Rank_OWNER     Rank = 2
 	Rank_OPERATOR  Rank = 3
+	Rank_BACK_END  Rank = 4 // of a token with manage: above OWNER, but below OPERATOR. From level 3 on
 )
 
 // Enum value maps for Rank.
@@ -41,12 +42,14 @@ var (
 		1: "MODERATOR",
 		2: "OWNER",
 		3: "OPERATOR",
+		4: "BACK_END",
 	}
 	Rank_value = map[string]int32{
 		"MEMBER":    0,
 		"MODERATOR": 1,
 		"OWNER":     2,
 		"OPERATOR":  3,
+		"BACK_END":  4,
 	}
 )
 
@@ -620,9 +623,10 @@ type Publish struct {
 	Body          []byte                 `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
 	DeadlineMs    int64                  `protobuf:"varint,5,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"` // the shard's time; 0 none
 	Rank          uint32                 `protobuf:"varint,6,opt,name=rank,proto3" json:"rank,omitempty"`                               // of the user in the room: see Sanction
-	Verdict       uint32                 `protobuf:"varint,7,opt,name=verdict,proto3" json:"verdict,omitempty"`                         // the edge's filter: 0 pass, 1 flag, 2 mask, 3 shadow; nothing stronger is relayed
+	Verdict       uint32                 `protobuf:"varint,7,opt,name=verdict,proto3" json:"verdict,omitempty"`                         // the edge's filter: 0 pass, 1 flag, 2 mask, 3 shadow; nothing stronger is relayed. From level 3 on, 4: the edge has refused the message, and only asks whether it is stored
 	Rules         uint64                 `protobuf:"varint,8,opt,name=rules,proto3" json:"rules,omitempty"`                             // version of the rules that gave the verdict; 0: none were in force
 	Origin        uint64                 `protobuf:"varint,9,opt,name=origin,proto3" json:"origin,omitempty"`                           // protocol.BodyHash of the body as the client sent it, where the edge changed it: a retry is known by it whatever the rules say meanwhile
+	Service       bool                   `protobuf:"varint,10,opt,name=service,proto3" json:"service,omitempty"`                        // a back end has sent it, or a moderator has approved it, so slow mode does not apply. From level 3 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -720,13 +724,20 @@ func (x *Publish) GetOrigin() uint64 {
 	return 0
 }
 
+func (x *Publish) GetService() bool {
+	if x != nil {
+		return x.Service
+	}
+	return false
+}
+
 // Moderate changes what users may do in a room, or takes a message back.
 type Moderate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Actor         string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	Rank          uint32                 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"`                               // the actor's
-	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge
+	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge; from level 3 on, of a back end: out
 	User          string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`                                // whom; of a retraction: empty
 	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                                 // retract; purge: the message that was clicked, or 0
 	DurationMs    uint64                 `protobuf:"varint,7,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // mute, ban: 0 until lifted. slow: between two messages; 0: as the policy says
@@ -849,7 +860,7 @@ func (x *Moderate) GetPurge() bool {
 type Sanction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                   // mute or ban
+	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                   // mute or ban; from level 3 on also out, which no operator or webhook sees
 	UntilMs       int64                  `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // as people see it; 0: until it is lifted
 	Rank          uint32                 `protobuf:"varint,4,opt,name=rank,proto3" json:"rank,omitempty"`                      // of whoever gave it
 	Actor         string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1350,7 +1361,7 @@ func (x *ReactionCount) GetCount() uint64 {
 // overtakes the refused one.
 type Release struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rooms         []string               `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"`
+	Rooms         []string               `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"` // after slow_mode, which holds up only one user: rpc.UserInRoom
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2244,9 +2255,11 @@ type Result struct {
 	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`                     // publish: the message's seq (the first one's for a duplicate or conflict). lease: 1 if the lane was new to the shard
 	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of the message, or of a moderation: as people see it
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Duplicate     bool                   `protobuf:"varint,5,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	Duplicate     bool                   `protobuf:"varint,5,opt,name=duplicate,proto3" json:"duplicate,omitempty"` // of the action out: the user is banned as well
 	RetryAfterMs  uint64                 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	SlowModeMs    uint32                 `protobuf:"varint,7,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"` // publish: set by moderators for the room; 0: as the policy says
+	Masked        bool                   `protobuf:"varint,8,opt,name=masked,proto3" json:"masked,omitempty"`                             // with duplicate: the stored text is not the one that was sent
+	Sanction      *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                          // with muted and banned
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2330,6 +2343,20 @@ func (x *Result) GetSlowModeMs() uint32 {
 	return 0
 }
 
+func (x *Result) GetMasked() bool {
+	if x != nil {
+		return x.Masked
+	}
+	return false
+}
+
+func (x *Result) GetSanction() *Sanction {
+	if x != nil {
+		return x.Sanction
+	}
+	return nil
+}
+
 var File_protocol_rpc_command_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_command_proto_rawDesc = "" +
@@ -2370,7 +2397,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05Lease\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x15\n" +
-	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\"\xd4\x01\n" +
+	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\"\xee\x01\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
@@ -2381,7 +2408,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04rank\x18\x06 \x01(\rR\x04rank\x12\x18\n" +
 	"\averdict\x18\a \x01(\rR\averdict\x12\x14\n" +
 	"\x05rules\x18\b \x01(\x04R\x05rules\x12\x16\n" +
-	"\x06origin\x18\t \x01(\x04R\x06origin\"\x8a\x02\n" +
+	"\x06origin\x18\t \x01(\x04R\x06origin\x12\x18\n" +
+	"\aservice\x18\n" +
+	" \x01(\bR\aservice\"\x8a\x02\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +
@@ -2507,7 +2536,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04hook\x18\x15 \x01(\tR\x04hook\x12\x1c\n" +
 	"\tadmission\x18\x16 \x01(\tR\tadmission\x12\x1c\n" +
 	"\treactions\x18\x17 \x03(\tR\treactions\x12!\n" +
-	"\fdeliver_rate\x18\x18 \x01(\rR\vdeliverRate\"\xc3\x01\n" +
+	"\fdeliver_rate\x18\x18 \x01(\rR\vdeliverRate\"\x91\x02\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -2516,13 +2545,16 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\tduplicate\x18\x05 \x01(\bR\tduplicate\x12$\n" +
 	"\x0eretry_after_ms\x18\x06 \x01(\x04R\fretryAfterMs\x12 \n" +
 	"\fslow_mode_ms\x18\a \x01(\rR\n" +
-	"slowModeMs*:\n" +
+	"slowModeMs\x12\x16\n" +
+	"\x06masked\x18\b \x01(\bR\x06masked\x124\n" +
+	"\bsanction\x18\t \x01(\v2\x18.barrage.rpc.v1.SanctionR\bsanction*H\n" +
 	"\x04Rank\x12\n" +
 	"\n" +
 	"\x06MEMBER\x10\x00\x12\r\n" +
 	"\tMODERATOR\x10\x01\x12\t\n" +
 	"\x05OWNER\x10\x02\x12\f\n" +
-	"\bOPERATOR\x10\x03B,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
+	"\bOPERATOR\x10\x03\x12\f\n" +
+	"\bBACK_END\x10\x04B,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
 var (
 	file_protocol_rpc_command_proto_rawDescOnce sync.Once
@@ -2595,11 +2627,12 @@ var file_protocol_rpc_command_proto_depIdxs = []int32{
 	22, // 22: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
 	25, // 23: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
 	27, // 24: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	8,  // 25: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }

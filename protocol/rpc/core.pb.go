@@ -82,6 +82,7 @@ type SoughtKey struct {
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // the message was not published before this time of day
+	Seq           uint64                 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`                        // in place of user and key, for a message that the shard has recognised
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +134,13 @@ func (x *SoughtKey) GetKey() string {
 func (x *SoughtKey) GetSinceMs() int64 {
 	if x != nil {
 		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *SoughtKey) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
 	}
 	return 0
 }
@@ -201,8 +209,9 @@ type FoundKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"` // 0: the history does not have the message
 	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	Body          uint64                 `protobuf:"fixed64,3,opt,name=body,proto3" json:"body,omitempty"` // protocol.BodyHash of what was published
-	Lost          bool                   `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`  // not found, but the history may have had it since since_ms
+	Body          uint64                 `protobuf:"fixed64,3,opt,name=body,proto3" json:"body,omitempty"`   // protocol.BodyHash of what was published
+	Lost          bool                   `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`    // not found, but the history may have had it since since_ms
+	Masked        string                 `protobuf:"bytes,5,opt,name=masked,proto3" json:"masked,omitempty"` // the stored text, if it is not the one that was sent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +272,13 @@ func (x *FoundKey) GetLost() bool {
 		return x.Lost
 	}
 	return false
+}
+
+func (x *FoundKey) GetMasked() string {
+	if x != nil {
+		return x.Masked
+	}
+	return ""
 }
 
 type LookAtRoomsRequest struct {
@@ -2658,6 +2674,7 @@ type HistoryPage struct {
 	Records       []byte                 `protobuf:"bytes,7,opt,name=records,proto3" json:"records,omitempty"` // as in Block
 	Crc           uint32                 `protobuf:"fixed32,8,opt,name=crc,proto3" json:"crc,omitempty"`
 	More          bool                   `protobuf:"varint,9,opt,name=more,proto3" json:"more,omitempty"`
+	Ban           *Sanction              `protobuf:"bytes,10,opt,name=ban,proto3" json:"ban,omitempty"` // with banned
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2753,6 +2770,13 @@ func (x *HistoryPage) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *HistoryPage) GetBan() *Sanction {
+	if x != nil {
+		return x.Ban
+	}
+	return nil
 }
 
 type EraseUserRequest struct {
@@ -2983,6 +3007,7 @@ type MembersResponse struct {
 	Cursor        string                 `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Total         uint64                 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
 	CountsOnly    bool                   `protobuf:"varint,6,opt,name=counts_only,json=countsOnly,proto3" json:"counts_only,omitempty"`
+	Ban           *Sanction              `protobuf:"bytes,7,opt,name=ban,proto3" json:"ban,omitempty"` // with banned
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3057,6 +3082,13 @@ func (x *MembersResponse) GetCountsOnly() bool {
 		return x.CountsOnly
 	}
 	return false
+}
+
+func (x *MembersResponse) GetBan() *Sanction {
+	if x != nil {
+		return x.Ban
+	}
+	return nil
 }
 
 type HeadRequest struct {
@@ -4634,20 +4666,22 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\"T\n" +
 	"\x0fFindKeysRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12-\n" +
-	"\x04keys\x18\x02 \x03(\v2\x19.barrage.rpc.v1.SoughtKeyR\x04keys\"L\n" +
+	"\x04keys\x18\x02 \x03(\v2\x19.barrage.rpc.v1.SoughtKeyR\x04keys\"^\n" +
 	"\tSoughtKey\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x19\n" +
-	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\"j\n" +
+	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\x12\x10\n" +
+	"\x03seq\x18\x04 \x01(\x04R\x03seq\"j\n" +
 	"\x10FindKeysResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12,\n" +
-	"\x04keys\x18\x03 \x03(\v2\x18.barrage.rpc.v1.FoundKeyR\x04keys\"]\n" +
+	"\x04keys\x18\x03 \x03(\v2\x18.barrage.rpc.v1.FoundKeyR\x04keys\"u\n" +
 	"\bFoundKey\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\x06R\x04body\x12\x12\n" +
-	"\x04lost\x18\x04 \x01(\bR\x04lost\"*\n" +
+	"\x04lost\x18\x04 \x01(\bR\x04lost\x12\x16\n" +
+	"\x06masked\x18\x05 \x01(\tR\x06masked\"*\n" +
 	"\x12LookAtRoomsRequest\x12\x14\n" +
 	"\x05rooms\x18\x01 \x03(\tR\x05rooms\"G\n" +
 	"\x13LookAtRoomsResponse\x120\n" +
@@ -4824,7 +4858,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\areverse\x18\x05 \x01(\bR\areverse\x12\x1b\n" +
 	"\tmax_bytes\x18\x06 \x01(\rR\bmaxBytes\x12\x12\n" +
 	"\x04user\x18\a \x01(\tR\x04user\x12\x12\n" +
-	"\x04rank\x18\b \x01(\rR\x04rank\"\xcd\x01\n" +
+	"\x04rank\x18\b \x01(\rR\x04rank\"\xf9\x01\n" +
 	"\vHistoryPage\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
@@ -4834,7 +4868,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05count\x18\x06 \x01(\rR\x05count\x12\x18\n" +
 	"\arecords\x18\a \x01(\fR\arecords\x12\x10\n" +
 	"\x03crc\x18\b \x01(\aR\x03crc\x12\x12\n" +
-	"\x04more\x18\t \x01(\bR\x04more\"l\n" +
+	"\x04more\x18\t \x01(\bR\x04more\x12*\n" +
+	"\x03ban\x18\n" +
+	" \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\"l\n" +
 	"\x10EraseUserRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
 	"\x05rooms\x18\x02 \x01(\tR\x05rooms\x12\x16\n" +
@@ -4851,7 +4887,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12\x12\n" +
-	"\x04rank\x18\x05 \x01(\rR\x04rank\"\xbe\x01\n" +
+	"\x04rank\x18\x05 \x01(\rR\x04rank\"\xea\x01\n" +
 	"\x0fMembersResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x122\n" +
@@ -4859,7 +4895,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x06cursor\x18\x04 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\x04R\x05total\x12\x1f\n" +
 	"\vcounts_only\x18\x06 \x01(\bR\n" +
-	"countsOnly\"7\n" +
+	"countsOnly\x12*\n" +
+	"\x03ban\x18\a \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\"7\n" +
 	"\vHeadRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\"x\n" +
@@ -5128,22 +5165,23 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*Moderation)(nil),            // 70: barrage.rpc.v1.Moderation
 	(*ReactionCount)(nil),         // 71: barrage.rpc.v1.ReactionCount
 	(*UserPresence)(nil),          // 72: barrage.rpc.v1.UserPresence
-	(*Node)(nil),                  // 73: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 74: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 75: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 76: barrage.rpc.v1.DisconnectUser
-	(*ControlCommand)(nil),        // 77: barrage.rpc.v1.ControlCommand
-	(*Moderate)(nil),              // 78: barrage.rpc.v1.Moderate
-	(*RemoveNode)(nil),            // 79: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 80: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 81: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 82: barrage.rpc.v1.RemoveWebhook
-	(*RemoveFilter)(nil),          // 83: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 84: barrage.rpc.v1.PutRegion
-	(*PutDrill)(nil),              // 85: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 86: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 87: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 88: barrage.rpc.v1.Policies
+	(*Sanction)(nil),              // 73: barrage.rpc.v1.Sanction
+	(*Node)(nil),                  // 74: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 75: barrage.rpc.v1.PutFilter
+	(*AuditRecord)(nil),           // 76: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 77: barrage.rpc.v1.DisconnectUser
+	(*ControlCommand)(nil),        // 78: barrage.rpc.v1.ControlCommand
+	(*Moderate)(nil),              // 79: barrage.rpc.v1.Moderate
+	(*RemoveNode)(nil),            // 80: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 81: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 82: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 83: barrage.rpc.v1.RemoveWebhook
+	(*RemoveFilter)(nil),          // 84: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 85: barrage.rpc.v1.PutRegion
+	(*PutDrill)(nil),              // 86: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 87: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 88: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 89: barrage.rpc.v1.Policies
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	1,   // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
@@ -5184,121 +5222,123 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	69,  // 35: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
 	70,  // 36: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
 	71,  // 37: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	72,  // 38: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	24,  // 39: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	20,  // 40: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	21,  // 41: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	22,  // 42: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	73,  // 43: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	65,  // 44: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	68,  // 45: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	74,  // 46: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	73,  // 47: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	55,  // 48: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	65,  // 49: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	56,  // 50: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	69,  // 51: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	60,  // 52: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	75,  // 53: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	15,  // 54: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	25,  // 55: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	36,  // 56: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	40,  // 57: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	42,  // 58: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	13,  // 59: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	7,   // 60: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 61: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	0,   // 62: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	4,   // 63: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	76,  // 64: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	48,  // 65: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	42,  // 66: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	77,  // 67: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	50,  // 68: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	54,  // 69: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	46,  // 70: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	78,  // 71: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	7,   // 72: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	12,  // 73: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	0,   // 74: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	44,  // 75: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	54,  // 76: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	54,  // 77: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	79,  // 78: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	58,  // 79: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	59,  // 80: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	42,  // 81: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	36,  // 82: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	40,  // 83: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	54,  // 84: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	80,  // 85: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	81,  // 86: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	82,  // 87: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	62,  // 88: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	78,  // 89: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	42,  // 90: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	76,  // 91: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	38,  // 92: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	53,  // 93: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	83,  // 94: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	84,  // 95: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	85,  // 96: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	86,  // 97: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	54,  // 98: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12,  // 99: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	44,  // 100: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	17,  // 101: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	29,  // 102: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	37,  // 103: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	41,  // 104: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	43,  // 105: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14,  // 106: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,   // 107: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11,  // 108: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,   // 109: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,   // 110: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	87,  // 111: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	49,  // 112: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	43,  // 113: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	87,  // 114: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	51,  // 115: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	56,  // 116: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	47,  // 117: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	68,  // 118: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	7,   // 119: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 120: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,   // 121: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	45,  // 122: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	57,  // 123: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	56,  // 124: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	87,  // 125: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 126: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	61,  // 127: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	60,  // 128: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	37,  // 129: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	41,  // 130: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	88,  // 131: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	87,  // 132: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 133: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 134: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	63,  // 135: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	52,  // 136: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	70,  // 137: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	87,  // 138: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	39,  // 139: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	87,  // 140: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 141: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 142: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 143: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	87,  // 144: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,   // 145: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 146: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	45,  // 147: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	101, // [101:148] is the sub-list for method output_type
-	54,  // [54:101] is the sub-list for method input_type
-	54,  // [54:54] is the sub-list for extension type_name
-	54,  // [54:54] is the sub-list for extension extendee
-	0,   // [0:54] is the sub-list for field type_name
+	73,  // 38: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	72,  // 39: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	73,  // 40: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	24,  // 41: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	20,  // 42: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	21,  // 43: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	22,  // 44: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	74,  // 45: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	65,  // 46: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	68,  // 47: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	75,  // 48: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	74,  // 49: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	55,  // 50: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	65,  // 51: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	56,  // 52: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	69,  // 53: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	60,  // 54: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	76,  // 55: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	15,  // 56: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	25,  // 57: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	36,  // 58: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	40,  // 59: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	42,  // 60: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	13,  // 61: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	7,   // 62: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 63: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	0,   // 64: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	4,   // 65: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	77,  // 66: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	48,  // 67: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	42,  // 68: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	78,  // 69: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	50,  // 70: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	54,  // 71: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	46,  // 72: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	79,  // 73: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	7,   // 74: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	12,  // 75: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	0,   // 76: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	44,  // 77: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	54,  // 78: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	54,  // 79: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	80,  // 80: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	58,  // 81: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	59,  // 82: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	42,  // 83: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	36,  // 84: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	40,  // 85: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	54,  // 86: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	81,  // 87: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	82,  // 88: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	83,  // 89: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	62,  // 90: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	79,  // 91: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	42,  // 92: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	77,  // 93: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	38,  // 94: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	53,  // 95: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	84,  // 96: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	85,  // 97: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	86,  // 98: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	87,  // 99: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	54,  // 100: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	12,  // 101: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	44,  // 102: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	17,  // 103: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	29,  // 104: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	37,  // 105: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	41,  // 106: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	43,  // 107: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	14,  // 108: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	7,   // 109: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	11,  // 110: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	2,   // 111: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	5,   // 112: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	88,  // 113: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	49,  // 114: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	43,  // 115: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	88,  // 116: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	51,  // 117: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	56,  // 118: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	47,  // 119: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	68,  // 120: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	7,   // 121: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 122: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	2,   // 123: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	45,  // 124: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	57,  // 125: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	56,  // 126: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	88,  // 127: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	88,  // 128: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	61,  // 129: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	60,  // 130: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	37,  // 131: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	41,  // 132: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	89,  // 133: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	88,  // 134: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	88,  // 135: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	88,  // 136: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	63,  // 137: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	52,  // 138: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	70,  // 139: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	88,  // 140: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	39,  // 141: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	88,  // 142: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	88,  // 143: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	88,  // 144: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	88,  // 145: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	88,  // 146: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	7,   // 147: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 148: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	45,  // 149: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	103, // [103:150] is the sub-list for method output_type
+	56,  // [56:103] is the sub-list for method input_type
+	56,  // [56:56] is the sub-list for extension type_name
+	56,  // [56:56] is the sub-list for extension extendee
+	0,   // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }

@@ -12,6 +12,17 @@ import (
 // Actions are the moderation actions that core supports.
 var Actions = []string{"retract", "mute", "unmute", "ban", "unban", "slow", "purge"}
 
+// ActionOut takes a user out of a room. It is stored and enforced like a short ban, because every edge has to hear of
+// it. But it is no sanction: it is not listed, causes no event, and leaves bans as they are.
+const ActionOut = "out"
+
+// Outranks reports whether a decision of rank a must not be changed by rank b. Operators are
+// above back ends, although their number is lower.
+func Outranks(a, b uint32) bool {
+	operator := uint32(Rank_OPERATOR)
+	return b != operator && (a == operator || a > b)
+}
+
 // CheckModerate checks a moderation command. A room may still refuse a valid command.
 func CheckModerate(m *Moderate) error {
 	if IsPattern(m.GetRoom()) {

@@ -76,7 +76,7 @@ func (p *PatternSanctions) In(room string, own *Moderation) *Moderation {
 		switch {
 		case last < 0 || out.Sanctions[last].GetUser() != s.GetUser() || out.Sanctions[last].GetAction() != s.GetAction():
 			out.Sanctions = append(out.Sanctions, s)
-		case s.GetRank() >= out.Sanctions[last].GetRank() && endsLater(s, out.Sanctions[last]):
+		case !Outranks(out.Sanctions[last].GetRank(), s.GetRank()) && endsLater(s, out.Sanctions[last]):
 			out.Sanctions[last] = s
 		}
 	}

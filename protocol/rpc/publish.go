@@ -22,6 +22,7 @@ const (
 	publishVerdict
 	publishRules
 	publishOrigin
+	publishService
 
 	commandPublish = 2 // the field of Command
 	tagSize        = 1
@@ -33,7 +34,13 @@ const (
 	VerdictFlag
 	VerdictMask
 	VerdictShadow // only the sender and moderators see the message
+	// VerdictRefused has no body: the edge refuses the message, unless it is a retry of a stored one. Core answers as
+	// for a retry, or with NotFound.
+	VerdictRefused
 )
+
+// UserInRoom returns a key for a user in a room. It is not the name of any room.
+func UserInRoom(room, user string) string { return room + "\x00" + user }
 
 // PublishContent is a message as an edge passes it to EncodePublish.
 type PublishContent struct {
@@ -41,9 +48,10 @@ type PublishContent struct {
 	Key, Kind, Text, Data []byte
 
 	Rank    uint32 // of the user in the room: see Rank
-	Verdict uint32 // VerdictPass to VerdictShadow
+	Verdict uint32 // VerdictPass to VerdictRefused
 	Rules   uint64 // version of the rules that gave the verdict; 0: none
 	Origin  uint64 // protocol.BodyHash of the body as the client sent it; 0: the body was not changed
+	Service bool   // slow mode does not apply
 }
 
 // EncodePublish returns an encoded Command with a Publish, in one allocation. A deadline of 0 means none.
@@ -52,6 +60,11 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
 		protowire.SizeBytes(body) + 4*tagSize
 	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)
+	service := uint64(0)
+	if m.Service {
+		service = 1
+	}
+	size += sizeNumber(service)
 	b := make([]byte, 0, tagSize+protowire.SizeBytes(size))
 	b = protowire.AppendVarint(append(b, commandPublish<<3|bytesType), uint64(size))
 	b = protowire.AppendString(append(b, publishRoom<<3|bytesType), room)
@@ -63,7 +76,8 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	b = appendNumber(b, publishRank, uint64(m.Rank))
 	b = appendNumber(b, publishVerdict, uint64(m.Verdict))
 	b = appendNumber(b, publishRules, m.Rules)
-	return appendNumber(b, publishOrigin, m.Origin)
+	b = appendNumber(b, publishOrigin, m.Origin)
+	return appendNumber(b, publishService, service)
 }
 
 // The wire types, as the low bits of a tag.
@@ -92,6 +106,7 @@ type PublishView struct {
 	DeadlineMS            int64
 	Rank, Verdict         uint64
 	Rules, Origin         uint64
+	Service               bool
 }
 
 // Decode reads an encoded Publish, without the Command around it, and allocates nothing. It returns false if a field is
@@ -131,6 +146,8 @@ func (p *PublishView) Decode(b []byte) bool {
 			p.Rules = v
 		case publishOrigin<<3 | varintType:
 			p.Origin = v
+		case publishService<<3 | varintType:
+			p.Service = v != 0
 		default:
 			return false
 		}
