@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // gated starts an edge that asks a service who may enter. The service gets "connect USER"
@@ -79,6 +82,62 @@ func TestABackEndDecidesWhoEnters(t *testing.T) {
 	if f := ann.reply(slow); f.GetJoined() == nil {
 		t.Errorf("slow: %v", f)
 	}
+}
+
+func TestARefusedUserNeitherReadsNorWrites(t *testing.T) {
+	var refuses atomic.Bool
+	var questions atomic.Int32
+	sign, trust := signer(t)
+	_, e := gated(t, "closed", func(question string) string {
+		questions.Add(1)
+		if question == "connect mallory" || question == "join eve lobby" || question == "join ann lobby" && refuses.Load() {
+			return `{"allow":false,"reason":"buy a ticket first"}`
+		}
+		return `{"allow":true}`
+	}, trust, func(c *Config) { c.Listen.API = "127.0.0.1:0" })
+	member := token.Grant{Pattern: "*", Role: protocol.RoleMember}
+	as := func(user string) *peer {
+		c := dial(t, e, "tcp")
+		c.call(connect(sign(user, time.Hour, member)))
+		return c
+	}
+
+	ann := as("ann")
+	var last uint64
+	for n, key := range []string{"first", "second", "third"} {
+		last = ann.send(ordered("lobby", key, "hello", uint64(n+1)))
+	}
+	if f := ann.reply(last); f.GetPublished().GetSeq() != 3 || ann.call(reading("lobby")).GetMessages() == nil || questions.Load() != 2 {
+		t.Errorf("without a join: %v, after %d questions", f, questions.Load())
+	}
+
+	eve := as("eve")
+	for _, command := range []*wire.ClientFrame{publish("lobby", "k", "hi"), reading("lobby"), listing("lobby")} {
+		if f := eve.call(command); code(f) != protocol.Forbidden || f.GetError().GetMessage() != "buy a ticket first" {
+			t.Errorf("%v: %v", command, f)
+		}
+	}
+	for _, user := range []string{"eve", "mallory"} {
+		b := &backend{t, e, sign(user, time.Hour, member)}
+		b.post("/v1/rooms/lobby/messages", `{"text":"hi"}`).want(t, 403, "forbidden", "ticket")
+		b.call(http.MethodGet, "/v1/rooms/lobby/messages", "").want(t, 403, "forbidden", "ticket")
+		b.call(http.MethodGet, "/v1/rooms/lobby/members", "").want(t, 403, "forbidden", "ticket")
+		if a := b.call(http.MethodGet, "/v1/rooms?name=lobby", ""); !strings.Contains(fmt.Sprint(a.body), "forbidden") {
+			t.Errorf("%s looks at the room: %v", user, a)
+		}
+	}
+	service := &backend{t, e, sign("mallory", time.Hour, token.Grant{Pattern: "*", Verbs: []string{token.Speak}})}
+	if a := service.post("/v1/rooms/lobby/messages", `{"text":"hi"}`); a.status != 200 {
+		t.Errorf("a service is not checked: %v", a)
+	}
+
+	// The latest decision also counts for a connection that has joined.
+	ann.join("lobby")
+	ann.wantReaction("heart", 1, protocol.OK)
+	refuses.Store(true)
+	refused(t, as("ann").call(joining("lobby")), protocol.Forbidden)
+	ann.wantReaction("heart", 1, protocol.Forbidden)
+	recognises(t, ann, protocol.Forbidden)
 }
 
 func TestABackEndThatDoesNotSayWhoEnters(t *testing.T) {

@@ -245,11 +245,15 @@ func TestABackEndModerates(t *testing.T) {
 	if a := b.call(http.MethodDelete, "/v1/rooms/lobby/members/bob?reason=bye", ""); a.status != 200 || a.body["until_ms"] == nil {
 		t.Fatalf("take out: %v", a)
 	}
-	if told := expelled(t, bob, "lobby"); told.GetReason() != "bye" || told.GetUntilMs() == 0 {
+	if told := expelled(t, bob, "lobby"); told.GetReason() != "bye" || told.GetUntilMs() == 0 || protocol.Code(told.GetCode()) != protocol.Forbidden {
 		t.Errorf("bob was told %v", told)
 	}
+	refused(t, bob.call(joining("lobby")), protocol.Banned)
+	if a := b.post("/v1/rooms/lobby/moderation", `{"action":"ban","user":"bob"}`); a.status != 200 {
+		t.Fatalf("ban: %v", a)
+	}
 	if a := b.call(http.MethodDelete, "/v1/rooms/lobby/members/bob", ""); a.status != 200 || a.body["until_ms"] != nil {
-		t.Errorf("a second time, a ban must stay as it is: %v", a)
+		t.Errorf("a banned user cannot come back: %v", a)
 	}
 	if a := b.post("/v1/users/bob/disconnect", `{"reason":"signed out"}`); a.status != 200 || a.body["user"] != "bob" || a.body["revoked"] != nil {
 		t.Errorf("disconnect: %v", a)

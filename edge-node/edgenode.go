@@ -264,7 +264,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 func (e *Edge) startServices(opts Options) (err error) {
 	cfg, limits := e.cfg, e.cfg.Limits.Config.WithDefaults()
 	if e.rooms, err = rooms.New(cfg.Limits.Limits, rooms.Options{
-		Core: e.core, Hub: e.hub, Rules: e.rules, Hook: e.hook, Trace: e.trace, Region: cfg.Region, Leeway: e.verifier.Leeway(),
+		Core: e.core, Hub: e.hub, Rules: e.rules, Hook: e.hook, Admission: e.admission, Trace: e.trace, Region: cfg.Region, Leeway: e.verifier.Leeway(),
 		Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err

@@ -147,9 +147,6 @@ func TestNothingOvertakesAMessageThatWaits(t *testing.T) {
 	for n, text := range []string{"slow", "two", "maskword", "blockword", "holdword", "six"} {
 		ids = append(ids, ann.send(ordered("lobby", fmt.Sprint("k", n), text, uint64(n+1))))
 	}
-	if f := ann.reply(ids[3]); code(f) != protocol.Blocked {
-		t.Errorf("a refused message must not wait: %v", f)
-	}
 	// Messages to other rooms and from other users do not wait.
 	if f := ann.call(publish("garden", "k", "quick")); f.GetPublished() == nil {
 		t.Errorf("another room: %v", f)
@@ -161,7 +158,7 @@ func TestNothingOvertakesAMessageThatWaits(t *testing.T) {
 		t.Fatalf("the room has %s", got)
 	}
 	close(release)
-	for n, want := range map[int]protocol.Code{0: 0, 1: 0, 2: 0, 4: protocol.Held, 5: 0} {
+	for n, want := range map[int]protocol.Code{0: 0, 1: 0, 2: 0, 3: protocol.Blocked, 4: protocol.Held, 5: 0} {
 		if f := ann.reply(ids[n]); code(f) != want {
 			t.Errorf("publish %d: %v", n, f)
 		}

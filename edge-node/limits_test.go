@@ -170,6 +170,7 @@ func TestNoiseClosesOnlyItsOwnConnection(t *testing.T) {
 
 func TestRatesSlowDown(t *testing.T) {
 	core := startCore(t)
+	core.Level(rpc.LevelSlowMode - 1) // the edge applies slow mode
 	core.Policy(func(p *rpc.Policy) { p.UserRate, p.UserBurst = 1, 2 })
 	core.Append("lobby", "first")
 	c := enter(t, startEdge(t, core), "tcp", "ann")

@@ -541,8 +541,10 @@ func TestLosingTheRoleLosesTheView(t *testing.T) {
 	})
 }
 
+// Until core applies slow mode, each edge does.
 func TestSlowModeOfModerators(t *testing.T) {
 	core := moderated(t)
+	core.Level(rpc.LevelSlowMode - 1)
 	e := startEdge(t, core)
 	mia, ann := enter(t, e, "tcp", "mia"), enter(t, e, "tcp", "ann")
 	ann.join("lobby")

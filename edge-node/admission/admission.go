@@ -1,4 +1,4 @@
-// Package admission asks an application's back end who may connect and who may join a
+// Package admission asks an application's back end who may connect and who may use a
 // room, after token and policy have allowed it. It never gives rights to a client.
 package admission
 
@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/edge-node/limit"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/protocol"
 )
@@ -50,7 +51,9 @@ type Check struct {
 	calls  *backend.Calls
 	log    *slog.Logger
 	met    metrics
+	users  *limit.Table // questions that Admit asks, by user
 
+	decisions decisions
 	complaint rate.Sometimes // limits the log lines about single clients
 }
 
@@ -69,6 +72,7 @@ func New(cfg Config, region string, log *slog.Logger, reg prometheus.Registerer)
 	}
 	c := &Check{
 		cfg: cfg, region: region, client: client, log: log.With("address", client.Name()), met: newMetrics(),
+		users:     limit.NewTable(questionRate, questionBurst, maxDecisions),
 		complaint: rate.Sometimes{Interval: complainEvery},
 	}
 	c.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, c)
@@ -93,7 +97,7 @@ func (c *Check) Connect(ctx context.Context, q Question) *protocol.Error {
 		return nil
 	}
 	refusal := make(chan *protocol.Error, 1)
-	c.ask(ctx, c.cfg.Connect, question{Type: "connect", User: q.User, Name: q.Name}, func(err *protocol.Error) { refusal <- err })
+	c.ask(ctx, c.cfg.Connect, q, func(err *protocol.Error) { refusal <- err })
 	err := <-refusal
 	switch {
 	case err == nil:
@@ -110,28 +114,45 @@ func (c *Check) Connect(ctx context.Context, q Question) *protocol.Error {
 // once, perhaps from another goroutine and perhaps before it returns, with nil or with
 // the reason for the refusal.
 func (c *Check) Join(ctx context.Context, policy string, q Question, then func(*protocol.Error)) {
-	switch {
-	case policy == "", policy == Off, c == nil && policy == Open:
-		then(nil)
-	case c == nil:
-		then(&protocol.Error{Code: protocol.Unavailable, Message: "this room needs an admission check, and this edge has none; an operator has to set admission.address", RetryAfter: 1000})
-	default:
-		c.ask(ctx, policy, question{Type: "join", User: q.User, Name: q.Name, Room: q.Room}, then)
+	if refusal, known := c.needless(policy); known {
+		then(refusal)
+		return
 	}
+	c.ask(ctx, policy, q, then)
 }
 
-func (c *Check) ask(ctx context.Context, policy string, q question, then func(*protocol.Error)) {
-	q.Region, q.DeadlineMS = c.region, c.cfg.Deadline.Milliseconds()
+// needless returns the decision if there is nothing to ask, or nobody.
+func (c *Check) needless(policy string) (refusal *protocol.Error, known bool) {
+	switch {
+	case policy == "", policy == Off, c == nil && policy == Open:
+		return nil, true
+	case c == nil:
+		return &protocol.Error{Code: protocol.Unavailable, Message: "this room needs an admission check, and this edge has none; an operator has to set admission.address", RetryAfter: 1000}, true
+	}
+	return nil, false
+}
+
+// ask asks the back end, and remembers its decision.
+func (c *Check) ask(ctx context.Context, policy string, about Question, then func(*protocol.Error)) {
+	q := question{Type: "join", User: about.User, Name: about.Name, Room: about.Room, Region: c.region, DeadlineMS: c.cfg.Deadline.Milliseconds()}
+	if about.Room == "" {
+		q.Type = "connect"
+	}
 	var a struct {
 		Allow  *bool  `json:"allow"`
 		Reason string `json:"reason"`
 	}
 	answered := func(ok bool) {
 		switch {
-		case ok && *a.Allow, !ok && policy == Open:
+		case ok && *a.Allow:
+			c.decisions.remember(about, "", time.Now().Add(admittedFor))
+			then(nil)
+		case !ok && policy == Open:
+			c.decisions.remember(about, "", time.Now().Add(refusedFor))
 			then(nil)
 		case ok:
 			reason := rules.CutText(cmp.Or(a.Reason, "the application has denied access"), maxReason)
+			c.decisions.remember(about, reason, time.Now().Add(refusedFor))
 			then(&protocol.Error{Code: protocol.Forbidden, Message: reason})
 		default:
 			then(&protocol.Error{

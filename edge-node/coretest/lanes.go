@@ -215,9 +215,13 @@ func (c *Core) presence(p *rpc.RoomPresence) {
 }
 
 func (c *Core) publish(l *lane, p *rpc.Publish, res *rpc.Result) {
+	key := p.GetUser() + "\x00" + p.GetKey()
+	if r := c.rooms[p.GetRoom()]; p.GetVerdict() == rpc.VerdictRefused && (r == nil || r.keys[key] == nil) {
+		res.Code = uint32(protocol.NotFound)
+		return
+	}
 	r := c.room(p.GetRoom())
 	res.Epoch, res.SlowModeMs = r.epoch, c.moderations[p.GetRoom()].GetSlowModeMs()
-	key := p.GetUser() + "\x00" + p.GetKey()
 	if was := r.keys[key]; was != nil {
 		res.Seq, res.TimeMs, res.Duplicate = was.GetSeq(), was.GetTimeMs(), r.bodies[was.GetSeq()] == bodyHash(p)
 		if !res.Duplicate {

@@ -47,6 +47,7 @@ func (r *room) put(mark protocol.RecordMark, body []byte) uint64 {
 // moderate applies a command. Caller holds mu.
 func (c *Core) moderate(m *rpc.Moderate, res *rpc.Result) {
 	res.TimeMs = time.Now().UnixMilli()
+	res.Duplicate = m.GetAction() == rpc.ActionOut && c.barred(m.GetRoom(), m.GetUser(), 0, protocol.Ban) != protocol.OK
 	if c.refuseModerate != nil {
 		if res.Code = uint32(c.refuseModerate(m)); res.Code != 0 {
 			return
@@ -67,7 +68,7 @@ func (c *Core) moderate(m *rpc.Moderate, res *rpc.Result) {
 	case protocol.Slow:
 		now.SlowModeMs = uint32(m.GetDurationMs())
 		c.policyVersion++
-	case protocol.Mute, protocol.Ban:
+	case protocol.Mute, protocol.Ban, rpc.ActionOut:
 		s := &rpc.Sanction{User: m.GetUser(), Action: m.GetAction(), Rank: m.GetRank(), Actor: m.GetActor(), Reason: m.GetReason()}
 		if m.GetDurationMs() > 0 {
 			s.UntilMs = res.TimeMs + int64(m.GetDurationMs())

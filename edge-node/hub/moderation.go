@@ -22,11 +22,26 @@ func Sanction(m *rpc.Moderation, action, user string, rank rpc.Rank) *rpc.Sancti
 	list := m.GetSanctions()
 	i, found := slices.BinarySearchFunc(list, user, func(s *rpc.Sanction, user string) int { return strings.Compare(s.GetUser(), user) })
 	for ; found && i < len(list) && list[i].GetUser() == user; i++ {
-		if s := list[i]; s.GetAction() == action && appliesTo(s, rank) {
+		if s := list[i]; actionOf(s) == action && appliesTo(s, rank) {
 			return s
 		}
 	}
 	return nil
+}
+
+// actionOf returns a sanction's action for clients. To them, being taken out is a short ban.
+func actionOf(s *rpc.Sanction) string {
+	if s.GetAction() == rpc.ActionOut {
+		return protocol.Ban
+	}
+	return s.GetAction()
+}
+
+// Immune reports whether a user is in the room, and a sanction with this rank would apply
+// to none of its connections.
+func (r *Room) Immune(user string, rank rpc.Rank) bool {
+	list := r.matching(func(m *Member) bool { return m.user == user })
+	return len(list) > 0 && !slices.ContainsFunc(list, func(m *Member) bool { return m.Rank() < rank })
 }
 
 // appliesTo reports whether a sanction applies to users of this rank.
@@ -41,8 +56,11 @@ const minSanctionWait = 250 * time.Millisecond
 func Refusal(room string, s *rpc.Sanction) *protocol.Error {
 	var wait time.Duration
 	code, what := protocol.Muted, "you are muted in this room"
-	if s.GetAction() == protocol.Ban {
+	switch s.GetAction() {
+	case protocol.Ban:
 		code, what = protocol.Banned, "you are banned from this room"
+	case rpc.ActionOut:
+		code, what = protocol.Banned, "the application has taken you out of this room"
 	}
 	if s.GetUntilMs() != 0 {
 		what += " until " + time.UnixMilli(s.GetUntilMs()).UTC().Format(time.RFC3339)
@@ -64,8 +82,8 @@ func barred(m *Member, is *rpc.Moderation) *protocol.Error {
 
 // WireSanction converts a sanction to the frame that its user gets.
 func WireSanction(room string, s *rpc.Sanction) *wire.Sanction {
-	told := &wire.Sanction{Room: room, Action: s.GetAction(), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
-	if s == MuteByRole {
+	told := &wire.Sanction{Room: room, Action: actionOf(s), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
+	if s == MuteByRole || s.GetAction() == rpc.ActionOut {
 		told.Code = uint32(protocol.Forbidden)
 	}
 	return told
@@ -110,7 +128,7 @@ func (r *Room) sanction(was, is *rpc.Moderation) {
 	}
 	for _, m := range r.matching(func(m *Member) bool { return byUser[m.user] != nil }) {
 		for _, c := range byUser[m.user] {
-			if appliesTo(c.sanction, m.Rank()) {
+			if appliesTo(c.sanction, m.Rank()) && c.sanction.GetAction() != rpc.ActionOut {
 				r.hub.met.sanctions.WithLabelValues(c.action).Inc()
 			}
 		}

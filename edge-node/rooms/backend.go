@@ -25,6 +25,7 @@ type request struct{ claims *auth.Claims }
 
 func (r request) Claims() *auth.Claims   { return r.claims }
 func (request) RoomOfFeed(string) string { return "" }
+func (request) InRoom(string) bool       { return false }
 
 // outFor is how long a user who was taken out of a room cannot come back. Every edge is
 // notified within that time, unless it has no connection to core.
@@ -64,8 +65,32 @@ func (b Backend) Members(ctx context.Context, claims *auth.Claims, m *wire.Membe
 // LookAtRooms returns the heads and the numbers of members of rooms, in the order of names.
 // A room that the user may not look at has a code.
 func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []string) ([]*rpc.RoomGlance, *protocol.Error) {
-	read, err := limited(b.svc, request{claims}, func(ctx context.Context) ([]*rpc.RoomGlance, *protocol.Error) {
-		return b.lookAtRooms(ctx, claims, names)
+	list := make([]*rpc.RoomGlance, len(names))
+	var at []int // indexes in list of the rooms that core is asked for
+	req := &rpc.LookAtRoomsRequest{}
+	for i, name := range names {
+		_, err := b.svc.Allowed(request{claims}, token.Members, name)
+		if err == nil {
+			err = b.svc.awaitAdmission(ctx, request{claims}, name)
+		}
+		if err != nil {
+			list[i] = &rpc.RoomGlance{Code: uint32(err.Code)}
+			continue
+		}
+		req.Rooms, at = append(req.Rooms, name), append(at, i)
+	}
+	read, err := limited(b.svc, request{claims}, "", func(ctx context.Context) ([]*rpc.RoomGlance, *protocol.Error) {
+		if len(at) == 0 {
+			return list, nil
+		}
+		res, failed := b.svc.core.LookAtRooms(ctx, req)
+		if failed != nil || len(res.GetRooms()) != len(at) {
+			return nil, AsError(failed)
+		}
+		for i, room := range res.GetRooms() {
+			list[at[i]] = room
+		}
+		return list, nil
 	})
 	if err != nil {
 		return nil, err
@@ -73,52 +98,40 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 	return read(ctx)
 }
 
-func (b Backend) lookAtRooms(ctx context.Context, claims *auth.Claims, names []string) ([]*rpc.RoomGlance, *protocol.Error) {
-	list := make([]*rpc.RoomGlance, len(names))
-	var at []int // indexes in list of the rooms that core is asked for
-	req := &rpc.LookAtRoomsRequest{}
-	for i, name := range names {
-		if _, err := b.svc.Allowed(request{claims}, token.Members, name); err != nil {
-			list[i] = &rpc.RoomGlance{Code: uint32(err.Code)}
-			continue
-		}
-		req.Rooms, at = append(req.Rooms, name), append(at, i)
-	}
-	if len(at) == 0 {
-		return list, nil
-	}
-	res, failed := b.svc.core.LookAtRooms(ctx, req)
-	if failed != nil || len(res.GetRooms()) != len(at) {
-		return nil, AsError(failed)
-	}
-	for i, room := range res.GetRooms() {
-		list[at[i]] = room
-	}
-	return list, nil
-}
-
 // Moderate carries out a moderator's command, except approve.
 func (b Backend) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Moderate) (*wire.Moderated, *protocol.Error) {
-	may, err := b.svc.Allowed(request{claims}, token.Moderate, m.GetRoom())
+	command, err := b.svc.Moderate(request{claims}, m)
 	if err != nil {
 		return nil, err
 	}
 	if m.GetAction() == protocol.Approve {
 		return nil, protocol.Errorf(protocol.BadArgument, "messages can only be approved over a connection, by a moderator who has read them")
 	}
-	return b.command(ctx, claims, may.Rank, m)
+	return b.send(ctx, claims, command)
 }
 
-// TakeOut removes a user from a room, on all edges. The user may come back after outFor.
+// TakeOut removes a user from a room, on all edges. The user may come back after outFor. The
+// reply has no end if the user is banned.
 func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, reason string) (*wire.Moderated, *protocol.Error) {
 	if _, err := b.svc.Allowed(request{claims}, token.Manage, room); err != nil {
 		return nil, err
 	}
-	// The short ban below would replace a longer one, which has taken the user out already.
-	rank := roleIn(&auth.Claims{User: user}, b.svc.policies.of(room), room).Rank
-	page, err := b.svc.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: user, Rank: uint32(rank)})
+	m := &wire.Moderate{Room: room, Action: protocol.Ban, User: user, DurationMs: uint64(outFor.Milliseconds()), Reason: reason}
+	rank := b.svc.rankOfBackEnd()
+	command, err := b.svc.command(claims, rank, m)
 	if err != nil {
-		return nil, AsError(err)
+		return nil, err
+	}
+	if rank == rpc.Rank_BACK_END {
+		command.m.Action = rpc.ActionOut
+		return b.send(ctx, claims, command)
+	}
+	// Below rpc.LevelBackEnd it is a short ban. That would replace a longer one, which has taken
+	// the user out already.
+	rank = roleIn(&auth.Claims{User: user}, b.svc.policies.of(room), room).Rank
+	page, failed := b.svc.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: user, Rank: uint32(rank)})
+	if failed != nil {
+		return nil, AsError(failed)
 	}
 	switch code := protocol.Code(page.GetCode()); code {
 	case protocol.OK:
@@ -127,18 +140,15 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	default:
 		return nil, pageError(code, &rpc.HistoryPage{Epoch: page.GetEpoch()})
 	}
-	return b.command(ctx, claims, rpc.Rank_OWNER, &wire.Moderate{
-		Room: room, Action: protocol.Ban, User: user, DurationMs: uint64(outFor.Milliseconds()), Reason: reason,
-	})
+	return b.send(ctx, claims, command)
 }
 
-// command sends a moderator's command to core and waits for the answer.
-func (b Backend) command(ctx context.Context, claims *auth.Claims, rank rpc.Rank, m *wire.Moderate) (*wire.Moderated, *protocol.Error) {
-	command, err := b.svc.command(claims, rank, m)
-	if err != nil {
+// send sends a moderator's command to core and waits for the answer.
+func (b Backend) send(ctx context.Context, claims *auth.Claims, command *Command) (*wire.Moderated, *protocol.Error) {
+	if err := b.svc.rates.allowCall(request{claims}); err != nil {
 		return nil, err
 	}
-	if err := b.svc.rates.allowCall(request{claims}); err != nil {
+	if err := b.svc.awaitAdmission(ctx, request{claims}, ""); err != nil {
 		return nil, err
 	}
 	type outcome struct {

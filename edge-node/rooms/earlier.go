@@ -16,7 +16,8 @@ import (
 const (
 	// clockSlack is how much the clocks of an application's server and of core may differ.
 	clockSlack = 15 * time.Second
-	// maxSearches is how many rooms a request searches at the same time.
+	// maxSearches is how many rooms a request searches at the same time, and how many masked
+	// texts an edge reads.
 	maxSearches = 16
 	// searchAgain and searchFor say how long a search waits for a room's leader: an election
 	// takes about a second.
@@ -27,18 +28,18 @@ const (
 // oldestMade is the earliest possible Post.Made. A time in seconds would be before it.
 var oldestMade = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// findEarlier settles the messages that were made so long ago that core no longer remembers
+// findEarlier decides the messages that were made so long ago that core no longer remembers
 // their keys. They may have been published already: then the room's history has them. Keys
 // of the last minutes are left to core, which also sees what is published meanwhile.
 func (r *posts) findEarlier(ctx context.Context) {
 	rooms := make(map[string][]*post)
 	for i := range r.list {
 		p := &r.list[i]
-		if p.settled || p.Made.IsZero() {
+		if p.decided != nil || p.Made.IsZero() {
 			continue
 		}
 		if err := r.checkMade(p.Made); err != nil {
-			r.settle(p, Outcome{Err: err})
+			p.decided = &Outcome{Err: err}
 		} else if r.now.Sub(p.Made) > protocol.KeyWindow-clockSlack {
 			rooms[p.Room] = append(rooms[p.Room], p)
 		}
@@ -78,25 +79,27 @@ func (r *posts) findIn(ctx context.Context, room string, list []*post) {
 		r.missing(list)
 		return
 	case err != nil || code != protocol.OK || len(found.GetKeys()) != len(list):
-		refusal := &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be asked at the moment whether the message was published before; try again", RetryAfter: 1000}
+		refusal := cannotLookUp()
 		if status.Code(err) == codes.Unimplemented {
 			refusal.Message = "core nodes of an older version cannot find out whether the message was published before; try again when all are upgraded"
 		}
 		for _, p := range list {
-			r.settle(p, Outcome{Err: refusal})
+			p.decided = &Outcome{Err: refusal}
 		}
 		return
 	}
 	for i, p := range list {
-		k, m := found.GetKeys()[i], &p.message
+		k := found.GetKeys()[i]
 		switch {
 		case k.GetLost():
-			r.settle(p, Outcome{Err: tooLate()})
+			p.tooLate()
 		case k.GetSeq() == 0:
-		case k.GetBody() != protocol.BodyHash(protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data)):
-			r.settle(p, Outcome{Err: publishError(protocol.KeyConflict, &rpc.Result{Seq: k.GetSeq()})})
+		case k.GetBody() != bodyHash(&p.message):
+			p.decided = &Outcome{Err: publishError(protocol.KeyConflict, &rpc.Result{Seq: k.GetSeq()})}
 		default:
-			r.settle(p, Outcome{Seq: k.GetSeq(), TimeMS: k.GetTimeMs(), Epoch: found.GetEpoch(), Survive: r.sender.svc.survive(room), Duplicate: true})
+			p.decided = &Outcome{
+				Seq: k.GetSeq(), TimeMS: k.GetTimeMs(), Epoch: found.GetEpoch(), Survive: r.sender.svc.survive(room), Duplicate: true, Masked: k.GetMasked(),
+			}
 		}
 	}
 }
@@ -126,11 +129,16 @@ func (r *posts) missing(list []*post) {
 	for _, p := range list {
 		keeps := time.Duration(p.policy.GetRetainAgeMs()) * time.Millisecond
 		if r.now.Sub(p.Made)+clockSlack > keeps {
-			r.settle(p, Outcome{Err: tooLate()})
+			p.tooLate()
 		}
 	}
 }
 
-func tooLate() *protocol.Error {
-	return protocol.Errorf(protocol.Expired, "the room's history does not go back to sent_ms, so the message may have been published before")
+// tooLate refuses a message that may have left the history. A user without rights in the room
+// must not learn how far its history goes back.
+func (p *post) tooLate() {
+	p.decided = &Outcome{Err: protocol.Errorf(protocol.Expired, "the room's history does not go back to sent_ms, so the message may have been published before")}
+	if p.forbidden() {
+		p.decided.Err = p.refusal
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 type metrics struct {
@@ -43,7 +44,7 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 	}
 	// Prometheus does not count the first value of a series as an increase.
 	m.itemsDropped.WithLabelValues("flood")
-	for _, action := range []string{protocol.Retract, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Purge} {
+	for _, action := range []string{protocol.Retract, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Purge, rpc.ActionOut} {
 		m.moderated.WithLabelValues(action)
 	}
 	for _, kind := range []string{kindFlagged, kindShadowed, kindBlocked, kindReported, protocol.KindHeld} {

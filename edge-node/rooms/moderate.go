@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -31,7 +32,18 @@ func (s *Service) Moderate(c Caller, m *wire.Moderate) (*Command, *protocol.Erro
 	if err != nil {
 		return nil, err
 	}
+	if c.Claims().May(token.Manage, m.GetRoom()) {
+		may.Rank = s.rankOfBackEnd()
+	}
 	return s.command(c.Claims(), may.Rank, m)
+}
+
+// rankOfBackEnd returns the rank with which a token with the verb manage moderates.
+func (s *Service) rankOfBackEnd() rpc.Rank {
+	if s.reached(rpc.LevelBackEnd) {
+		return rpc.Rank_BACK_END
+	}
+	return rpc.Rank_OWNER
 }
 
 // command checks the arguments of a command, and converts it for core.
@@ -39,10 +51,24 @@ func (s *Service) command(claims *auth.Claims, rank rpc.Rank, m *wire.Moderate) 
 	if err := s.checkModerate(m); err != nil {
 		return nil, err
 	}
+	if action := m.GetAction(); (action == protocol.Mute || action == protocol.Ban) && s.immune(claims, rank, m.GetRoom(), m.GetUser()) {
+		return nil, protocol.Errorf(protocol.Forbidden, "a %s applies only to users with a lower role than yours, so this one would have no effect; ask an owner or the operator", action)
+	}
 	return &Command{svc: s, m: &rpc.Moderate{
 		Room: m.GetRoom(), Actor: claims.User, Name: claims.Name, Rank: uint32(rank), Action: m.GetAction(), User: m.GetUser(),
 		Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(),
 	}}, nil
+}
+
+// immune reports whether this edge knows that a sanction with a rank would not apply to a user.
+// It knows the role in a user's token only while the user is in the room here.
+func (s *Service) immune(actor *auth.Claims, rank rpc.Rank, room, user string) bool {
+	target := &auth.Claims{User: user}
+	if user == actor.User {
+		target = actor
+	}
+	r := s.hub.Room(room)
+	return roleIn(target, s.policies.of(room), room).Rank >= rank || r != nil && r.Immune(user, rank)
 }
 
 func (s *Service) checkModerate(m *wire.Moderate) *protocol.Error {
@@ -72,7 +98,8 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 		}
 		s.met.moderated.WithLabelValues(m.GetAction()).Inc()
 		reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: r.GetSeq()}
-		if m.GetDurationMs() != 0 && m.GetAction() != protocol.Slow && c.held == nil {
+		banned := m.GetAction() == rpc.ActionOut && r.GetDuplicate() // for longer than it is taken out
+		if m.GetDurationMs() != 0 && m.GetAction() != protocol.Slow && c.held == nil && !banned {
 			reply.UntilMs = r.GetTimeMs() + int64(m.GetDurationMs())
 		}
 		done(reply, nil)
@@ -87,6 +114,9 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 // refusal returns the error for a command that core did not carry out.
 func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 	code := protocol.Code(r.GetCode())
+	if c.held == nil && r.GetSanction() != nil {
+		return hub.Refusal(c.m.GetRoom(), r.GetSanction())
+	}
 	if c.held == nil || code == protocol.Timeout || code == protocol.Unavailable {
 		return moderateError(code, r)
 	}
@@ -107,19 +137,29 @@ func (*approvedPublish) Flush()                                        {}
 // returns publishes the message under its author's name and original key, so a second approval
 // does not publish it twice while core remembers the key.
 func (s *Service) Approve(c Caller, approval *Command) (Read[*Command], *protocol.Error) {
-	return limited(s, c, func(ctx context.Context) (*Command, *protocol.Error) {
-		held, about, err := s.readHeld(ctx, approval.m.GetRoom(), approval.m.GetSeq())
+	return limited(s, c, "", func(ctx context.Context) (*Command, *protocol.Error) {
+		held, about, err := s.readHeld(ctx, approval.m)
 		if err != nil {
 			return nil, err
 		}
 		return &Command{svc: s, m: approval.m, held: &upstream.Message{
 			User: held.GetSender(), Name: held.GetName(), Key: []byte(about.Key), Kind: []byte(about.Kind), Text: []byte(held.GetText()), Data: about.Data,
+			Service: s.reached(rpc.LevelSlowMode),
 		}}, nil
 	})
 }
 
 // readHeld reads a message that waits for approval from a room's moderation feed.
-func (s *Service) readHeld(ctx context.Context, room string, seq uint64) (*wire.Message, *moderationItem, *protocol.Error) {
+func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.Message, *moderationItem, *protocol.Error) {
+	room, seq := approval.GetRoom(), approval.GetSeq()
+	// Core sees an approval as a publish of the author, so it is asked here whether the moderator is banned.
+	members, err := s.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: approval.GetActor(), Rank: approval.GetRank()})
+	if err != nil {
+		return nil, nil, AsError(err)
+	}
+	if members.GetBan() != nil {
+		return nil, nil, hub.Refusal(room, members.GetBan())
+	}
 	moderationFeed := protocol.FeedRoom(room)
 	page, err := s.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: moderationFeed, From: seq, Limit: 1, MaxBytes: pageBytes})
 	if err != nil {

@@ -22,6 +22,7 @@ type Post struct {
 type post struct {
 	*Post
 	draft
+	decided *Outcome // nil: the message is sent
 	outcome Outcome
 	settled bool // the outcome is known
 }
@@ -45,24 +46,28 @@ type posts struct {
 // longer than Limits.PublishTimeout at most.
 func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
 	r := &posts{request: request{claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), open: 1}
-	r.sender = Sender{svc: b.svc, to: r, request: true, maxWaiting: maxWaitingPosts}
+	r.sender = Sender{svc: b.svc, to: r, caller: r.request, request: true, maxWaiting: maxWaitingPosts}
 	for i := range list {
 		p := &r.list[i]
 		p.Post = &list[i]
 		fields := p.fields(i)
 		fields.Room = []byte(p.Room)
 		var err *protocol.Error
-		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name}); err != nil {
-			r.settle(p, Outcome{Err: err})
+		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name}); err == nil {
+			err = r.sender.limitRate(&p.draft, r.now)
+		}
+		if err != nil {
+			p.decided = &Outcome{Err: err}
 		}
 	}
 	r.findEarlier(ctx)
-	for i := range r.list {
-		if p := &r.list[i]; !p.settled {
-			fields := p.fields(i)
-			if err := r.sender.send(&fields, &p.draft, r.now); err != nil { //nolint:contextcheck // a publish continues after its caller has disconnected
-				r.settle(p, Outcome{Err: err})
-			}
+	for i := range r.list { // in order, because a temporary refusal holds up only later messages
+		p := &r.list[i]
+		fields := p.fields(i)
+		if p.decided != nil {
+			r.settle(p, *p.decided)
+		} else if err := r.sender.send(&fields, &p.draft, r.now); err != nil { //nolint:contextcheck // a publish continues after its caller has disconnected
+			r.settle(p, Outcome{Err: err})
 		}
 	}
 	r.sender.mu.Lock()
@@ -97,12 +102,8 @@ func (r *posts) settle(p *post, o Outcome) {
 	r.sender.mu.Lock()
 	defer r.sender.mu.Unlock()
 	r.store(p, o)
-	if o.Err == nil {
-		return
-	}
-	r.sender.svc.CountRefusal(o.Err)
-	if o.Err.Code.Temporary() {
-		r.sender.refuseQueue(p.Room)
+	if o.Err != nil {
+		r.sender.svc.CountRefusal(o.Err)
 	}
 }
 

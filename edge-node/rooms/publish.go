@@ -5,13 +5,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // A Publisher is the source of a Sender's messages: a connection, or a request. It keeps its
@@ -44,19 +43,24 @@ type Outcome struct {
 
 // A Sender takes the messages of one publisher to core. Each message passes these steps:
 //
-//	admit       rights, fields, sanctions
-//	send        rate limit, filter rules, order
-//	forward     moderation hook or moderation feed, if the message needs them
+//	admit       fields, rights, sanctions
+//	limitRate   rate limit
+//	send        filter rules, order
+//	forward     admission check, moderation hook, key look-up or moderation feed, if the message needs them
 //	sendToCore  masks the text, and queues the message for its shard
 //	Answered    reports core's answer to the publisher
+//
+// A message that is refused for what it says or for who sends it may be the retry of a stored one.
+// So it continues to the look-up of its key, in retry.go.
 //
 // One goroutine at a time may call Publish and Close.
 type Sender struct {
 	// Set when made, never changed.
 	svc        *Service
 	to         Publisher
-	request    bool // the publisher is a request, not a connection
-	maxWaiting int  // bounds waiting
+	caller     Caller // to, or the request that it belongs to
+	request    bool   // the publisher is a request, not a connection
+	maxWaiting int    // bounds waiting
 
 	// The room of the last message, because publishers rarely change rooms. Owned by Publish.
 	room    string // a valid name, or empty
@@ -72,18 +76,8 @@ type Sender struct {
 
 // NewSender returns the Sender for a connection.
 func (s *Service) NewSender(p Publisher) *Sender {
-	return &Sender{svc: s, to: p, maxWaiting: maxWaiting}
+	return &Sender{svc: s, to: p, caller: p, maxWaiting: maxWaiting}
 }
-
-// A draft is a message that has been admitted.
-type draft struct {
-	room    string
-	message upstream.Message
-	policy  *rpc.Policy
-}
-
-// An author is the user that a message is published as. The zero value is the caller.
-type author struct{ user, name string }
 
 // Room checks the name of a room and returns it as a string. It does not allocate if the last
 // message went to the same room.
@@ -103,75 +97,28 @@ func (s *Sender) Room(name []byte) (string, *protocol.Error) {
 func (s *Sender) Publish(p *protocol.Publish) *protocol.Error {
 	now := time.Now()
 	d, err := s.admit(p, author{})
+	if err == nil {
+		err = s.limitRate(&d, now)
+	}
 	if err != nil {
 		return err
 	}
 	return s.send(p, &d, now)
 }
 
-// admit checks whether the user may publish a message, and the message's form.
-func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.Error) {
-	if d.room, err = s.Room(p.Room); err != nil {
-		return d, err
-	}
-	claims, verb := s.to.Claims(), token.Publish
-	if s.request && claims.May(token.Speak, d.room) {
-		verb = token.Speak
-	}
-	may, err := s.svc.allowed(s.to, verb, d.room)
-	if err != nil {
-		return d, err
-	}
-	d.policy = may.Policy
-	m := &d.message
-	*m = upstream.Message{User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(may.Rank)}
-	if as.user != "" {
-		if verb != token.Speak {
-			return d, protocol.Errorf(protocol.Forbidden, "the token does not allow speak in this room, so it can only publish as its own user")
-		}
-		if err := protocol.CheckUser(as.user); err != nil {
-			return d, protocol.Errorf(protocol.BadArgument, "as: %s", AsError(err).Message)
-		}
-		m.User, m.Name = as.user, protocol.CleanName(as.name)
-		m.Rank = uint32(roleIn(&auth.Claims{User: as.user}, d.policy, d.room).Rank)
-	}
-	if err := checkFields(p, d.policy); err != nil {
-		return d, err
-	}
-	return d, s.svc.checkSanctions(m.User, d.room, rpc.Rank(m.Rank))
-}
-
-// checkFields validates the fields of a publish.
-func checkFields(p *protocol.Publish, policy *rpc.Policy) *protocol.Error {
-	if err := protocol.CheckKey(p.Key); err != nil {
-		return AsError(err)
-	}
-	if err := protocol.CheckKind(p.Kind); err != nil {
-		return AsError(err)
-	}
-	limit := int(policy.GetMessageBytes())
-	switch size := len(p.Text) + len(p.Data); {
-	case size > limit:
-		return protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit)
-	case size == 0 && len(p.Kind) == 0:
-		return protocol.Errorf(protocol.BadArgument, "a message must have a text, data or a kind")
-	case p.TimeoutMS > uint32(protocol.MaxPublishTimeout.Milliseconds()):
-		return protocol.Errorf(protocol.BadArgument, "timeout_ms must be at most %d", protocol.MaxPublishTimeout.Milliseconds())
-	}
-	return nil
-}
-
-// send applies the rate limits and the filter rules to an admitted message, and forwards it. The
-// message arrived at now.
+// send applies the filter rules to a message, and forwards it. The message arrived at now.
 func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Error {
 	svc, claims := s.svc, s.to.Claims()
-	if err := s.limitRate(claims, d, now); err != nil {
-		return err
+	if d.refusal == nil && !claims.Service && !svc.reached(rpc.LevelSlowMode) {
+		d.refusal = svc.rates.allowSlow(d.room, &d.message, d.policy, now)
 	}
-	v := verdict{Outcome: svc.rules.Judge(d.room, d.policy, p.Text)}
-	if v.Action == filter.Block {
-		svc.moderationFeed.report(d.room, svc.moderationFeed.item(d.room, &d.message, &v))
-		return blocked()
+	known := true // false: the admission check has to be asked
+	if d.refusal == nil {
+		d.refusal, known = svc.knownAdmission(s.caller, d.room, d.policy)
+	}
+	var v verdict
+	if d.refusal == nil {
+		v.Outcome = svc.rules.Judge(d.room, d.policy, p.Text)
 	}
 	timeout := cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, svc.limits.PublishTimeout)
 	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout), Owner: s, ID: p.ID, Order: p.Order, Taken: now}
@@ -183,28 +130,15 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	if err := s.to.Expect(d.room, p.Order); err != nil {
 		return err
 	}
-	if parent, chosen := svc.tracer.choose(claims, d.room, p.Traceparent, now); chosen {
+	if parent, chosen := svc.tracer.choose(claims, d.room, p.Traceparent, now); chosen && d.refusal == nil {
 		out.Trace = beginTrace(parent, &out, d.policy)
 		out.Trace.Set(trace.AttrSize, len(p.Text)+len(p.Data))
 	}
-	if err := s.forward(&out, &d.message, d.policy, &v); err != nil {
+	if err := s.forward(&out, d, &v, !known); err != nil {
 		return err
 	}
 	s.to.Sent(d.room, p.Order)
 	return nil
-}
-
-// limitRate counts a message. An application's server speaks for many users, so the limits of a
-// single user do not apply to its requests.
-func (s *Sender) limitRate(claims *auth.Claims, d *draft, now time.Time) *protocol.Error {
-	if s.request && token.ForServers(claims.Rooms) {
-		return s.svc.rates.allowService(claims)
-	}
-	key := s.rateKey
-	if d.room != s.room { // a request admits all its messages first
-		key = rateKey(claims.User, d.room)
-	}
-	return s.svc.rates.allowPublish(key, d.room, rpc.Rank(d.message.Rank), d.policy, now)
 }
 
 // sendToCore sends a message to core in the form that its verdict requires. Caller holds mu.
@@ -222,7 +156,7 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 		m.Verdict = rpc.VerdictFlag
 	case filter.Mask:
 		m.Verdict = rpc.VerdictMask
-		m.Origin = protocol.BodyHash(protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data))
+		m.Origin = bodyHash(m)
 		m.Text = v.masked(m.Text)
 		out.Masked = string(m.Text)
 	case filter.Shadow:
@@ -238,20 +172,33 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 // Answered implements upstream.Owner: core has answered.
 func (s *Sender) Answered(p *upstream.Publish, r *rpc.Result) {
 	defer s.guard()
-	svc, code := s.svc, protocol.Code(r.GetCode())
-	svc.noteSlowMode(p.Room, r.GetSlowModeMs())
-	if code != protocol.OK {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.refuseLocked(p, publishError(code, r))
-		return
-	}
-	svc.met.published.Inc()
-	took := time.Since(p.Taken)
-	trace.Observe(svc.met.publishing, took.Seconds(), svc.tracer.end(p, r, code, took))
-	o := Outcome{Seq: r.GetSeq(), TimeMS: r.GetTimeMs(), Epoch: r.GetEpoch(), Survive: svc.survive(p.Room), Duplicate: r.GetDuplicate(), Masked: p.Masked}
+	s.svc.noteSlowMode(p.Room, r.GetSlowModeMs())
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	switch code := protocol.Code(r.GetCode()); {
+	case r.GetSanction() != nil:
+		s.refuseLocked(p, hub.Refusal(p.Room, r.GetSanction()))
+	case code != protocol.OK:
+		s.refuseLocked(p, publishError(code, r))
+	default:
+		s.acknowledgeLocked(p, r)
+	}
+}
+
+// acknowledgeLocked reports that a message is stored. Caller holds mu.
+func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
+	svc := s.svc
+	svc.met.published.Inc()
+	took := time.Since(p.Taken)
+	trace.Observe(svc.met.publishing, took.Seconds(), svc.tracer.end(p, r, protocol.OK, took))
+	o := Outcome{Seq: r.GetSeq(), TimeMS: r.GetTimeMs(), Epoch: r.GetEpoch(), Survive: svc.survive(p.Room), Duplicate: r.GetDuplicate(), Masked: p.Masked}
+	if o.Duplicate && svc.reached(rpc.LevelLookUp) { // the rules may have changed since the first copy
+		if !r.GetMasked() {
+			o.Masked = ""
+		} else if s.settleMasked(p, o) {
+			return
+		}
+	}
 	s.to.Settled(p.ID, p.Room, p.Order, o)
 }
 

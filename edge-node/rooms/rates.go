@@ -8,9 +8,9 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // rates are the rate limits of users and of applications' servers.
@@ -48,11 +48,10 @@ func (r *rates) allowService(claims *auth.Claims) *protocol.Error {
 	return nil
 }
 
-// allowCall counts a page or another call. Requests with a token for servers have the higher
-// limit of a service.
+// allowCall counts a page or another call. Services have a higher limit than users.
 func (r *rates) allowCall(c Caller) *protocol.Error {
 	claims := c.Claims()
-	if _, is := c.(request); is && token.ForServers(claims.Rooms) {
+	if claims.Service {
 		return r.allowService(claims)
 	}
 	if ok, wait := r.pages.Allow(claims.User, time.Now()); !ok {
@@ -82,16 +81,21 @@ func (r *rates) table(key rate) *limit.Table {
 // rateKey is the key of a user's rate limit in a room.
 func rateKey(user, room string) string { return user + "\x00" + room }
 
-// allowPublish counts one message of a user against the room's user rate and slow mode. key
-// is from rateKey. Slow mode does not apply to moderators.
-func (r *rates) allowPublish(key, room string, rank rpc.Rank, policy *rpc.Policy, now time.Time) *protocol.Error {
+// allowPublish counts one message of a user against the room's user rate. key is from rateKey.
+func (r *rates) allowPublish(key string, policy *rpc.Policy, now time.Time) *protocol.Error {
 	perUser := rate{float64(policy.GetUserRate()), int(policy.GetUserBurst())}
 	if ok, wait := r.table(perUser).Allow(key, now); !ok {
 		return rateLimited("too many messages from you in this room; slow down", wait)
 	}
-	if slow := r.slow.of(room, policy); slow > 0 && rank < rpc.Rank_MODERATOR {
-		if ok, wait := r.table(rate{1000 / float64(slow), 1}).Allow(key, now); !ok {
-			return &protocol.Error{Code: protocol.SlowMode, Message: "this room is in slow mode", RetryAfter: ceilMS(wait)}
+	return nil
+}
+
+// allowSlow applies slow mode on this edge alone. That is for the messages to which core does not
+// apply it: held ones, and all of them below rpc.LevelSlowMode.
+func (r *rates) allowSlow(room string, m *upstream.Message, policy *rpc.Policy, now time.Time) *protocol.Error {
+	if slow := r.slow.of(room, policy); slow > 0 && rpc.Rank(m.Rank) < rpc.Rank_MODERATOR {
+		if ok, wait := r.table(rate{1000 / float64(slow), 1}).Allow(rateKey(m.User, room), now); !ok {
+			return publishError(protocol.SlowMode, &rpc.Result{RetryAfterMs: uint64(ceilMS(wait))})
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -18,11 +19,36 @@ const (
 
 // React counts n reactions, without waiting for core. The caller must be a member of the room:
 // core sees no users in a sum, and the edge knows sanctions only of rooms with members.
-func (s *Service) React(c Caller, room, kind string, n uint32) *protocol.Error {
+//
+// If the admission check has to be asked first, React returns later, which counts the reactions.
+func (s *Service) React(c Caller, room, kind string, n uint32) (later Read[struct{}], _ *protocol.Error) {
 	may, err := s.allowed(c, token.Publish, room)
-	if err != nil {
-		return err
+	if err == nil {
+		err = s.checkReactions(c, may, room, kind, n)
 	}
+	if err != nil {
+		return nil, err
+	}
+	count := func(refusal *protocol.Error) *protocol.Error {
+		if refusal != nil {
+			return refusal
+		}
+		if err := s.core.React(room, kind, n); err != nil {
+			return err
+		}
+		s.met.reactions.Add(float64(n))
+		return nil
+	}
+	if refusal, known := s.knownAdmission(c, room, may.Policy); known {
+		return nil, count(refusal)
+	}
+	return func(ctx context.Context) (struct{}, *protocol.Error) {
+		return struct{}{}, count(s.awaitAdmission(ctx, c, room))
+	}, nil
+}
+
+// checkReactions applies sanctions, the room's policy and the user's rate limit.
+func (s *Service) checkReactions(c Caller, may Permission, room, kind string, n uint32) *protocol.Error {
 	user := c.Claims().User
 	if err := s.checkSanctions(user, room, may.Rank); err != nil {
 		return err
@@ -40,9 +66,5 @@ func (s *Service) React(c Caller, room, kind string, n uint32) *protocol.Error {
 	if ok, wait := s.rates.reactions.AllowN(rateKey(user, room), int(n), time.Now()); !ok {
 		return rateLimited("too many reactions from you in this room; slow down", wait)
 	}
-	if err := s.core.React(room, kind, n); err != nil {
-		return err
-	}
-	s.met.reactions.Add(float64(n))
 	return nil
 }

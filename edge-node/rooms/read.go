@@ -12,7 +12,7 @@ import (
 )
 
 // A Read gets a result from core. It has passed the checks of rights and limits, which do not
-// block, and holds one of the edge's Limits.Reads slots. It must be called exactly once.
+// block.
 type Read[T any] func(context.Context) (T, *protocol.Error)
 
 // A Page is a page of history, without the messages that the user may not see.
@@ -31,7 +31,7 @@ func (s *Service) History(c Caller, h *wire.History) (Read[Page], *protocol.Erro
 	if err != nil {
 		return nil, err
 	}
-	return limited(s, c, func(ctx context.Context) (Page, *protocol.Error) { return s.readHistory(ctx, c, req) })
+	return limited(s, c, req.GetRoom(), func(ctx context.Context) (Page, *protocol.Error) { return s.readHistory(ctx, c, req) })
 }
 
 // Members prepares to read a page of a room's members.
@@ -44,20 +44,24 @@ func (s *Service) Members(c Caller, m *wire.Members) (Read[*wire.MembersPage], *
 	if err != nil {
 		return nil, err
 	}
-	return limited(s, c, func(ctx context.Context) (*wire.MembersPage, *protocol.Error) { return s.readMembers(ctx, c, req) })
+	return limited(s, c, req.GetRoom(), func(ctx context.Context) (*wire.MembersPage, *protocol.Error) { return s.readMembers(ctx, c, req) })
 }
 
-// limited counts a read against the caller's rate limit, and takes a slot until it has ended.
-func limited[T any](s *Service, c Caller, read Read[T]) (Read[T], *protocol.Error) {
+// limited counts a read against the caller's rate limit. The result waits for the admission check,
+// also that of a room unless room is empty, and then holds one of the edge's Limits.Reads slots.
+func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *protocol.Error) {
 	if err := s.rates.allowCall(c); err != nil {
 		return nil, err
 	}
-	select {
-	case s.reading <- struct{}{}:
-	default:
-		return nil, &protocol.Error{Code: protocol.Overloaded, Message: "too many pages are being read; try again", RetryAfter: 500}
-	}
-	return func(ctx context.Context) (T, *protocol.Error) {
+	return func(ctx context.Context) (none T, _ *protocol.Error) {
+		if err := s.awaitAdmission(ctx, c, room); err != nil {
+			return none, err
+		}
+		select {
+		case s.reading <- struct{}{}:
+		default:
+			return none, &protocol.Error{Code: protocol.Overloaded, Message: "too many pages are being read; try again", RetryAfter: 500}
+		}
 		defer func() { <-s.reading }()
 		return read(ctx)
 	}, nil
@@ -102,6 +106,9 @@ func (s *Service) readHistory(ctx context.Context, c Caller, req *rpc.HistoryReq
 	if err != nil {
 		return Page{}, AsError(err)
 	}
+	if ban := page.GetBan(); ban != nil {
+		return Page{}, hub.Refusal(req.GetRoom(), ban)
+	}
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return Page{}, pageError(code, page)
 	}
@@ -123,6 +130,9 @@ func (s *Service) readMembers(ctx context.Context, c Caller, req *rpc.MembersReq
 	page, err := s.core.ListMembers(ctx, req)
 	if err != nil {
 		return nil, AsError(err)
+	}
+	if ban := page.GetBan(); ban != nil {
+		return nil, hub.Refusal(req.GetRoom(), ban)
 	}
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return nil, pageError(code, &rpc.HistoryPage{Epoch: page.GetEpoch()})

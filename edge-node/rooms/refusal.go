@@ -19,6 +19,7 @@ var (
 		protocol.Expired:     "the message was not stored before its timeout",
 		protocol.Timeout:     "core did not answer in time, so it is unknown whether the message was stored; send it again with the same key",
 		protocol.RateLimited: "this room has reached its message rate limit; try again later",
+		protocol.SlowMode:    "this room is in slow mode",
 		protocol.OutOfOrder:  "an earlier message was refused temporarily; send that one first",
 		protocol.KeysFull:    "the room has reached its limit of message keys; try again later",
 		protocol.Muted:       "you are muted in this room",
@@ -27,7 +28,7 @@ var (
 		protocol.Unavailable: "core cannot be reached at the moment; send the message again",
 	}
 	moderateRefusals = map[protocol.Code]string{
-		protocol.Forbidden:   "a user with a higher role made this decision; ask an owner or the operator",
+		protocol.Forbidden:   "a user with a higher role, the application or an operator made this decision; ask them to change it",
 		protocol.NotFound:    "the room does not exist at the moment",
 		protocol.Trimmed:     "the room's history does not have this message",
 		protocol.Future:      "the room's history does not have this message",

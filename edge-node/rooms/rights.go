@@ -17,6 +17,8 @@ type Caller interface {
 	// RoomOfFeed returns the room whose moderation feed has this name, if the caller has joined
 	// that room, and "" otherwise.
 	RoomOfFeed(feed string) string
+	// InRoom reports whether the caller has joined a room.
+	InRoom(room string) bool
 }
 
 // Allowed checks a room's name, and whether the caller may use verb in the room.
@@ -54,7 +56,9 @@ type Role struct {
 	Rank rpc.Rank
 }
 
-func (r Role) moderates() bool { return r.Rank >= rpc.Rank_MODERATOR }
+func (r Role) moderates() bool {
+	return r.Name == protocol.RoleModerator || r.Name == protocol.RoleOwner
+}
 
 // roleIn returns the highest role that the user's claims or the room's policy give it in
 // a room. A member that either of them mutes may not publish; muting has no effect on
@@ -95,6 +99,9 @@ type Permission struct {
 func (s *Service) allowedInRoom(claims *auth.Claims, verb, room string) (Permission, *protocol.Error) {
 	policy := s.policies.of(room)
 	p := Permission{roleIn(claims, policy, room), policy}
+	if claims.Service && claims.May(token.Manage, room) {
+		p.Rank = rpc.Rank_OWNER // no sanction by a user of the room applies to it
+	}
 	switch {
 	case p.Name == protocol.RoleMuted && (verb == token.Publish || verb == token.Speak):
 		return p, &protocol.Error{Code: protocol.Muted, Message: "you may read this room, but not publish in it", Sanction: hub.WireSanction(room, hub.MuteByRole)}

@@ -11,11 +11,13 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/limit"
 	"github.com/barrage-im/barrage/edge-node/rules"
@@ -26,12 +28,13 @@ import (
 
 // Options are the parts of the edge that a Service uses.
 type Options struct {
-	Core   *upstream.Client
-	Hub    *hub.Hub
-	Rules  *rules.Enforcer // nil: messages are not filtered
-	Hook   *rules.Hook     // nil: there is no moderation hook
-	Trace  *trace.Tracer   // nil: no tracing
-	Region string
+	Core      *upstream.Client
+	Hub       *hub.Hub
+	Rules     *rules.Enforcer  // nil: messages are not filtered
+	Hook      *rules.Hook      // nil: there is no moderation hook
+	Admission *admission.Check // nil: there is no admission check
+	Trace     *trace.Tracer    // nil: no tracing
+	Region    string
 	// Leeway is how far the clocks of token issuers may differ from this cluster's.
 	Leeway   time.Duration
 	Log      *slog.Logger
@@ -41,35 +44,41 @@ type Options struct {
 // A Service acts in rooms for all users of an edge. Any goroutine may use it.
 type Service struct {
 	// Set by New, never changed.
-	limits Limits
-	core   *upstream.Client
-	hub    *hub.Hub
-	rules  *rules.Enforcer
-	hook   *rules.Hook
-	region string
-	leeway time.Duration
-	log    *slog.Logger
-	met    *metrics
+	limits    Limits
+	core      *upstream.Client
+	hub       *hub.Hub
+	rules     *rules.Enforcer
+	hook      *rules.Hook
+	admission *admission.Check
+	region    string
+	leeway    time.Duration
+	log       *slog.Logger
+	met       *metrics
 
 	policies       *policies
 	rates          *rates
 	tracer         *tracer
 	moderationFeed *moderationFeed
 	reading        chan struct{} // has one element for each page being read
+	searching      chan struct{} // has one element for each masked text being read
 
 	waitingPublishes atomic.Int64 // publishes in all check queues, and one for each running release
 	waitingBytes     atomic.Int64
 
 	ctx    context.Context //nolint:containedctx // the service's lifetime, for calls that outlive their caller
 	cancel context.CancelFunc
+
+	closing sync.RWMutex // held for writing while ctx is cancelled, and for reading while a goroutine is started
+	running sync.WaitGroup
 }
 
-// New returns a Service. It has no goroutines.
+// New returns a Service.
 func New(limits Limits, o Options) (*Service, error) {
 	limits = limits.withDefaults()
 	s := &Service{
-		limits: limits, core: o.Core, hub: o.Hub, rules: o.Rules, hook: o.Hook, region: o.Region, leeway: o.Leeway, log: o.Log,
+		limits: limits, core: o.Core, hub: o.Hub, rules: o.Rules, hook: o.Hook, admission: o.Admission, region: o.Region, leeway: o.Leeway, log: o.Log,
 		policies: &policies{core: o.Core, hub: o.Hub}, rates: newRates(limits), reading: make(chan struct{}, limits.Reads),
+		searching: make(chan struct{}, maxSearches),
 	}
 	var err error
 	if s.met, err = newMetrics(o.Registry, &s.waitingPublishes); err != nil {
@@ -84,7 +93,27 @@ func New(limits Limits, o Options) (*Service, error) {
 }
 
 // Close cancels the calls of the moderation hook, and ends the requests that wait for core.
-func (s *Service) Close() { s.cancel() }
+func (s *Service) Close() {
+	s.closing.Lock()
+	s.cancel()
+	s.closing.Unlock()
+	s.running.Wait()
+}
+
+// start runs f in a goroutine that Close waits for, so f must end with s.ctx. It returns false
+// after Close.
+func (s *Service) start(f func()) bool {
+	s.closing.RLock()
+	defer s.closing.RUnlock()
+	if s.ctx.Err() != nil {
+		return false
+	}
+	s.running.Go(f)
+	return true
+}
+
+// reached reports whether the cluster may use what a level brings.
+func (s *Service) reached(level uint32) bool { return s.core.State().GetLevel() >= level }
 
 // Idle reports whether no publish is being checked and core has answered everything.
 func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.Unanswered() == 0 }

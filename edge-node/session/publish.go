@@ -152,9 +152,13 @@ func (p *publisher) Settled(id uint64, room string, n uint64, result rooms.Outco
 	}
 	if err := result.Err; err != nil {
 		// After a temporary refusal the refused number is expected again. After a permanent
-		// refusal the number is used up.
-		if o := p.order(room); o != nil && n != 0 && n < o.next && err.Code.Temporary() {
+		// refusal of the newest publish the client may use its number again, or the next one.
+		switch o := p.order(room); {
+		case o == nil || n == 0 || n >= o.next:
+		case err.Code.Temporary():
 			o.next, o.skip = n, 0
+		case n+1 == o.next && o.skip == 0:
+			o.next, o.skip = n, 1
 		}
 		p.out = protocol.AppendError(p.out, p.format.Encoding(), id, err)
 		return

@@ -8,15 +8,19 @@ import (
 
 // react counts a reaction. The reply does not wait for core.
 func (s *Session) react(id uint64, r *wire.React) {
-	_, err := s.memberIn(r.GetRoom())
-	if err == nil {
-		err = s.srv.Rooms.React(s, r.GetRoom(), r.GetKind(), max(r.GetCount(), 1))
-	}
-	if err != nil {
+	if _, err := s.memberIn(r.GetRoom()); err != nil {
 		s.refuse(id, err)
 		return
 	}
-	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Reacted{Reacted: &wire.Reacted{}}})
+	reply := func(struct{}) {
+		s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Reacted{Reacted: &wire.Reacted{}}})
+	}
+	later, err := s.srv.Rooms.React(s, r.GetRoom(), r.GetKind(), max(r.GetCount(), 1))
+	if later == nil && err == nil {
+		reply(struct{}{})
+		return
+	}
+	goRead(s, id, later, err, reply)
 }
 
 func (s *Session) watchReactions(id uint64, w *wire.WatchReactions) {
@@ -26,6 +30,12 @@ func (s *Session) watchReactions(id uint64, w *wire.WatchReactions) {
 		return
 	}
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Reactions{Reactions: m.WatchReactions()}})
+}
+
+// InRoom implements rooms.Caller.
+func (s *Session) InRoom(room string) bool {
+	_, err := s.memberIn(room)
+	return err == nil
 }
 
 // memberIn returns the session's member in a room whose join has been answered.

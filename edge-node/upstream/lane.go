@@ -46,6 +46,7 @@ type op struct {
 	tried         bool // sent at least once, so its outcome may be unknown
 	ownerAnswered bool // the owner has been given an answer; the op keeps its ordinal until core answers
 	room          string
+	user          string    // of a publish
 	deadline      time.Time // deadline of a moderator's command; zero: none
 	data          []byte    // encoded rpc.Command
 	publish       Publish
@@ -104,7 +105,8 @@ type lane struct {
 	// held has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
-	// received them, and the Release command is queued.
+	// received them, and the Release command is queued. Slow mode holds up only one user:
+	// then the key is rpc.UserInRoom.
 	held map[string]int
 	// dropping is true while publishes have been given up and their owners have not been
 	// notified yet. New publishes are refused until then.
@@ -128,7 +130,7 @@ func (l *lane) push(o *op) *protocol.Error {
 		if l.dropping {
 			return unavailable()
 		}
-		if _, held := l.held[o.room]; held {
+		if len(l.heldBy(o)) > 0 {
 			return &protocol.Error{Code: protocol.RateLimited, Message: "the room refuses messages temporarily; send the message again", RetryAfter: 100}
 		}
 	}
@@ -259,7 +261,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 			if !o.ownerAnswered {
 				answers = append(answers, o.answer(res))
 			}
-			l.answered(o.room, res, done[i+1:])
+			l.answered(o, res, done[i+1:])
 		}
 	}
 	l.undelivered += len(answers)
@@ -268,26 +270,41 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 
 // answered updates held after the result of a publish. rest has the ops whose results are
 // in the same message, after this one.
-func (l *lane) answered(room string, res *rpc.Result, rest []*op) {
-	left, held := l.held[room]
-	switch {
-	case held:
-		left--
-	case holds(protocol.Code(res.GetCode())):
-		for _, ops := range [][]*op{rest, l.queue} {
-			for _, o := range ops {
-				if o.kind == opPublish && o.room == room {
-					left++
-				}
+func (l *lane) answered(o *op, res *rpc.Result, rest []*op) {
+	code, key, left := protocol.Code(res.GetCode()), o.room, 0
+	if code == protocol.SlowMode {
+		key = rpc.UserInRoom(o.room, o.user)
+	}
+	if behind := l.unhold(o); !holds(code) || behind && code == protocol.OutOfOrder {
+		return
+	}
+	if _, held := l.held[key]; held {
+		return
+	}
+	for _, ops := range [][]*op{rest, l.queue} {
+		for _, later := range ops {
+			if later.kind == opPublish && later.room == o.room && (code != protocol.SlowMode || later.user == o.user) {
+				left++
 			}
 		}
-	default:
-		return
 	}
 	if l.held == nil {
 		l.held = make(map[string]int)
 	}
-	l.held[room] = left
+	l.held[key] = left
+}
+
+// heldBy returns the keys of held that apply to a command.
+func (l *lane) heldBy(o *op) (keys []string) {
+	if len(l.held) == 0 || o.kind != opPublish {
+		return nil
+	}
+	for _, key := range []string{o.room, rpc.UserInRoom(o.room, o.user)} {
+		if _, held := l.held[key]; held {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // answersDelivered is called after the owners have received all answers so far. Rooms
@@ -349,11 +366,14 @@ func (l *lane) drop(o *op) {
 	l.unhold(o)
 }
 
-// unhold updates held for a publish that core will not answer any more.
-func (l *lane) unhold(o *op) {
-	if left, held := l.held[o.room]; held && o.kind == opPublish {
-		l.held[o.room] = left - 1
+// unhold updates held for a publish that core has answered, or will not answer any more. It
+// reports whether the publish was held up.
+func (l *lane) unhold(o *op) bool {
+	keys := l.heldBy(o)
+	for _, key := range keys {
+		l.held[key]--
 	}
+	return len(keys) > 0
 }
 
 // unanswered reports whether the lane has had no result for longer than limit, however

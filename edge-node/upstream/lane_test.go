@@ -113,6 +113,30 @@ func TestAnswersOfAnotherGenerationOrPlaceAreIgnored(t *testing.T) {
 	want(t, answers(l, 1, protocol.OK, protocol.OK), "a=ok")
 }
 
+func TestSlowModeHoldsUpOnlyItsUser(t *testing.T) {
+	l := opened(t)
+	as := func(user, key string) *protocol.Error {
+		return l.push(&op{kind: opPublish, room: "r", user: user, data: []byte(key), publish: Publish{Room: "r", Owner: named(key)}})
+	}
+	for _, p := range [][2]string{{"ann", "a1"}, {"bob", "b1"}, {"ann", "a2"}} {
+		if err := as(p[0], p[1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sends(l, t0)
+	want(t, answers(l, 1, protocol.OK, protocol.SlowMode), "a1=slow_mode")
+	l.answersDelivered()
+	if ann, bob := as("ann", "a3"), as("bob", "b2"); ann == nil || bob != nil {
+		t.Errorf("ann: %v, bob: %v", ann, bob)
+	}
+	want(t, answers(l, 3, protocol.OK, protocol.OutOfOrder), "b1=ok a2=out_of_order")
+	l.answersDelivered()
+	if err := as("ann", "a1"); err != nil {
+		t.Errorf("after the last refusal: %v", err)
+	}
+	want(t, sends(l, t0), "1/5: b2 release a1")
+}
+
 func TestReleaseFollowsTheLastRefusal(t *testing.T) {
 	l := opened(t)
 	mustPush(t, l, "r", "a")

@@ -264,7 +264,7 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	if p.Deadline, err = c.deadline(p.Taken, p.Deadline); err != nil {
 		return err
 	}
-	return c.push(&op{kind: opPublish, room: p.Room, data: encodePublish(&p, m), publish: p})
+	return c.push(&op{kind: opPublish, room: p.Room, user: m.User, data: encodePublish(&p, m), publish: p})
 }
 
 // Moderate sends a moderator's command on the lane of its room, after earlier publishes

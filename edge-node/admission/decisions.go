@@ -1,0 +1,151 @@
+package admission
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// Every connect and every join is a new question. Other commands are far more frequent, so they
+// use the latest decision for a while.
+const (
+	// admittedFor is how long a user who has lost access may go on writing and reading history.
+	admittedFor = time.Minute
+	// refusedFor is short, because the user may buy a ticket at any time. It is also how long
+	// a user counts as admitted because the back end did not answer.
+	refusedFor = 5 * time.Second
+	// maxDecisions bounds the decisions that an edge remembers, to about 20 MB. A further one
+	// replaces any other.
+	maxDecisions = 100_000
+	// questionRate and questionBurst bound the questions that one user's commands cause, so
+	// that nobody can use up Config.InFlight.
+	questionRate  = 10 // per second
+	questionBurst = 40
+)
+
+// ConnectPolicy returns the policy for questions without a room.
+func (c *Check) ConnectPolicy() string {
+	if c == nil {
+		return Off
+	}
+	return c.cfg.Connect
+}
+
+// Known returns the decision for a command under an admission policy, if the back end need not
+// be asked.
+func (c *Check) Known(policy string, q Question) (refusal *protocol.Error, known bool) {
+	if refusal, known = c.needless(policy); known {
+		return refusal, true
+	}
+	return c.decisions.find(q, time.Now())
+}
+
+// Admit is Known, but asks the back end if necessary, and waits. Callers with the same question
+// share one request.
+func (c *Check) Admit(ctx context.Context, policy string, q Question) *protocol.Error {
+	if refusal, known := c.Known(policy, q); known {
+		return refusal
+	}
+	r, first := c.decisions.await(q)
+	if first {
+		c.askFor(context.WithoutCancel(ctx), policy, q) // others may wait for it too
+	}
+	select {
+	case <-r.done:
+		return r.refusal
+	case <-ctx.Done():
+		return &protocol.Error{Code: protocol.Unavailable, Message: "the admission service did not respond; try again", RetryAfter: 1000}
+	}
+}
+
+// askFor makes the request that callers of Admit wait for.
+func (c *Check) askFor(ctx context.Context, policy string, q Question) {
+	then := func(refusal *protocol.Error) { c.decisions.answer(q, refusal) }
+	if refusal, known := c.Known(policy, q); known { // an earlier request has just ended
+		then(refusal)
+		return
+	}
+	if ok, wait := c.users.Allow(q.User, time.Now()); !ok {
+		then(&protocol.Error{Code: protocol.RateLimited, Message: "you use too many rooms that need an admission check; slow down", RetryAfter: wait.Milliseconds() + 1})
+		return
+	}
+	c.ask(ctx, policy, q, then)
+}
+
+// decisions are the back end's latest answers, and the requests that callers of Admit wait for.
+type decisions struct {
+	mu      sync.Mutex // guards the fields below
+	latest  map[subject]decision
+	pending map[subject]*request
+}
+
+type subject struct{ user, room string }
+
+type decision struct {
+	reason string // why the user is refused; empty: admitted
+	until  time.Time
+}
+
+type request struct {
+	done    chan struct{}
+	refusal *protocol.Error // set before done is closed; shared, never changed
+}
+
+func (d *decisions) find(q Question, now time.Time) (refusal *protocol.Error, known bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch x := d.latest[subject{q.User, q.Room}]; {
+	case !now.Before(x.until):
+		return nil, false
+	case x.reason != "":
+		return &protocol.Error{Code: protocol.Forbidden, Message: x.reason}, true
+	}
+	return nil, true
+}
+
+func (d *decisions) remember(q Question, reason string, until time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.latest == nil {
+		d.latest = make(map[subject]decision)
+	}
+	// Iteration begins at a random entry. Looking at two keeps the share of old ones below half.
+	looked, now := 0, time.Now()
+	for key, x := range d.latest {
+		if len(d.latest) >= maxDecisions || now.After(x.until) {
+			delete(d.latest, key)
+		}
+		if looked++; looked == 2 {
+			break
+		}
+	}
+	d.latest[subject{q.User, q.Room}] = decision{reason, until}
+}
+
+// await returns the request for a question. If first is true, the caller has to make it, and
+// to call answer.
+func (d *decisions) await(q Question) (r *request, first bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	key := subject{q.User, q.Room}
+	if r = d.pending[key]; r != nil {
+		return r, false
+	}
+	if d.pending == nil {
+		d.pending = make(map[subject]*request)
+	}
+	r = &request{done: make(chan struct{})}
+	d.pending[key] = r
+	return r, true
+}
+
+func (d *decisions) answer(q Question, refusal *protocol.Error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	key := subject{q.User, q.Room}
+	d.pending[key].refusal = refusal
+	close(d.pending[key].done)
+	delete(d.pending, key)
+}

@@ -1,0 +1,89 @@
+package edgenode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// recognises checks that ann's first message is a duplicate, although a new one is refused.
+func recognises(t *testing.T, ann *peer, refusal protocol.Code) {
+	t.Helper()
+	if f := ann.call(publish("lobby", "first", "hello")); f.GetPublished().GetSeq() != 1 || !f.GetPublished().GetDuplicate() {
+		t.Errorf("a retry in place of %v: %v", refusal, f)
+	}
+	refused(t, ann.call(publish("lobby", "first", "hallo")), protocol.KeyConflict)
+	refused(t, ann.call(publish("lobby", refusal.Name(), "hello")), refusal)
+}
+
+func TestARetryIsRecognisedWhateverTheHookSays(t *testing.T) {
+	var verdict atomic.Value
+	verdict.Store("pass")
+	core, e := checked(t, "closed", func(context.Context, *rpc.CheckRequest) (*rpc.CheckResponse, error) {
+		if verdict.Load() == "" {
+			return nil, errors.New("broken")
+		}
+		return says(verdict.Load().(string))
+	})
+	ann := enter(t, e, "tcp", "ann")
+	ann.call(publish("lobby", "first", "hello"))
+	verdict.Store("block")
+	recognises(t, ann, protocol.Blocked)
+	verdict.Store("hold")
+	recognises(t, ann, protocol.Held)
+	verdict.Store("")
+	recognises(t, ann, protocol.Unchecked)
+	if items := core.Messages("mod:lobby"); len(items) != 2 {
+		t.Errorf("moderators must see only the new messages: %v", items)
+	}
+	// The items have the keys of their messages, which a look-up must not reveal.
+	refused(t, ann.call(publish("mod:lobby", "held", "hello")), protocol.Forbidden)
+	faults(t, core)
+}
+
+func TestLookUpsKeepTheOrderOfMessages(t *testing.T) {
+	core := startCore(t)
+	ann := enter(t, startWithRules(t, core), "tcp", "ann")
+	for n, text := range []string{"one", "blockword", "two", "blockword", "three"} {
+		ann.send(ordered("lobby", fmt.Sprint("k", n), text, uint64(n+1)))
+	}
+	var got []string
+	for id := range uint64(5) {
+		got = append(got, code(ann.reply(id+2)).Name())
+	}
+	if fmt.Sprint(got, core.Texts("lobby")) != "[ok blocked ok blocked ok] [one two three]" {
+		t.Errorf("answers %v, messages %v", got, core.Texts("lobby"))
+	}
+}
+
+func TestNoFinalRefusalWithoutCore(t *testing.T) {
+	core := startCore(t)
+	e := startWithRules(t, core, func(c *Config) { c.Hold = time.Millisecond })
+	ann := enter(t, e, "tcp", "ann")
+	core.Stop()
+	await.True(t, "the edge has lost core", func() bool { return !e.core.Connected() })
+	refused(t, ann.call(publish("lobby", "k", "blockword")), protocol.Unavailable)
+	refused(t, ann.call(publish("lobby", "", "blockword")), protocol.BadKey) // it cannot have been stored
+}
+
+func TestLookUpsCountAgainstTheRate(t *testing.T) {
+	core := startCore(t)
+	core.Policy(func(p *rpc.Policy) { p.UserRate, p.UserBurst = 1, 1 })
+	b, sign := startAPI(t, core)
+	eve := dial(t, b.edge, "tcp")
+	eve.call(connect(sign("eve", time.Hour)))
+	began := time.Now()
+	refused(t, eve.call(publish("room-0", "k", "hi")), protocol.Forbidden)
+	for n := 1; code(eve.call(publish(fmt.Sprint("room-", n), "k", "hi"))) != protocol.RateLimited; n++ {
+		if time.Since(began) < time.Duration(n)*time.Second {
+			t.Fatalf("%d look-ups in rooms without rights, within %v", n+1, time.Since(began))
+		}
+	}
+}

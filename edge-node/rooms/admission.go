@@ -1,0 +1,55 @@
+package rooms
+
+import (
+	"context"
+
+	"github.com/barrage-im/barrage/edge-node/admission"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A gate is a question to the admission check, with the policy that applies to it.
+type gate struct {
+	policy string // empty: the check is not asked
+	admission.Question
+}
+
+// gates returns what the admission check must allow before a caller reads or writes in a room: to
+// connect, which a request has not done, and to join. Without a room it is only the first.
+// Services are not checked, because they are the application itself. Neither are moderation feeds.
+func (s *Service) gates(c Caller, room string, policy *rpc.Policy) (g [2]gate) {
+	claims := c.Claims()
+	if claims.Service {
+		return g
+	}
+	if _, is := c.(request); is {
+		g[0] = gate{s.admission.ConnectPolicy(), admission.Question{User: claims.User, Name: claims.Name}}
+	}
+	if room != "" && !protocol.IsFeed(room) {
+		g[1] = gate{policy.GetAdmission(), admission.Question{User: claims.User, Name: claims.Name, Room: room}}
+	}
+	return g
+}
+
+// knownAdmission returns the admission check's decision about a caller, if that needs no request.
+func (s *Service) knownAdmission(c Caller, room string, policy *rpc.Policy) (refusal *protocol.Error, known bool) {
+	for _, g := range s.gates(c, room, policy) {
+		if refusal, known = s.admission.Known(g.policy, g.Question); refusal != nil || !known {
+			return refusal, known
+		}
+	}
+	return nil, true
+}
+
+// awaitAdmission returns the admission check's decision about a caller.
+func (s *Service) awaitAdmission(ctx context.Context, c Caller, room string) *protocol.Error {
+	for _, g := range s.gates(c, room, s.policies.of(room)) {
+		if g.policy == admission.Closed && c.InRoom(g.Room) {
+			g.policy = admission.Open // the user was admitted, and must not fall silent while the check is down
+		}
+		if refusal := s.admission.Admit(ctx, g.policy, g.Question); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package rooms
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// A draft is a message that is well formed.
+type draft struct {
+	room    string
+	message upstream.Message
+	policy  *rpc.Policy
+	refusal *protocol.Error // why the message is refused, unless it is stored already
+}
+
+// An author is the user that a message is published as. The zero value is the caller.
+type author struct{ user, name string }
+
+// admit checks a message's form, and whether the user may publish it. It returns an error only if
+// the message cannot have been stored, or if the caller must not learn whether it was.
+func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.Error) {
+	if d.room, err = s.Room(p.Room); err != nil {
+		return d, err
+	}
+	claims, verb := s.to.Claims(), token.Publish
+	if s.request && claims.May(token.Speak, d.room) {
+		verb = token.Speak
+	}
+	may, denied := s.svc.allowed(s.to, verb, d.room)
+	if denied != nil && protocol.IsFeed(d.room) { // its items have the keys of their messages
+		return d, denied
+	}
+	d.policy = may.Policy
+	m := &d.message
+	*m = upstream.Message{
+		User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(may.Rank),
+		Service: claims.Service && s.svc.reached(rpc.LevelSlowMode),
+	}
+	if as.user != "" {
+		if verb != token.Speak {
+			return d, cmp.Or(denied, protocol.Errorf(protocol.Forbidden, "the token does not allow speak in this room, so it can only publish as its own user"))
+		}
+		if err := protocol.CheckUser(as.user); err != nil {
+			return d, protocol.Errorf(protocol.BadArgument, "as: %s", AsError(err).Message)
+		}
+		m.User, m.Name = as.user, protocol.CleanName(as.name)
+		m.Rank = uint32(roleIn(&auth.Claims{User: as.user}, d.policy, d.room).Rank)
+	}
+	if err := checkFields(p); err != nil {
+		return d, cmp.Or(denied, err)
+	}
+	d.refusal = denied
+	size, limit := len(p.Text)+len(p.Data), int(d.policy.GetMessageBytes())
+	switch {
+	case denied != nil:
+	case size > limit:
+		d.refusal = protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit)
+	default:
+		d.refusal = s.svc.checkSanctions(m.User, d.room, rpc.Rank(m.Rank))
+	}
+	if size > protocol.MaxMessage {
+		return d, d.refusal
+	}
+	return d, nil
+}
+
+// checkFields validates the fields of a publish.
+func checkFields(p *protocol.Publish) *protocol.Error {
+	if err := protocol.CheckKey(p.Key); err != nil {
+		return AsError(err)
+	}
+	if err := protocol.CheckKind(p.Kind); err != nil {
+		return AsError(err)
+	}
+	switch {
+	case len(p.Text)+len(p.Data)+len(p.Kind) == 0:
+		return protocol.Errorf(protocol.BadArgument, "a message must have a text, data or a kind")
+	case p.TimeoutMS > uint32(protocol.MaxPublishTimeout.Milliseconds()):
+		return protocol.Errorf(protocol.BadArgument, "timeout_ms must be at most %d", protocol.MaxPublishTimeout.Milliseconds())
+	}
+	return nil
+}
+
+// limitRate counts a message, also one that will be refused. An application's server speaks for
+// many users, so the limits of a single user do not apply to it.
+func (s *Sender) limitRate(d *draft, now time.Time) *protocol.Error {
+	claims, key := s.to.Claims(), s.rateKey
+	switch {
+	case claims.Service:
+		return s.svc.rates.allowService(claims)
+	case d.forbidden(): // otherwise every new name of a room would have a new limit
+		key = rateKey(claims.User, "")
+	}
+	return s.svc.rates.allowPublish(key, d.policy, now)
+}
+
+// forbidden reports whether the user has no right to publish in the room at all.
+func (d *draft) forbidden() bool { return d.refusal != nil && d.refusal.Code == protocol.Forbidden }

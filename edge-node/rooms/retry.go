@@ -1,0 +1,95 @@
+package rooms
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Core recognises a retry before it judges it. This file does the same for messages that an edge
+// would refuse: see docs/adr/0045-a-refusal-asks-core-first.md.
+
+// lookUp asks core whether a message that this edge refuses is stored. It sends only the key and a
+// hash, on the lane of the room, behind a first copy that may still be there. Caller holds the
+// sender's mu.
+func (j *queuedPublish) lookUp() (waits bool) {
+	svc, m := j.from.svc, &j.message
+	if svc.core.State() != nil && !svc.reached(rpc.LevelLookUp) {
+		return false
+	}
+	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}}
+	if err := svc.core.Publish(out, &upstream.Message{User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m)}); err != nil {
+		j.err = err
+		return false
+	}
+	return true
+}
+
+// A keyLookUp is the upstream.Owner of a look-up.
+type keyLookUp struct{ *queuedPublish }
+
+// Answered implements upstream.Owner.
+func (j keyLookUp) Answered(_ *upstream.Publish, r *rpc.Result) {
+	j.resume(func() {
+		switch code := protocol.Code(r.GetCode()); {
+		case code == protocol.NotFound: // the refusal stands
+		case code == protocol.OK:
+			j.stored, j.next = r, stepNone
+		case code == protocol.KeyConflict:
+			j.err = publishError(code, r)
+		default:
+			j.err = cannotLookUp()
+		}
+	})
+}
+
+func cannotLookUp() *protocol.Error {
+	return &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be asked at the moment whether the message was published before; try again", RetryAfter: 1000}
+}
+
+// bodyHash returns what core compares to tell a retry from another message with the same key.
+func bodyHash(m *upstream.Message) uint64 {
+	return protocol.BodyHash(protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data))
+}
+
+// settleMasked reads the stored text of a masked duplicate, and then reports the outcome. The
+// message is stored in any case, so if the text cannot be read, the outcome keeps the one that
+// today's rules have made. It returns false if the service is closed.
+func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
+	svc, id, room, order := s.svc, p.ID, p.Room, p.Order
+	req := &rpc.FindKeysRequest{Room: room, Keys: []*rpc.SoughtKey{{Seq: o.Seq}}}
+	svc.waitingPublishes.Add(1)
+	started := svc.start(func() {
+		defer svc.waitingPublishes.Add(-1)
+		defer s.guard()
+		o.Masked = cmp.Or(svc.readMasked(svc.ctx, req), o.Masked)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.to.Settled(id, room, order, o)
+		s.to.Flush()
+	})
+	if !started {
+		svc.waitingPublishes.Add(-1)
+	}
+	return started
+}
+
+// readMasked returns the text of a masked message, or "" if it cannot be read in time.
+func (s *Service) readMasked(ctx context.Context, req *rpc.FindKeysRequest) string {
+	ctx, cancel := context.WithTimeout(ctx, searchFor)
+	defer cancel()
+	select {
+	case s.searching <- struct{}{}:
+		defer func() { <-s.searching }()
+	case <-ctx.Done():
+		return ""
+	}
+	found, _ := findKeys(ctx, s.core, req) // without an answer, it has no keys
+	if len(found.GetKeys()) != 1 {
+		return ""
+	}
+	return found.GetKeys()[0].GetMasked()
+}
