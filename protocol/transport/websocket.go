@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,6 +55,7 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, "this origin may not connect; the operator can add it to the allowed origins", http.StatusForbidden)
 		return
 	}
+	rw.Header().Set("Sec-WebSocket-Version", "13") // for refusals: RFC 6455, section 4.4
 	if websocket.IsWebSocketUpgrade(r) && !offersSubprotocol(r) {
 		w.set.opts.Refused("subprotocol")
 		http.Error(rw, "ask for the WebSocket subprotocol "+SubprotocolProto+" or "+SubprotocolJSON, http.StatusBadRequest)
@@ -85,7 +87,12 @@ func (w *WebSocket) start(ws *websocket.Conn, r *http.Request, begin time.Time) 
 	w.set.start(nc, info, w.accept, nil)
 }
 
+// offersSubprotocol reports whether r names one of our subprotocols. It first joins several
+// header lines into one (RFC 6455, section 11.3.4), because gorilla reads only the first.
 func offersSubprotocol(r *http.Request) bool {
+	if lines := r.Header.Values("Sec-WebSocket-Protocol"); len(lines) > 1 {
+		r.Header.Set("Sec-WebSocket-Protocol", strings.Join(lines, ", "))
+	}
 	return slices.ContainsFunc(websocket.Subprotocols(r), func(p string) bool { return p == SubprotocolProto || p == SubprotocolJSON })
 }
 

@@ -59,6 +59,7 @@ func TestHandshakes(t *testing.T) {
 		status        int
 	}{
 		{"no origin", wantProto, good, 101},
+		{"subprotocols in two lines", "Sec-WebSocket-Protocol: chat\r\n" + wantProto, good, 101},
 		{"no origin where one is required", wantProto, Options{RequireOrigin: true}, 403},
 		{"allowed origin", wantProto + "Origin: https://good.example\r\n", good, 101},
 		{"same host", wantProto + "Origin: https://chat.example.com\r\n", good, 101},
@@ -120,6 +121,13 @@ func TestHandshakes(t *testing.T) {
 				t.Error("the server accepted an extension")
 			}
 		})
+	}
+}
+
+func TestARefusedVersionIsToldTheRightOne(t *testing.T) {
+	res, _ := ask(t, newRig(t, "ws/proto", Options{}, nil), strings.Replace(handshake(wantProto), "Version: 13", "Version: 8", 1))
+	if version := res.header.Get("Sec-WebSocket-Version"); res.status != http.StatusBadRequest || version != "13" {
+		t.Errorf("answered %d with version %q", res.status, version)
 	}
 }
 
