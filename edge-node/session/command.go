@@ -35,10 +35,8 @@ func (s *Session) command(f *wire.ClientFrame) {
 			ID: id, Room: []byte(p.GetRoom()), Key: []byte(p.GetKey()), Kind: []byte(p.GetKind()), Text: []byte(p.GetText()), Data: p.GetData(),
 			Order: p.GetOrder(), TimeoutMS: p.GetTimeoutMs(), Traceparent: []byte(p.GetTraceparent()),
 		})
-	case *wire.ClientFrame_History:
-		s.history(id, c.History)
-	case *wire.ClientFrame_Members:
-		s.members(id, c.Members)
+	case *wire.ClientFrame_History, *wire.ClientFrame_Members:
+		s.queuePage(f)
 	case *wire.ClientFrame_Moderate:
 		s.moderate(id, c.Moderate)
 	case *wire.ClientFrame_React:

@@ -19,7 +19,7 @@ type Config struct {
 
 	FrameRate  int `yaml:"frame_rate" help:"frames per second, per connection; the server reads no faster than this"`
 	FrameBurst int `yaml:"frame_burst" help:"burst size for frame_rate"`
-	Outbox     int `yaml:"outbox" help:"bytes of unsent replies per connection; above this its commands are refused, and at twice this it is closed"`
+	Outbox     int `yaml:"outbox" help:"bytes of unsent replies per connection, not counting pages and joins; above this its commands are refused, and at twice this it is closed"`
 
 	Heartbeat        time.Duration `yaml:"heartbeat" help:"the server sends a heartbeat when either side has sent nothing for this long"`
 	HeartbeatTimeout time.Duration `yaml:"heartbeat_timeout" help:"time to answer a heartbeat"`
@@ -33,6 +33,10 @@ const (
 	readTimeout  = 6 * time.Second // for one page
 	joinCost     = 9               // frames that a join costs in addition to its own, because it may create a room
 	moderateCost = 9               // extra frames for a moderator's command, because it may be sent to every member
+
+	pagesAtOnce  = 4        // pages that are read for one connection at a time
+	maxPageQueue = 64 << 10 // bytes of one connection's waiting requests for pages: about 200 of them
+	pageOverhead = 300      // bytes of memory that such a request takes, besides its fields
 )
 
 // Default returns the default configuration.

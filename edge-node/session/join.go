@@ -12,12 +12,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
+var errBackedUp = &protocol.Error{Code: protocol.Overloaded, Message: "earlier replies are still being sent to this connection; join again", RetryAfter: 200}
+
 // join starts to join a room. The hub calls Joined or JoinFailed.
 func (s *Session) join(id uint64, j *wire.Join) {
 	room := j.GetRoom()
 	may, err := s.srv.Rooms.Allowed(s, token.Join, room)
 	if err != nil {
 		s.refuse(id, err)
+		return
+	}
+	if s.backedUp() {
+		s.refuse(id, errBackedUp)
 		return
 	}
 	if !s.afford(joinCost) {
@@ -155,6 +161,9 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 	if err == nil && rights.Rank != m.Join.Rank { // the records were chosen for the earlier rank
 		err = &protocol.Error{Code: protocol.Unavailable, Message: "your role in the room has changed meanwhile; join again", RetryAfter: 100}
 	}
+	if err == nil && s.backedUp() {
+		err = errBackedUp
+	}
 	if err != nil {
 		s.srv.Hub.Leave(m)
 		s.JoinFailed(m, err)
@@ -175,13 +184,13 @@ func (s *Session) admitted(m *hub.Member, reply *wire.Joined, records []byte) bo
 	if s.phase != connected || i < 0 {
 		return false
 	}
-	out, err := protocol.AppendJoined(s.out, s.format.Encoding(), m.Join.ID, reply, records)
+	out, err := protocol.AppendJoined(nil, s.format.Encoding(), m.Join.ID, reply, records)
 	if err != nil {
 		// The tail's records were checked when they arrived, so memory must be corrupt.
 		s.endLocked(protocol.Errorf(protocol.CloseInternal, "the room's messages cannot be encoded; connect again"))
 		return false
 	}
-	s.out = out
+	s.pushLarge(out)
 	s.rooms[i].joined = true
 	s.beat.Wake(s.srv.now().Add(s.srv.cfg.Heartbeat)) // the room may need a shorter interval
 	s.admit = append(s.admit, m)

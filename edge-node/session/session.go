@@ -48,10 +48,12 @@ type Session struct {
 	mu     sync.Mutex // guards the fields below
 	phase  phase
 	open   int32 // publishes and moderators' commands that core has not answered
+	large  int32 // how many bytes of out came from pushLarge
 	claims *auth.Claims
 	beat   monitor.Conn
 	id     string
 	out    []byte        // frames that wait for the connection
+	pages  *pageQueue    // nil unless pages have been asked for
 	admit  []*hub.Member // members whose joined reply is in out
 	rooms  []joinedRoom  // rooms joined or being joined
 }
@@ -156,7 +158,7 @@ func (s *Session) OnClose(err error) {
 	s.mu.Lock()
 	s.phase = ended
 	claims, seats := s.claims, s.rooms
-	s.out, s.admit, s.rooms = nil, nil, nil
+	s.out, s.admit, s.rooms, s.pages = nil, nil, nil, nil
 	s.beat.Close(s.srv.now())
 	s.mu.Unlock()
 	if s.publisher != nil {
@@ -221,61 +223,6 @@ func (s *Session) endLocked(err *protocol.Error) {
 		s.out = nil
 	}
 	s.conn.CloseWith(encoded, err.Code)
-}
-
-// reply sends a frame, or keeps it until the connection can accept it.
-func (s *Session) reply(frame *wire.ServerFrame) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.phase >= closing {
-		return
-	}
-	s.pushLocked(frame)
-	s.flush()
-}
-
-// pushLocked adds a frame to the waiting ones. Caller holds mu.
-func (s *Session) pushLocked(frame *wire.ServerFrame) {
-	s.out = protocol.AppendServer(s.out, s.format.Encoding(), frame)
-}
-
-func (s *Session) refuse(id uint64, err *protocol.Error) {
-	s.srv.Rooms.CountRefusal(err)
-	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Error{Error: protocol.WireError(err)}})
-}
-
-// flush sends the waiting frames. Members whose reply to join has been sent start to
-// receive messages. Caller holds mu.
-func (s *Session) flush() {
-	if len(s.out) == 0 {
-		return
-	}
-	encoded := s.out
-	if s.format != transport.Stream {
-		encoded = s.format.AppendImage(make([]byte, 0, len(s.out)+transport.ImageOverhead), s.out)
-	}
-	switch err := s.conn.Send(encoded); {
-	case err == nil:
-		s.out = nil // the connection now owns the buffer
-		s.beat.Flushed(s.srv.clock.Load())
-		admit := s.admit
-		s.admit = nil
-		for _, m := range admit {
-			m.Activate()
-		}
-	case errors.Is(err, transport.ErrBusy):
-		if len(s.out) > 2*s.srv.cfg.Outbox {
-			s.srv.met.outbox.Inc()
-			s.endLocked(protocol.Errorf(protocol.CloseSlow, "this connection does not read its replies"))
-		}
-	}
-}
-
-// full reports whether too many replies wait because the client does not read them.
-func (s *Session) full() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.out) > s.srv.cfg.Outbox
 }
 
 // visit does the work that is due, and returns when the next visit is due; zero if the

@@ -1,0 +1,84 @@
+package session
+
+import (
+	"errors"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// reply sends a frame, or keeps it until the connection can accept it.
+func (s *Session) reply(frame *wire.ServerFrame) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.phase >= closing {
+		return
+	}
+	s.pushLocked(frame)
+	s.flush()
+}
+
+// pushLocked adds a frame to the waiting ones. Caller holds mu.
+func (s *Session) pushLocked(frame *wire.ServerFrame) {
+	s.out = protocol.AppendServer(s.out, s.format.Encoding(), frame)
+}
+
+// pushLarge adds an encoded page, or a reply to a join, to the waiting frames. One of them may
+// be larger than Config.Outbox, so they do not count against it: their callers bound them.
+// Caller holds mu.
+func (s *Session) pushLarge(encoded []byte) {
+	s.large += int32(len(encoded))
+	if len(s.out) == 0 {
+		s.out = encoded
+		return
+	}
+	s.out = append(s.out, encoded...)
+}
+
+func (s *Session) refuse(id uint64, err *protocol.Error) {
+	s.srv.Rooms.CountRefusal(err)
+	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Error{Error: protocol.WireError(err)}})
+}
+
+// flush sends the waiting frames. Members whose reply to join has been sent start to
+// receive messages. Caller holds mu.
+func (s *Session) flush() {
+	if len(s.out) == 0 {
+		return
+	}
+	encoded := s.out
+	if s.format != transport.Stream {
+		encoded = s.format.AppendImage(make([]byte, 0, len(s.out)+transport.ImageOverhead), s.out)
+	}
+	switch err := s.conn.Send(encoded); {
+	case err == nil:
+		s.out, s.large = nil, 0 // the connection now owns the buffer
+		s.beat.Flushed(s.srv.clock.Load())
+		admit := s.admit
+		s.admit = nil
+		for _, m := range admit {
+			m.Activate()
+		}
+		s.startPages()
+	case errors.Is(err, transport.ErrBusy):
+		if len(s.out)-int(s.large) > 2*s.srv.cfg.Outbox {
+			s.srv.met.outbox.Inc()
+			s.endLocked(protocol.Errorf(protocol.CloseSlow, "this connection does not read its replies"))
+		}
+	}
+}
+
+// full reports whether too many replies wait because the client does not read them.
+func (s *Session) full() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.out)-int(s.large) > s.srv.cfg.Outbox
+}
+
+// backedUp reports whether there is no room for the reply to a join, which may have many messages.
+func (s *Session) backedUp() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.out) > s.srv.cfg.Outbox
+}
