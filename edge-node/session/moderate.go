@@ -1,8 +1,6 @@
 package session
 
 import (
-	"context"
-
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -18,30 +16,11 @@ func (s *Session) moderate(id uint64, m *wire.Moderate) {
 	case !s.afford(moderateCost):
 		s.refuse(id, &protocol.Error{Code: protocol.RateLimited, Message: "too many moderation commands; slow down", RetryAfter: 200})
 	case m.GetAction() == protocol.Approve:
-		s.approve(id, command)
+		read, err := s.srv.Rooms.Approve(s, command)
+		goRead(s, id, read, err, func(command *rooms.Command) { s.sendCommand(id, command) })
 	default:
 		s.sendCommand(id, command)
 	}
-}
-
-// approve reads a held message in a new goroutine, and sends the command that publishes it.
-func (s *Session) approve(id uint64, approval *rooms.Command) {
-	read, err := s.srv.Rooms.Approve(s, approval)
-	if err != nil {
-		s.refuse(id, err)
-		return
-	}
-	s.srv.done.Go(func() {
-		defer s.guard()
-		ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
-		defer cancel()
-		command, err := read(ctx)
-		if err != nil {
-			s.refuse(id, err)
-			return
-		}
-		s.sendCommand(id, command)
-	})
 }
 
 func (s *Session) sendCommand(id uint64, command *rooms.Command) {

@@ -100,3 +100,23 @@ func (s *Session) readPage(f *wire.ClientFrame) []byte {
 	}
 	return encoded
 }
+
+// goRead runs a read in a new goroutine, and passes its result to reply. err is the error of
+// preparing the read.
+func goRead[T any](s *Session, id uint64, read rooms.Read[T], err *protocol.Error, reply func(T)) {
+	if err != nil {
+		s.refuse(id, err)
+		return
+	}
+	s.srv.done.Go(func() {
+		defer s.guard()
+		ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
+		defer cancel()
+		result, err := read(ctx)
+		if err != nil {
+			s.refuse(id, err)
+			return
+		}
+		reply(result)
+	})
+}
