@@ -134,7 +134,7 @@ func (c *Client) results(r *rpc.ProposalResults) {
 		return
 	}
 	answers, fresh := l.results(r, time.Now())
-	more := len(l.queue) > l.sent
+	more, held := len(l.queue) > l.sent, len(l.held) > 0
 	c.mu.Unlock()
 	if more {
 		c.signal()
@@ -147,7 +147,14 @@ func (c *Client) results(r *rpc.ProposalResults) {
 			c.met.refused.WithLabelValues(code.Name()).Inc()
 		}
 	}
-	deliver(answers)
+	pass(answers)
+	if held { // before clients get their replies, so that their next publishes find no hold
+		c.mu.Lock()
+		l.release()
+		c.mu.Unlock()
+		c.signal()
+	}
+	flush(answers)
 	c.answersDelivered(l)
 }
 

@@ -307,11 +307,15 @@ func (l *lane) heldBy(o *op) (keys []string) {
 	return keys
 }
 
-// answersDelivered is called after the owners have received all answers so far. Rooms
-// whose refusals have all arrived accept publishes again: a Release command is queued for
-// each.
+// answersDelivered is called after the owners have received all answers so far.
 func (l *lane) answersDelivered() {
 	l.dropping, l.undelivered = len(l.late) > 0, 0
+	l.release()
+}
+
+// release lets the rooms whose refusals have all arrived accept publishes again: a Release
+// command is queued for each. The owners must have received these refusals.
+func (l *lane) release() {
 	for room, left := range l.held {
 		if left > 0 {
 			continue

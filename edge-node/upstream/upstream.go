@@ -358,6 +358,11 @@ func notify(wake chan<- struct{}) {
 
 // deliver passes the answers to their owners, then calls Flush for each.
 func deliver(answers []answer) {
+	pass(answers)
+	flush(answers)
+}
+
+func pass(answers []answer) {
 	for _, a := range answers {
 		if a.done != nil {
 			a.done(a.result)
@@ -365,6 +370,9 @@ func deliver(answers []answer) {
 		}
 		a.publish.Owner.Answered(a.publish, a.result)
 	}
+}
+
+func flush(answers []answer) {
 	for _, a := range answers {
 		if a.done == nil {
 			a.publish.Owner.Flush()
