@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -100,12 +101,12 @@ func joinInfo(ctx context.Context, c operator.Call, o *operator.Options) error {
 	if c.JSON {
 		return json.NewEncoder(c.Out).Encode(map[string]any{"cluster": st.GetState().GetCluster(), "join": join, "shards": shards})
 	}
-	_, err = fmt.Fprintf(c.Out, `cluster %s, %d shards
+	_, err = fmt.Fprintf(c.Out, `cluster %s, %s
 1. on a machine that has the cluster's ca.key:
    barrage cert issue --role core --name NAME
 2. on the new node, with that directory:
    barrage core --node NAME --region REGION --tls DIR --data DIR --listen HOST:PORT --join %s
-`, st.GetState().GetCluster(), shards, strings.Join(join, ","))
+`, st.GetState().GetCluster(), human.Count(shards, "shard", "shards"), strings.Join(join, ","))
 	return err
 }
 

@@ -3,7 +3,6 @@
 package cmd
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -84,12 +83,4 @@ func clip(s string, runes int) string {
 		}
 	}
 	return s
-}
-
-// count formats "1 entry" or "2 entries".
-func count(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }

@@ -195,7 +195,7 @@ func (s *set) tooMany(r *report, limit float64) {
 // write prints the report.
 func (r *report) write(w io.Writer, s *set) error {
 	_, err := fmt.Fprintf(w, "%s of %s: engine %s, %s, built in %s\n%d of %d ordinary messages hit (%.2f %%)\n",
-		count(r.filter.Len(), "entry", "entries"), count(len(s.lists), "list", "lists"), r.filter.Engine(), human.Size(r.filter.MemBytes()),
+		human.Count(r.filter.Len(), "entry", "entries"), human.Count(len(s.lists), "list", "lists"), r.filter.Engine(), human.Size(r.filter.MemBytes()),
 		r.built.Round(10*time.Microsecond), r.hit, r.messages, r.percent())
 	for _, entry := range r.worst {
 		if err != nil {
@@ -215,7 +215,7 @@ func (s *set) writeProblems(w io.Writer) error {
 		}
 	}
 	if s.fatal > 0 {
-		return fmt.Errorf("found %s", count(s.fatal, "mistake", "mistakes"))
+		return fmt.Errorf("found %s", human.Count(s.fatal, "mistake", "mistakes"))
 	}
 	return nil
 }

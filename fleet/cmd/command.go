@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // Command returns the command.
@@ -114,8 +115,9 @@ func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	}
 	return call.Printf(map[string]any{
 		"name": f.Name, "regions": len(f.Regions), "clusters": clusters, "core_nodes": len(f.Nodes()), "voters": voters, "max_edges": edges, "waves": len(f.Waves),
-	}, "fleet %s is valid: %d regions, %d clusters, %d core nodes (%d vote), up to %d edges, %d waves",
-		f.Name, len(f.Regions), clusters, len(f.Nodes()), voters, edges, len(f.Waves))
+	}, "fleet %s is valid: %s, %s, %s (%s), up to %s, %s", f.Name,
+		human.Count(len(f.Regions), "region", "regions"), human.Count(clusters, "cluster", "clusters"), human.Count(len(f.Nodes()), "core node", "core nodes"),
+		human.Count(voters, "votes", "vote"), human.Count(edges, "edge", "edges"), human.Count(len(f.Waves), "wave", "waves"))
 }
 
 // target has the flags of render and diff.

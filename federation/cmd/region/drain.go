@@ -99,7 +99,8 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, v regionVi
 				shown = left
 			}
 		}
-		c.Progressf("draining %s for %s: %d sessions and %d shard leaders are left", v.Region, human.Duration(time.Since(began).Round(time.Second)), v.Sessions, len(v.Leads))
+		c.Progressf("draining %s for %s: %s and %s are left", v.Region, human.Duration(time.Since(began).Round(time.Second)),
+			human.Count(v.Sessions, "session", "sessions"), human.Count(len(v.Leads), "shard leader", "shard leaders"))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -129,17 +130,17 @@ func remains(v regionView) string {
 		case !e.Draining:
 			left = append(left, fmt.Sprintf("%s keeps its clients: it has not received the change yet, or no other active region has an edge", name))
 		case e.Sessions > 0:
-			left = append(left, fmt.Sprintf("%d sessions on %s", e.Sessions, name))
+			left = append(left, human.Count(e.Sessions, "session", "sessions")+" on "+name)
 		}
 	}
 	if n := len(v.Leads); n > 0 {
-		left = append(left, fmt.Sprintf("%d shards led there", n))
+		left = append(left, human.Count(n, "shard", "shards")+" led there")
 	}
 	if n := len(v.Bound); n > 0 {
 		left = append(left, fmt.Sprintf("%d of which cannot move, because no other active region has a voter", n))
 	}
 	if v.leaderless > 0 {
-		left = append(left, fmt.Sprintf("%d shards have no known leader, which may still be in this region", v.leaderless))
+		left = append(left, human.Count(v.leaderless, "shard has", "shards have")+" no known leader, which may still be in this region")
 	}
 	return cmp.Or(strings.Join(left, ", "), "no core node has reported its shards yet")
 }

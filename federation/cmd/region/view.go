@@ -123,14 +123,14 @@ func writeRegion(w io.Writer, v regionView) error {
 		if !n.Votes {
 			votes = "learner"
 		}
-		row("node", "%s, %s, leads %d shards", operator.Printable(n.Node), votes, len(n.Leads))
+		row("node", "%s, %s, leads %s", operator.Printable(n.Node), votes, human.Count(len(n.Leads), "shard", "shards"))
 	}
 	for _, e := range v.Edges {
 		takes := "accepts clients"
 		if e.Draining {
 			takes = "redirects clients"
 		}
-		row("edge", "%s, %d sessions, %s", operator.Printable(e.Edge), e.Sessions, takes)
+		row("edge", "%s, %s, %s", operator.Printable(e.Edge), human.Count(e.Sessions, "session", "sessions"), takes)
 	}
 	for _, o := range v.Obstacles {
 		row("obstacle", "%s", operator.Printable(o.Message))

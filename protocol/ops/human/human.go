@@ -1,4 +1,4 @@
-// Package human formats times, durations and sizes for people, in the same way in all commands.
+// Package human formats times, durations, sizes and counts for people, in the same way in all commands.
 package human
 
 import (
@@ -26,4 +26,12 @@ func Size[N int | int64 | uint32 | uint64](bytes N) string {
 		value, units = value/1024, units[1:]
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", value), ".0") + " " + units[0]
+}
+
+// Count formats a number with its noun: 1 policy, 2 policies.
+func Count[N int | int64 | uint32 | uint64](n N, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
 }
