@@ -242,6 +242,51 @@ func TestAReplaySurvivesTheLeader(t *testing.T) {
 	}
 }
 
+// The user has written nothing, and a reader has the event already but has not delivered it.
+func TestAnErasedNameIsInNoEvent(t *testing.T) {
+	t.Parallel()
+	c := startSteadyCluster(t, 2)
+	c.awaitLevel(rpc.Level)
+	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: []string{rpc.EventMemberJoined}, ReplayMs: rpc.MaxEventAgeMS})
+	e := c.attach(c.leads(1), 7, 1)
+	lobby := roomOf(t, e.welcome.GetState(), 1, "lobby")
+	e.send(presence(t, lobby, 1))
+	ctx, cancel := context.WithCancel(t.Context())
+	r, wait := c.receive(ctx, "app")
+	eventually(t, "the event arrives", func() bool { return len(r.events(lobby)) == 1 })
+	cancel()
+	wait()
+	first, start := r.order[lobby][0], &rpc.FollowStart{Webhook: "app", Shard: 1}
+	if _, err := fmt.Sscanf(first.GetId(), "1-%d-", &start.Queue); err != nil || first.GetName() == "" {
+		t.Fatalf("%v: %v", first, err)
+	}
+	replay := &rpc.ReplayRequest{Webhook: "app", Shard: 1, LastMs: rpc.MaxEventAgeMS}
+	if _, err := rpc.NewEventsClient(c.dial(c.leads(1), pki.Federation, "f")).Replay(t.Context(), replay); err != nil {
+		t.Fatal(err)
+	}
+	read := func() (rpc.Events_FollowClient, *rpc.RoomEvent) {
+		for stream := c.follow(c.leads(1), start); ; {
+			m, err := stream.Recv()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if events := m.GetEvents().GetEvents(); len(events) > 0 {
+				return stream, events[0]
+			}
+		}
+	}
+	waiting, _ := read()
+	if res, err := c.operator(c.follows(1)).EraseUser(t.Context(), &rpc.EraseUserRequest{User: "ann"}); err != nil || res.GetCode() != 0 || res.GetMessage() != "" {
+		t.Fatalf("%v, %v", res, err)
+	}
+	if _, err := waiting.Recv(); !errors.Is(err, io.EOF) {
+		t.Errorf("the reader is not made to read again: %v", err)
+	}
+	if _, again := read(); again.GetId() != first.GetId() || again.GetUser() != "ann" || again.GetName() != "" {
+		t.Errorf("%v came again as %v", first, again)
+	}
+}
+
 func TestOnlyTheLeaderServesEvents(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 2)

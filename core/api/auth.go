@@ -38,6 +38,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_CompareReplicas_FullMethodName: {pki.Operator},
 
 	rpc.Core_FindKeys_FullMethodName:    {pki.Edge},
+	rpc.Peer_EraseName_FullMethodName:   {pki.Core},
 	rpc.Peer_FindKeys_FullMethodName:    {pki.Core},
 	rpc.Core_LookAtRooms_FullMethodName: {pki.Edge},
 	rpc.Core_Disconnect_FullMethodName:  {pki.Edge},

@@ -23,11 +23,15 @@ import (
 const eraseFor = call.Timeout / 4
 
 // EraseUser purges what a user has written in all rooms that match a pattern, and in their moderation feeds. It
-// searches the rooms' histories, so that rooms where the user never wrote get no message about it.
+// searches the rooms' histories, so that rooms where the user never wrote get no message about it. With the last page, it
+// erases the user's name in the events for webhooks.
 func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserRequest) (*rpc.EraseUserResponse, error) {
 	s, pattern := o.s, cmp.Or(req.GetRooms(), "*")
 	if err := rpc.CheckModerate(&rpc.Moderate{Room: "any", Action: protocol.Purge, User: req.GetUser(), Reason: req.GetReason()}); err != nil {
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: err.Error()}, nil
+	}
+	if len(pattern) > rpc.MaxPattern {
+		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: fmt.Sprintf("the pattern of rooms has %d bytes; the limit is %d", len(pattern), rpc.MaxPattern)}, nil
 	}
 	if req.GetCursor() == "" {
 		if err := s.catchUp(ctx); err != nil {
@@ -65,7 +69,13 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 		out.Cursor = names[0]
 	}
 	if lastPage && len(names) == 0 {
-		out.Cursor = ""
+		// After the purges, so that the webhooks read their waiting messages again too.
+		note, refusal := s.eraseName(ctx, &rpc.EraseName{User: req.GetUser(), Rooms: pattern})
+		if refusal != nil {
+			out.Code, out.Message = uint32(refusal.Code), refusal.Message
+			return out, nil
+		}
+		out.Cursor, out.Message = "", note
 	}
 	return out, nil
 }

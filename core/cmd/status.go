@@ -30,6 +30,10 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error
 		return err
 	}
 	if c.JSON {
+		webhooks := st.GetState().GetWebhooks().GetWebhooks()
+		for i, w := range webhooks {
+			webhooks[i] = w.WithoutSecrets()
+		}
 		return writeJSON(c.Out, st)
 	}
 	if st.GetState().GetCluster() == "" {

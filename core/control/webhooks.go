@@ -22,12 +22,13 @@ func findWebhook(hooks []*rpc.Webhook, name string) (int, bool) {
 
 // putWebhook adds a webhook, or replaces the one of that name.
 func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
-	if err := WebhooksAllowed(c.Level()); err != nil {
+	if err := WebhookAllowed(c.Level(), w); err != nil {
 		return err
 	}
 	if err := rpc.CheckWebhook(w); err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
+	w.Paused = w.Off != "" && c.Level() >= rpc.LevelWebhookPause
 	hooks := slices.Clone(c.hooks.Webhooks) // State shares the old ones
 	i, ok := findWebhook(hooks, w.Name)
 	switch {
@@ -46,7 +47,7 @@ func (c *Control) putWebhook(actor string, w *rpc.Webhook) *protocol.Error {
 }
 
 func (c *Control) removeWebhook(actor, name string) *protocol.Error {
-	if err := WebhooksAllowed(c.Level()); err != nil {
+	if err := WebhookAllowed(c.Level(), nil); err != nil {
 		return err
 	}
 	i, ok := findWebhook(c.hooks.Webhooks, name)
@@ -61,7 +62,7 @@ func (c *Control) removeWebhook(actor, name string) *protocol.Error {
 // noteRegionChange records the new state of a region, if a webhook subscribes to it. Control has no queues of events: a
 // room shard copies the changes with the webhooks, and turns them into events.
 func (c *Control) noteRegionChange(r *rpc.Region, previous string) {
-	if !slices.ContainsFunc(c.hooks.Webhooks, func(w *rpc.Webhook) bool { return w.Off == "" && w.WantsEvent(rpc.EventRegionChanged) }) {
+	if !slices.ContainsFunc(c.hooks.Webhooks, func(w *rpc.Webhook) bool { return w.KeepsEvents() && w.WantsEvent(rpc.EventRegionChanged) }) {
 		return
 	}
 	change := &rpc.RegionChange{Number: 1, TimeMs: r.SinceMs, Region: r.Name, State: r.State, Previous: previous, Reason: r.Reason}
@@ -88,25 +89,23 @@ func (c *Control) setWebhooks(hooks []*rpc.Webhook, changes []*rpc.RegionChange)
 	c.putMessage([]byte{keyWebhooks}, c.hooks)
 }
 
-// WebhooksAllowed returns the error for a cluster whose level does not allow webhooks, or nil. Core nodes check it
-// before they write a command into the log, because an older replica would stop there.
-func WebhooksAllowed(level uint32) *protocol.Error {
-	if level >= rpc.LevelWebhooks {
+// WebhookAllowed returns the error for a cluster whose level does not allow a webhook, or nil. w is nil for a removal.
+// Core nodes check it before they write a command into the log, because an older replica would stop there.
+func WebhookAllowed(level uint32, w *rpc.Webhook) *protocol.Error {
+	if level >= w.Level() {
 		return nil
 	}
+	what := "webhooks"
+	if w.Level() > rpc.LevelWebhooks {
+		what = "webhooks with headers or a body limit"
+	}
 	return protocol.Errorf(protocol.Forbidden,
-		"webhooks need level %d of the cluster, which uses level %d: upgrade all core nodes, then see barrage core level", rpc.LevelWebhooks, level)
+		"%s need level %d of the cluster, which uses level %d: upgrade all core nodes, then see barrage core level", what, w.Level(), level)
 }
 
 // describeWebhook returns the text for the audit log. It leaves out the path of the URL, which may contain a secret.
 func describeWebhook(w *rpc.Webhook) string {
-	scheme, rest, _ := strings.Cut(w.Url, "://")
-	host := rest
-	if end := strings.IndexAny(rest, "/?#"); end >= 0 {
-		host = rest[:end]
-	}
-	host = host[strings.LastIndexByte(host, '@')+1:]
-	out := fmt.Sprintf("%s to %s://%s", w.Name, scheme, host)
+	out := w.Name + " to " + w.Origin()
 	if w.Off != "" {
 		out += ", off: " + w.Off
 	}
@@ -115,6 +114,12 @@ func describeWebhook(w *rpc.Webhook) string {
 	}
 	if w.EventBytes() != rpc.DefaultEventBytes {
 		out += fmt.Sprintf(", keeps %d bytes", w.KeepBytes)
+	}
+	if w.MaxBodyBytes != 0 {
+		out += fmt.Sprintf(", bodies up to %d bytes", w.MaxBodyBytes)
+	}
+	for _, h := range w.Headers {
+		out += ", header " + h.Name
 	}
 	if w.ReplayMs != 0 {
 		out += fmt.Sprintf(", replay for %d s", w.ReplayMs/1000)

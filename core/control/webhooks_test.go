@@ -146,3 +146,15 @@ func TestChangesOfRegionsAreKeptForWebhooks(t *testing.T) {
 		t.Errorf("%d changes are kept, from %v", len(got), got[0])
 	}
 }
+
+func TestAWebhookIsPausedAndHasHeadersFromLevel3(t *testing.T) {
+	r, off, secret := level2(t), webhook("off"), webhook("secret")
+	off.Off, secret.Headers = "holiday", []*rpc.WebhookHeader{{Name: "X-Key", Value: "sesame"}}
+	if got := codes(r.must(t, 2000, putWebhook(off), putWebhook(secret))); got != "ok forbidden" || r.State().GetWebhooks().Level() != 2 {
+		t.Errorf("at level 2: %s, %v", got, r.State().GetWebhooks())
+	}
+	got := codes(r.must(t, 3000, putNode(levelNode("n1", 3, nil)), raiseLevel(3), putWebhook(off), putWebhook(secret)))
+	if got != "ok ok ok ok" || !r.State().GetWebhooks().GetWebhooks()[0].KeepsEvents() || strings.Contains(fmt.Sprint(r.Audit(0, 100)), "sesame") {
+		t.Errorf("at level 3: %s, %v", got, r.State().GetWebhooks())
+	}
+}

@@ -51,7 +51,7 @@ func (d *Tables) Sync(shard *replica.Shard) {
 		command: &rpc.Command{Op: &rpc.Command_PatternSanctions{PatternSanctions: sanctions}},
 	})
 	d.syncTable(shard, controlTable{
-		name: "webhooks", level: rpc.LevelWebhooks, version: hooks.GetVersion(), copied: (*room.Shard).WebhooksVersion,
+		name: "webhooks", level: hooks.Level(), version: hooks.GetVersion(), copied: (*room.Shard).WebhooksVersion,
 		command: &rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: hooks}},
 	})
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // Follow reads one queue of a shard for one webhook. It ends without an error when this node no longer leads the shard,
-// after a replay, and when another reader has taken over: a service mesh would count an error against the node.
+// after a replay or an erasure, and when another reader has taken over: a service mesh would count an error against the node.
 func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
@@ -135,6 +135,9 @@ func (f *eventStream) hook() (w *rpc.Webhook, cursor, replays uint64) {
 		w, cursor = rooms.Webhook(f.webhook, f.at.queue)
 		replays = rooms.Replays(f.webhook)
 	})
+	if w.GetOff() != "" {
+		w = nil
+	}
 	return w, cursor, replays
 }
 

@@ -29,7 +29,7 @@ type eventReaders struct {
 // An eventReader is one admitted stream.
 type eventReader struct {
 	wake    chan struct{} // capacity 1: there may be new events
-	evicted chan struct{} // closed when another stream replaces this one
+	evicted chan struct{} // closed when this stream must end, usually because another one replaces it
 	ended   chan struct{} // closed when this one has ended
 
 	unanswered time.Time // since when events are sent and nothing is acknowledged; zero: all are acknowledged
@@ -112,6 +112,21 @@ func (e *eventReaders) notify(shard uint32, queues uint16) {
 		}
 		for _, r := range e.active[eventQueue{shard, q}] {
 			signal(r.wake)
+		}
+	}
+}
+
+// evictWaiting ends the streams of a shard that have unacknowledged events, so that those are read again.
+func (e *eventReaders) evictWaiting(shard uint32) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for q := range uint32(rpc.EventQueues) {
+		readers := e.active[eventQueue{shard, q}]
+		for webhook, r := range readers {
+			if !r.unanswered.IsZero() {
+				close(r.evicted)
+				delete(readers, webhook)
+			}
 		}
 	}
 }

@@ -55,6 +55,9 @@ func (s *Server) Applied(shard uint32, e *room.Effects) {
 	if e.Events != 0 {
 		s.readers.notify(shard, e.Events)
 	}
+	if e.Erased {
+		s.readers.evictWaiting(shard)
+	}
 	if e.EventsExpired > 0 {
 		s.metrics.eventsLost.WithLabelValues("age").Add(float64(e.EventsExpired))
 	}

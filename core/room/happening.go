@@ -29,6 +29,7 @@ type happening struct {
 	since     int64 // when the last member left, as people see it
 
 	region *regionChange // set for a change of a region; the fields about a room are then empty
+	loss   *loss         // the same for a loss of events
 }
 
 // person is a user who has joined or left.
@@ -169,6 +170,9 @@ func (h *happening) append(dst []byte) []byte {
 	if h.region != nil {
 		flags |= 8
 	}
+	if h.loss != nil {
+		flags |= 16
+	}
 	for _, n := range []uint64{
 		uint64(h.time), uint64(h.day), h.members, uint64(h.bytes), flags, h.first, uint64(h.count), uint64(h.since),
 	} {
@@ -178,6 +182,9 @@ func (h *happening) append(dst []byte) []byte {
 		for _, text := range []string{c.name, c.state, c.previous, c.reason} {
 			dst = appendText(dst, text)
 		}
+	}
+	if l := h.loss; l != nil {
+		dst = binary.AppendUvarint(appendText(appendText(dst, l.webhook), l.reason), l.references)
 	}
 	for _, list := range [][]person{h.joined, h.left} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
@@ -207,6 +214,9 @@ func decodeHappening(v []byte) (h happening, ok bool) {
 	h.first, h.count, h.since = f.uvarint(), uint32(f.uvarint()), int64(f.uvarint())
 	if flags&8 != 0 {
 		h.region = &regionChange{f.text(), f.text(), f.text(), f.text()}
+	}
+	if flags&16 != 0 {
+		h.loss = &loss{f.text(), f.text(), f.uvarint()}
 	}
 	for _, list := range []*[]person{&h.joined, &h.left} {
 		for n := f.uvarint(); n > 0 && !f.bad; n-- {

@@ -37,6 +37,7 @@ func (s *Shard) Load(r machine.Reader) error {
 		{keyWebhooks, s.loadWebhooks},
 		{keyCursors, s.loadCursors},
 		{keyEvent, s.loadEvent},
+		{keyErasure, s.loadErasure},
 		{keyAway, s.loadAway},
 		{keyReactions, s.loadReactions},
 		{keyReacted, s.loadReacted},
@@ -69,6 +70,7 @@ func (s *Shard) Load(r machine.Reader) error {
 	for _, m := range s.moderated {
 		s.expiries.set(m)
 	}
+	s.outbox.sortErasures()
 	plantReusedSeq(s)
 	return nil
 }

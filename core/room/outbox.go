@@ -26,12 +26,15 @@ const (
 // outbox holds the references to events that webhooks have not received yet or may want again, in queues that are
 // delivered independently of each other. A room is always in the same queue. It is nil until the shard gets webhooks.
 type outbox struct {
-	version uint64  // of the webhooks
-	hooks   []*hook // those that are on, by name
+	version uint64   // of the webhooks
+	hooks   []*hook  // those that are on or paused, by name
+	stopped []string // names of the others
 	queues  [rpc.EventQueues]eventQueue
 	lost    int64 // when a reference was last deleted before all webhooks had received it; as people see it
 	bytes   int64 // of all references
 	whole   int64 // all references from this time on are still kept; the shard's time
+
+	erasures queue[erasure] // the oldest first
 
 	// From the table of webhooks.
 	keepBytes, replayMS int64  // the most that a webhook asks for
@@ -131,6 +134,7 @@ func (s *Shard) trimEvents() {
 	if changed {
 		s.storeNumbers()
 	}
+	s.trimErasures()
 }
 
 // tooManyEvents reports whether a reference must be deleted. Delivered ones leave a quarter of the limit free: a replay
@@ -262,8 +266,9 @@ func (s *Shard) loadEvent(k, v []byte) bool {
 }
 
 // refer stores a reference to what has happened in a room.
-func (s *Shard) refer(h *happening, r *room) {
-	queue := queueOf(h.room)
+func (s *Shard) refer(h *happening, r *room) { s.referIn(queueOf(h.room), h, r) }
+
+func (s *Shard) referIn(queue int, h *happening, r *room) {
 	k := append(s.key[:0], keyEvent, byte(queue))
 	k = binary.BigEndian.AppendUint64(k, s.outbox.queues[queue].next())
 	v := h.append(machine.BeginValue(s.value))

@@ -46,6 +46,9 @@ func (s *Shard) checkOutbox(store machine.Reader) error {
 	if int64(bytes) != o.bytes || all != count(keyEvent) || len(o.hooks) != count(keyCursors) {
 		return fmt.Errorf("%d references with %d bytes, counted %d; %d and %d cursors are stored", all, bytes, o.bytes, count(keyEvent), count(keyCursors))
 	}
+	if o.erasures.len() != count(keyErasure) {
+		return fmt.Errorf("%d erasures, %d are stored", o.erasures.len(), count(keyErasure))
+	}
 	away := 0
 	for _, r := range s.rooms {
 		if r.events == nil {

@@ -1,6 +1,7 @@
 package room_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,10 +21,14 @@ func (g *generator) webhooks() []byte {
 	if rapid.IntRange(0, 3).Draw(g.t, "replay") == 0 {
 		return replayLast("a", rapid.Uint64Range(0, 100_000).Draw(g.t, "last"))
 	}
+	if rapid.IntRange(0, 5).Draw(g.t, "erase") == 0 {
+		return eraseName(rapid.SampledFrom(userNames).Draw(g.t, "user"), rapid.SampledFrom(roomNames).Draw(g.t, "rooms"))
+	}
 	var list []*rpc.Webhook
 	for _, name := range []string{"a", "b"} {
 		if rapid.Bool().Draw(g.t, "exists") {
 			w := &rpc.Webhook{Name: name, Off: rapid.SampledFrom([]string{"", "", "off"}).Draw(g.t, "off")}
+			w.Paused = w.Off != "" && rapid.Bool().Draw(g.t, "paused")
 			w.Rooms = rapid.SliceOfN(rapid.SampledFrom(roomNames), 0, 2).Draw(g.t, "rooms")
 			w.Events = rapid.SliceOfNDistinct(rapid.SampledFrom(rpc.EventTypes()), 0, 3, rapid.ID).Draw(g.t, "events")
 			w.ReplayMs = rapid.SampledFrom([]uint64{0, 5000, hourMS}).Draw(g.t, "replay for")
@@ -32,6 +37,33 @@ func (g *generator) webhooks() []byte {
 	}
 	g.version++
 	return webhooks(g.version, list...)
+}
+
+// TestChangesOfWebhooksSurviveARestart compares a replica with one that is loaded before every entry.
+func TestChangesOfWebhooksSurviveARestart(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		g := &generator{t: t, lanes: map[uint64]*laneModel{}}
+		a, b := newReplica(), newReplica()
+		apply := func(entry []byte) {
+			if err := b.Load(&b.store); err != nil {
+				t.Fatal(err)
+			}
+			e, errA := a.applyEntry(entry)
+			_, errB := b.applyEntry(entry)
+			if err := errors.Join(errA, errB, a.Check(&a.store)); err != nil {
+				t.Fatal(err)
+			}
+			if key := a.store.Diff(&b.store); key != nil {
+				t.Fatalf("the stores differ at %q", key)
+			}
+			g.learn(e)
+		}
+		apply(room.AppendEntry(nil, 0, section(0, 0, 0, raiseLevel(rpc.LevelWebhookPause))))
+		for range rapid.IntRange(5, 30).Draw(t, "entries") {
+			apply(g.entry())
+			apply(room.AppendEntry(nil, g.time, section(0, 0, 0, g.webhooks())))
+		}
+	})
 }
 
 // TestEventsTellWhatHappened applies random logs, reads all events as they occur, and compares them with what a simple

@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Limits of one rpc.RoomEvents, so that a receiver can handle it as one request.
+// Limits of one rpc.RoomEvents. A federation process sends it as one request, or divides it.
 const (
 	maxEvents     = 100
 	maxEventsSize = 256 << 10 // bytes; a single event may be larger
@@ -45,6 +45,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	if from := first[queue]; after+1 < from {
 		e.add(&rpc.RoomEvent{
 			Id: fmt.Sprintf("%d-%d-%d-to-%d", shard, queue, after+1, from-1), Type: rpc.EventLost, TimeMs: lost, Seq: after + 1, Last: from - 1,
+			Reason: rpc.LostBehind,
 		})
 		after = from - 1
 	}
@@ -151,6 +152,10 @@ func (e *eventReader) read(h *happening) *protocol.Error {
 		e.readRegion(h)
 		return nil
 	}
+	if h.loss != nil {
+		e.readLoss(h)
+		return nil
+	}
 	about, known := aboutRoom(h.room)
 	if known && !e.hook.WantsRoom(about) {
 		return nil
@@ -190,7 +195,7 @@ func (e *eventReader) read(h *happening) *protocol.Error {
 	if h.vacated {
 		event(rpc.EventRoomVacated, h.since)
 	}
-	return nil
+	return e.eraseNames(h)
 }
 
 func (e *eventReader) find(x *rpc.RoomEvent) {

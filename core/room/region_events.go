@@ -34,7 +34,7 @@ func (e *eventReader) readRegion(h *happening) {
 	c := h.region
 	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventRegionChanged, TimeMs: h.day, Region: c.name, State: c.state, Previous: c.previous, Reason: c.reason}
 	if c.name == "" {
-		x.Type, x.Seq, x.Last = rpc.EventLost, e.done+1, e.done+1
+		x.Type, x.Seq, x.Last, x.Reason = rpc.EventLost, e.done+1, e.done+1, rpc.LostBehind
 	}
 	e.find(x)
 }

@@ -36,6 +36,7 @@ func (s *Shard) replayEvents(body []byte, res *rpc.Result) {
 	o.pass()
 	s.effects.Events = 1<<rpc.EventQueues - 1 // readers must begin again
 	s.recordAction(in.Actor, "replay_webhook", fmt.Sprintf("%s: the last %d s of shard %d", h.Name, (s.time-since)/1000, s.id))
+	since = max(since, h.changed) // earlier events were stored for another filter, so some may be missing
 	res.TimeMs = s.day.Of(since)
 	if since == asked {
 		res.Seq = 1

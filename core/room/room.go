@@ -23,6 +23,8 @@ type Effects struct {
 	// References to events that were deleted before all webhooks had received them: because they were too old, and
 	// because there were too many.
 	EventsExpired, EventsOverflowed int
+	// Erased is set if a user was erased. Events that were read before may still have the name or the messages.
+	Erased bool
 
 	ReactCommands int // in the entry, including repeated ones
 }

@@ -239,6 +239,8 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 		s.eventsDelivered(c.body, res)
 	case opReplayEvents:
 		s.replayEvents(c.body, res)
+	case opEraseName:
+		s.eraseName(c.body, res)
 	case opPatterns:
 		s.setPatterns(c.body, res)
 	case opPolicies:

@@ -29,7 +29,7 @@ import (
 //
 //	k                          rpc.Webhooks
 //	c webhook                  for each queue, the number of the last reference that the webhook has received; since
-//	                           when it is on, and the number of its replays (uvarints)
+//	                           when it is on, and the number of its replays; from level 3 on, maybe when its filter was widened (uvarints)
 //	n                          when references were last deleted too early, and for each queue the number of the oldest
 //	                           reference, or of the next one if there is none; from when on none was deleted (uvarints)
 //	o queue number             reference to events of a room: see happening.append. The queue is 1 byte
@@ -45,6 +45,8 @@ import (
 //
 //	s length room o user       a user who was taken out, as a sanction
 //	z room 0 user              in slow mode: when the user's last message was stored, and when its pause ends (uvarints)
+//	f length user until rooms  in the rooms of a pattern, events of members up to the time until (uvarint) have no display
+//	                           name. The value is empty
 //
 // Every value has a checksum (machine.EndValue).
 const (
@@ -69,6 +71,7 @@ const (
 	keyNumbers  = 'n'
 	keyEvent    = 'o'
 	keyAway     = 'd'
+	keyErasure  = 'f'
 
 	keyReactions = 'i'
 	keyReacted   = 'j'

@@ -27,6 +27,7 @@ var update = flag.Bool("update", false, "write the results into the transcripts"
 //	history room=a from=0 limit=10 reverse
 //	members room=a · info room=a · rooms · due · limits rooms= lanes= holds= keys=
 //	webhook version=1 name=w rooms=live:* events=member.left,… off=reason     part of a leader's section
+//	erase_name user=u rooms=*                                                 part of a leader's section
 //	delivered webhook=w queue=3 cursor=7                                      part of a leader's section
 //	events webhook=w after=0    all queues, in order of the queue · event_limit bytes=
 //	rules                                      the stored rules of purges
@@ -316,11 +317,14 @@ func (p *player) command(text string) []byte {
 		return raiseLevel(uint32(a.number("level")))
 	case "webhook":
 		w := &rpc.Webhook{Name: a["name"], Url: "https://example.com", Off: a["off"]}
+		_, w.Paused = a["paused"]
 		w.Rooms, w.Events = split(a["rooms"]), split(a["events"])
 		if w.Name == "" {
 			return webhooks(a.number("version"))
 		}
 		return webhooks(a.number("version"), w)
+	case "erase_name":
+		return eraseName(a["user"], a["rooms"])
 	case "delivered":
 		return delivered(&rpc.EventsCursor{Webhook: a["webhook"], Queue: uint32(a.number("queue")), Cursor: a.number("cursor")})
 	case "garbage":

@@ -30,13 +30,14 @@ var (
 	kindEnded     = kindOf(rpc.EventSanctionEnded)
 )
 
-// hook is a webhook that is on. The shard keeps nothing for the other ones.
+// hook is a webhook that is on or paused. The shard keeps nothing for the other ones.
 type hook struct {
 	*rpc.Webhook
 	kinds   kinds
 	cursors [rpc.EventQueues]uint64 // the number of the last event reference that it has received, by queue
 	began   int64                   // since when it is on; the shard's time
 	replays uint64                  // how often its cursors were moved back
+	changed int64                   // when its filter was last widened; the shard's time. 0 below rpc.LevelWebhookPause
 	dirty   bool
 }
 
@@ -61,7 +62,7 @@ func (o *outbox) hook(name string) *hook {
 	return o.hooks[i]
 }
 
-// active reports whether any webhook is on.
+// active reports whether any webhook wants events.
 func (o *outbox) active() bool { return o != nil && len(o.hooks) > 0 }
 
 // kindsOf returns the events of a room that at least one webhook wants. Of a moderation feed, only the held
@@ -91,7 +92,7 @@ func aboutRoom(room string) (about string, known bool) {
 // setWebhooks replaces the webhooks by a newer version. A new one gets only future events.
 func (s *Shard) setWebhooks(body []byte, res *rpc.Result) {
 	in := &rpc.Webhooks{}
-	if s.Level() < rpc.LevelWebhooks || proto.Unmarshal(body, in) != nil || !checkWebhooks(in) {
+	if proto.Unmarshal(body, in) != nil || s.Level() < in.Level() || !checkWebhooks(in) {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
@@ -106,12 +107,12 @@ func (s *Shard) setWebhooks(body []byte, res *rpc.Result) {
 		s.storeNumbers()
 	}
 	o := s.outbox
-	before, regionChange := o.hooks, o.regionChange
+	before, stopped, regionChange := o.hooks, o.stopped, o.regionChange
 	o.setTable(in)
 	for _, h := range o.hooks {
 		i := slices.IndexFunc(before, func(b *hook) bool { return b.Name == h.Name })
 		if i >= 0 {
-			h.cursors, h.began, h.replays = before[i].cursors, before[i].began, before[i].replays
+			h.cursors, h.began, h.replays, h.changed = before[i].cursors, before[i].began, before[i].replays, before[i].changed
 			continue
 		}
 		h.began = s.time
@@ -126,6 +127,9 @@ func (s *Shard) setWebhooks(body []byte, res *rpc.Result) {
 		}
 	}
 	o.pass()
+	if s.Level() >= rpc.LevelWebhookPause {
+		s.noteLosses(before, stopped)
+	}
 	if in.RegionShard == s.id {
 		s.noteRegions(in.RegionChanges, regionChange)
 	}
@@ -135,13 +139,15 @@ func (s *Shard) setWebhooks(body []byte, res *rpc.Result) {
 
 // setTable stores a table without the cursors.
 func (o *outbox) setTable(in *rpc.Webhooks) {
-	o.version, o.hooks, o.keepBytes, o.replayMS = in.Version, nil, 0, 0
+	o.version, o.hooks, o.stopped, o.keepBytes, o.replayMS = in.Version, nil, nil, 0, 0
 	for _, w := range in.Webhooks {
-		if w.Off == "" {
-			o.hooks = append(o.hooks, newHook(w))
-			o.keepBytes = max(o.keepBytes, int64(min(w.EventBytes(), rpc.MaxEventBytes)))
-			o.replayMS = max(o.replayMS, int64(min(w.ReplayMs, rpc.MaxEventAgeMS)))
+		if !w.KeepsEvents() {
+			o.stopped = append(o.stopped, w.Name)
+			continue
 		}
+		o.hooks = append(o.hooks, newHook(w))
+		o.keepBytes = max(o.keepBytes, int64(min(w.EventBytes(), rpc.MaxEventBytes)))
+		o.replayMS = max(o.replayMS, int64(min(w.ReplayMs, rpc.MaxEventAgeMS)))
 	}
 	o.regionChange = 0
 	if n := len(in.RegionChanges); n > 0 {
@@ -193,7 +199,7 @@ func (s *Shard) WebhooksVersion() uint64 {
 	return s.outbox.version
 }
 
-// Webhook returns a webhook that is on, and how far it has received a queue; nil: there is none of that name.
+// Webhook returns a webhook that is on or paused, and how far it has received a queue; nil: there is none of that name.
 func (s *Shard) Webhook(name string, queue uint32) (w *rpc.Webhook, cursor uint64) {
 	h := s.outbox.hook(name)
 	if h == nil || queue >= rpc.EventQueues {
@@ -210,6 +216,9 @@ func (s *Shard) storeCursors(h *hook) {
 		v = binary.AppendUvarint(v, c)
 	}
 	v = binary.AppendUvarint(binary.AppendUvarint(v, uint64(h.began)), h.replays)
+	if h.changed != 0 {
+		v = binary.AppendUvarint(v, uint64(h.changed))
+	}
 	s.put(cursorsKey(h.Name), v)
 	h.dirty = false
 }
@@ -232,7 +241,7 @@ func (s *Shard) loadCursors(k, v []byte) bool {
 	for q := range h.cursors {
 		h.cursors[q] = f.uvarint()
 	}
-	h.began, h.replays = int64(f.optional()), f.optional()
+	h.began, h.replays, h.changed = int64(f.optional()), f.optional(), int64(f.optional())
 	s.outbox.pass()
 	return !f.bad
 }

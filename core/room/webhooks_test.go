@@ -79,3 +79,7 @@ func describeEvent(x *rpc.RoomEvent) string {
 	}
 	return out
 }
+
+func eraseName(user, rooms string) []byte {
+	return encode(&rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: user, Rooms: rooms}}})
+}

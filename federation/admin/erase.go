@@ -18,6 +18,7 @@ type erased struct {
 	Rooms    []string `json:"rooms" doc:"rooms where the user had written something"`
 	Searched uint64   `json:"searched" doc:"number of rooms that were searched"`
 	Cursor   string   `json:"cursor,omitempty" doc:"there are more rooms: send the request again with this cursor"`
+	Note     string   `json:"note,omitempty" doc:"what could not be erased, and why"`
 }
 
 // erase purges what a user has written in one page of rooms. A cluster may have more rooms
@@ -30,5 +31,5 @@ func (a *API) erase(ctx context.Context, in *eraseIn) (*erased, error) {
 	if err := failure(res, err); err != nil {
 		return nil, err
 	}
-	return &erased{append([]string{}, res.GetRooms()...), res.GetSearched(), res.GetCursor()}, nil
+	return &erased{append([]string{}, res.GetRooms()...), res.GetSearched(), res.GetCursor(), res.GetMessage()}, nil
 }

@@ -292,6 +292,7 @@ type Command struct {
 	//	*Command_EventsDelivered
 	//	*Command_PatternSanctions
 	//	*Command_ReplayEvents
+	//	*Command_EraseName
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -460,6 +461,15 @@ func (x *Command) GetReplayEvents() *ReplayEvents {
 	return nil
 }
 
+func (x *Command) GetEraseName() *EraseName {
+	if x != nil {
+		if x, ok := x.Op.(*Command_EraseName); ok {
+			return x.EraseName
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -522,6 +532,10 @@ type Command_ReplayEvents struct {
 	ReplayEvents *ReplayEvents `protobuf:"bytes,27,opt,name=replay_events,json=replayEvents,proto3,oneof"` // from level 2 on
 }
 
+type Command_EraseName struct {
+	EraseName *EraseName `protobuf:"bytes,28,opt,name=erase_name,json=eraseName,proto3,oneof"` // from level 3 on
+}
+
 func (*Command_Lease) isCommand_Op() {}
 
 func (*Command_Publish) isCommand_Op() {}
@@ -549,6 +563,8 @@ func (*Command_EventsDelivered) isCommand_Op() {}
 func (*Command_PatternSanctions) isCommand_Op() {}
 
 func (*Command_ReplayEvents) isCommand_Op() {}
+
+func (*Command_EraseName) isCommand_Op() {}
 
 // Lease is the first command of every generation of a lane, and is repeated to
 // keep the edge's members alive.
@@ -1541,10 +1557,14 @@ type Webhook struct {
 	Rooms  []string               `protobuf:"bytes,3,rep,name=rooms,proto3" json:"rooms,omitempty"`   // patterns; empty: all rooms
 	Events []string               `protobuf:"bytes,4,rep,name=events,proto3" json:"events,omitempty"` // types, such as member.left; empty: all but message.*
 	Key    uint32                 `protobuf:"varint,5,opt,name=key,proto3" json:"key,omitempty"`      // which of its secrets signs; grows when the secret is replaced
-	Off    string                 `protobuf:"bytes,6,opt,name=off,proto3" json:"off,omitempty"`       // why nothing is delivered, and no event is kept for it: an operator's reason, or the receiver's 410; empty: it is on
-	// The webhooks of a shard share its events, so the largest value of those that are on counts.
-	KeepBytes     uint64 `protobuf:"varint,7,opt,name=keep_bytes,json=keepBytes,proto3" json:"keep_bytes,omitempty"` // how much a shard keeps; 0: DefaultEventBytes
-	ReplayMs      uint64 `protobuf:"varint,8,opt,name=replay_ms,json=replayMs,proto3" json:"replay_ms,omitempty"`    // up to which age it keeps events that were delivered
+	Off    string                 `protobuf:"bytes,6,opt,name=off,proto3" json:"off,omitempty"`       // why nothing is delivered: an operator's reason, or the receiver's 410; empty: it is on
+	// The webhooks of a shard share its events, so the largest value of those that keep events counts.
+	KeepBytes uint64 `protobuf:"varint,7,opt,name=keep_bytes,json=keepBytes,proto3" json:"keep_bytes,omitempty"` // how much a shard keeps; 0: DefaultEventBytes
+	ReplayMs  uint64 `protobuf:"varint,8,opt,name=replay_ms,json=replayMs,proto3" json:"replay_ms,omitempty"`    // up to which age it keeps events that were delivered
+	// From level 3 on:
+	Paused        bool             `protobuf:"varint,9,opt,name=paused,proto3" json:"paused,omitempty"`                                    // it is off, and the shards keep its events. Control sets this
+	Headers       []*WebhookHeader `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`                                  // sent with every request
+	MaxBodyBytes  uint32           `protobuf:"varint,11,opt,name=max_body_bytes,json=maxBodyBytes,proto3" json:"max_body_bytes,omitempty"` // of a request; 0: DefaultBodyBytes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1635,6 +1655,132 @@ func (x *Webhook) GetReplayMs() uint64 {
 	return 0
 }
 
+func (x *Webhook) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Webhook) GetHeaders() []*WebhookHeader {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *Webhook) GetMaxBodyBytes() uint32 {
+	if x != nil {
+		return x.MaxBodyBytes
+	}
+	return 0
+}
+
+type WebhookHeader struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // a secret
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WebhookHeader) Reset() {
+	*x = WebhookHeader{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebhookHeader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebhookHeader) ProtoMessage() {}
+
+func (x *WebhookHeader) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebhookHeader.ProtoReflect.Descriptor instead.
+func (*WebhookHeader) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *WebhookHeader) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *WebhookHeader) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+// EraseName removes a user's display name from the events of members that a shard keeps.
+type EraseName struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Rooms         string                 `protobuf:"bytes,2,opt,name=rooms,proto3" json:"rooms,omitempty"` // pattern
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseName) Reset() {
+	*x = EraseName{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseName) ProtoMessage() {}
+
+func (x *EraseName) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseName.ProtoReflect.Descriptor instead.
+func (*EraseName) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *EraseName) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *EraseName) GetRooms() string {
+	if x != nil {
+		return x.Rooms
+	}
+	return ""
+}
+
 // Webhooks replaces the shard's copy of control's webhooks by a newer version.
 type Webhooks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1648,7 +1794,7 @@ type Webhooks struct {
 
 func (x *Webhooks) Reset() {
 	*x = Webhooks{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1806,7 @@ func (x *Webhooks) String() string {
 func (*Webhooks) ProtoMessage() {}
 
 func (x *Webhooks) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1819,7 @@ func (x *Webhooks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhooks.ProtoReflect.Descriptor instead.
 func (*Webhooks) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Webhooks) GetVersion() uint64 {
@@ -1719,7 +1865,7 @@ type RegionChange struct {
 
 func (x *RegionChange) Reset() {
 	*x = RegionChange{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +1877,7 @@ func (x *RegionChange) String() string {
 func (*RegionChange) ProtoMessage() {}
 
 func (x *RegionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +1890,7 @@ func (x *RegionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionChange.ProtoReflect.Descriptor instead.
 func (*RegionChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RegionChange) GetNumber() uint64 {
@@ -1802,7 +1948,7 @@ type ReplayEvents struct {
 
 func (x *ReplayEvents) Reset() {
 	*x = ReplayEvents{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1960,7 @@ func (x *ReplayEvents) String() string {
 func (*ReplayEvents) ProtoMessage() {}
 
 func (x *ReplayEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1973,7 @@ func (x *ReplayEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplayEvents.ProtoReflect.Descriptor instead.
 func (*ReplayEvents) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReplayEvents) GetWebhook() string {
@@ -1861,7 +2007,7 @@ type EventsDelivered struct {
 
 func (x *EventsDelivered) Reset() {
 	*x = EventsDelivered{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +2019,7 @@ func (x *EventsDelivered) String() string {
 func (*EventsDelivered) ProtoMessage() {}
 
 func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +2032,7 @@ func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsDelivered.ProtoReflect.Descriptor instead.
 func (*EventsDelivered) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EventsDelivered) GetCursors() []*EventsCursor {
@@ -1908,7 +2054,7 @@ type EventsCursor struct {
 
 func (x *EventsCursor) Reset() {
 	*x = EventsCursor{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +2066,7 @@ func (x *EventsCursor) String() string {
 func (*EventsCursor) ProtoMessage() {}
 
 func (x *EventsCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +2079,7 @@ func (x *EventsCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsCursor.ProtoReflect.Descriptor instead.
 func (*EventsCursor) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *EventsCursor) GetWebhook() string {
@@ -1975,7 +2121,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1987,7 +2133,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2000,7 +2146,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Policies) GetVersion() uint64 {
@@ -2051,7 +2197,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[26]
+	mi := &file_protocol_rpc_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2209,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[26]
+	mi := &file_protocol_rpc_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2222,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Policy) GetPattern() string {
@@ -2266,7 +2412,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[27]
+	mi := &file_protocol_rpc_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2424,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[27]
+	mi := &file_protocol_rpc_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2437,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Result) GetCode() uint32 {
@@ -2376,7 +2522,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\";\n" +
 	"\x05Trace\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x04R\aordinal\x12\x18\n" +
-	"\acontext\x18\x02 \x01(\fR\acontext\"\xb2\x06\n" +
+	"\acontext\x18\x02 \x01(\fR\acontext\"\xee\x06\n" +
 	"\aCommand\x12-\n" +
 	"\x05lease\x18\x01 \x01(\v2\x15.barrage.rpc.v1.LeaseH\x00R\x05lease\x123\n" +
 	"\apublish\x18\x02 \x01(\v2\x17.barrage.rpc.v1.PublishH\x00R\apublish\x126\n" +
@@ -2392,7 +2538,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\bwebhooks\x18\x14 \x01(\v2\x18.barrage.rpc.v1.WebhooksH\x00R\bwebhooks\x12L\n" +
 	"\x10events_delivered\x18\x15 \x01(\v2\x1f.barrage.rpc.v1.EventsDeliveredH\x00R\x0feventsDelivered\x12O\n" +
 	"\x11pattern_sanctions\x18\x18 \x01(\v2 .barrage.rpc.v1.PatternSanctionsH\x00R\x10patternSanctions\x12C\n" +
-	"\rreplay_events\x18\x1b \x01(\v2\x1c.barrage.rpc.v1.ReplayEventsH\x00R\freplayEventsB\x04\n" +
+	"\rreplay_events\x18\x1b \x01(\v2\x1c.barrage.rpc.v1.ReplayEventsH\x00R\freplayEvents\x12:\n" +
+	"\n" +
+	"erase_name\x18\x1c \x01(\v2\x19.barrage.rpc.v1.EraseNameH\x00R\teraseNameB\x04\n" +
 	"\x02op\"J\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
@@ -2470,7 +2618,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"\"\n" +
 	"\n" +
 	"RaiseLevel\x12\x14\n" +
-	"\x05level\x18\x01 \x01(\rR\x05level\"\xbd\x01\n" +
+	"\x05level\x18\x01 \x01(\rR\x05level\"\xb4\x02\n" +
 	"\aWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x14\n" +
@@ -2480,7 +2628,17 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x03off\x18\x06 \x01(\tR\x03off\x12\x1d\n" +
 	"\n" +
 	"keep_bytes\x18\a \x01(\x04R\tkeepBytes\x12\x1b\n" +
-	"\treplay_ms\x18\b \x01(\x04R\breplayMs\"\xc1\x01\n" +
+	"\treplay_ms\x18\b \x01(\x04R\breplayMs\x12\x16\n" +
+	"\x06paused\x18\t \x01(\bR\x06paused\x127\n" +
+	"\aheaders\x18\n" +
+	" \x03(\v2\x1d.barrage.rpc.v1.WebhookHeaderR\aheaders\x12$\n" +
+	"\x0emax_body_bytes\x18\v \x01(\rR\fmaxBodyBytes\"9\n" +
+	"\rWebhookHeader\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"5\n" +
+	"\tEraseName\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
+	"\x05rooms\x18\x02 \x01(\tR\x05rooms\"\xc1\x01\n" +
 	"\bWebhooks\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x123\n" +
 	"\bwebhooks\x18\x02 \x03(\v2\x17.barrage.rpc.v1.WebhookR\bwebhooks\x12C\n" +
@@ -2569,7 +2727,7 @@ func file_protocol_rpc_command_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_protocol_rpc_command_proto_goTypes = []any{
 	(Rank)(0),                // 0: barrage.rpc.v1.Rank
 	(*Entry)(nil),            // 1: barrage.rpc.v1.Entry
@@ -2592,14 +2750,16 @@ var file_protocol_rpc_command_proto_goTypes = []any{
 	(*Term)(nil),             // 18: barrage.rpc.v1.Term
 	(*RaiseLevel)(nil),       // 19: barrage.rpc.v1.RaiseLevel
 	(*Webhook)(nil),          // 20: barrage.rpc.v1.Webhook
-	(*Webhooks)(nil),         // 21: barrage.rpc.v1.Webhooks
-	(*RegionChange)(nil),     // 22: barrage.rpc.v1.RegionChange
-	(*ReplayEvents)(nil),     // 23: barrage.rpc.v1.ReplayEvents
-	(*EventsDelivered)(nil),  // 24: barrage.rpc.v1.EventsDelivered
-	(*EventsCursor)(nil),     // 25: barrage.rpc.v1.EventsCursor
-	(*Policies)(nil),         // 26: barrage.rpc.v1.Policies
-	(*Policy)(nil),           // 27: barrage.rpc.v1.Policy
-	(*Result)(nil),           // 28: barrage.rpc.v1.Result
+	(*WebhookHeader)(nil),    // 21: barrage.rpc.v1.WebhookHeader
+	(*EraseName)(nil),        // 22: barrage.rpc.v1.EraseName
+	(*Webhooks)(nil),         // 23: barrage.rpc.v1.Webhooks
+	(*RegionChange)(nil),     // 24: barrage.rpc.v1.RegionChange
+	(*ReplayEvents)(nil),     // 25: barrage.rpc.v1.ReplayEvents
+	(*EventsDelivered)(nil),  // 26: barrage.rpc.v1.EventsDelivered
+	(*EventsCursor)(nil),     // 27: barrage.rpc.v1.EventsCursor
+	(*Policies)(nil),         // 28: barrage.rpc.v1.Policies
+	(*Policy)(nil),           // 29: barrage.rpc.v1.Policy
+	(*Result)(nil),           // 30: barrage.rpc.v1.Result
 }
 var file_protocol_rpc_command_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
@@ -2612,27 +2772,29 @@ var file_protocol_rpc_command_proto_depIdxs = []int32{
 	14, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
 	17, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
 	18, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
-	26, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
+	28, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
 	19, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	21, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	24, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
+	23, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	26, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
 	9,  // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	23, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
-	8,  // 16: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
-	8,  // 17: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
-	12, // 18: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
-	13, // 19: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
-	15, // 20: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
-	20, // 21: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
-	22, // 22: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
-	25, // 23: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
-	27, // 24: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	8,  // 25: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	25, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
+	22, // 16: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
+	8,  // 17: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
+	8,  // 18: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
+	12, // 19: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
+	13, // 20: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
+	15, // 21: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
+	21, // 22: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
+	20, // 23: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
+	24, // 24: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
+	27, // 25: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
+	29, // 26: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
+	8,  // 27: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }
@@ -2655,6 +2817,7 @@ func file_protocol_rpc_command_proto_init() {
 		(*Command_EventsDelivered)(nil),
 		(*Command_PatternSanctions)(nil),
 		(*Command_ReplayEvents)(nil),
+		(*Command_EraseName)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2662,7 +2825,7 @@ func file_protocol_rpc_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_command_proto_rawDesc), len(file_protocol_rpc_command_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -544,6 +544,7 @@ const (
 	Peer_Status_FullMethodName          = "/barrage.rpc.v1.Peer/Status"
 	Peer_Clock_FullMethodName           = "/barrage.rpc.v1.Peer/Clock"
 	Peer_ModerateRoom_FullMethodName    = "/barrage.rpc.v1.Peer/ModerateRoom"
+	Peer_EraseName_FullMethodName       = "/barrage.rpc.v1.Peer/EraseName"
 	Peer_ShareHeartbeats_FullMethodName = "/barrage.rpc.v1.Peer/ShareHeartbeats"
 	Peer_FindSpans_FullMethodName       = "/barrage.rpc.v1.Peer/FindSpans"
 	Peer_FindKeys_FullMethodName        = "/barrage.rpc.v1.Peer/FindKeys"
@@ -570,6 +571,8 @@ type PeerClient interface {
 	Clock(ctx context.Context, in *ClockRequest, opts ...grpc.CallOption) (*ClockResponse, error)
 	// ModerateRoom is for the room's leader only.
 	ModerateRoom(ctx context.Context, in *Moderate, opts ...grpc.CallOption) (*Result, error)
+	// EraseName is for the shard's leader only.
+	EraseName(ctx context.Context, in *EraseNameRequest, opts ...grpc.CallOption) (*Result, error)
 	// ShareHeartbeats brings what the caller's edges have found out.
 	ShareHeartbeats(ctx context.Context, in *HeartbeatShare, opts ...grpc.CallOption) (*HeartbeatShare, error)
 	// FindSpans returns what this node keeps of traced messages.
@@ -662,6 +665,16 @@ func (c *peerClient) ModerateRoom(ctx context.Context, in *Moderate, opts ...grp
 	return out, nil
 }
 
+func (c *peerClient) EraseName(ctx context.Context, in *EraseNameRequest, opts ...grpc.CallOption) (*Result, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Result)
+	err := c.cc.Invoke(ctx, Peer_EraseName_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *peerClient) ShareHeartbeats(ctx context.Context, in *HeartbeatShare, opts ...grpc.CallOption) (*HeartbeatShare, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(HeartbeatShare)
@@ -722,6 +735,8 @@ type PeerServer interface {
 	Clock(context.Context, *ClockRequest) (*ClockResponse, error)
 	// ModerateRoom is for the room's leader only.
 	ModerateRoom(context.Context, *Moderate) (*Result, error)
+	// EraseName is for the shard's leader only.
+	EraseName(context.Context, *EraseNameRequest) (*Result, error)
 	// ShareHeartbeats brings what the caller's edges have found out.
 	ShareHeartbeats(context.Context, *HeartbeatShare) (*HeartbeatShare, error)
 	// FindSpans returns what this node keeps of traced messages.
@@ -761,6 +776,9 @@ func (UnimplementedPeerServer) Clock(context.Context, *ClockRequest) (*ClockResp
 }
 func (UnimplementedPeerServer) ModerateRoom(context.Context, *Moderate) (*Result, error) {
 	return nil, status.Error(codes.Unimplemented, "method ModerateRoom not implemented")
+}
+func (UnimplementedPeerServer) EraseName(context.Context, *EraseNameRequest) (*Result, error) {
+	return nil, status.Error(codes.Unimplemented, "method EraseName not implemented")
 }
 func (UnimplementedPeerServer) ShareHeartbeats(context.Context, *HeartbeatShare) (*HeartbeatShare, error) {
 	return nil, status.Error(codes.Unimplemented, "method ShareHeartbeats not implemented")
@@ -910,6 +928,24 @@ func _Peer_ModerateRoom_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_EraseName_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EraseNameRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).EraseName(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_EraseName_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).EraseName(ctx, req.(*EraseNameRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Peer_ShareHeartbeats_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(HeartbeatShare)
 	if err := dec(in); err != nil {
@@ -1012,6 +1048,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ModerateRoom",
 			Handler:    _Peer_ModerateRoom_Handler,
+		},
+		{
+			MethodName: "EraseName",
+			Handler:    _Peer_EraseName_Handler,
 		},
 		{
 			MethodName: "ShareHeartbeats",

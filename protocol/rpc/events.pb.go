@@ -529,8 +529,8 @@ type RoomEvent struct {
 	Action        string                 `protobuf:"bytes,12,opt,name=action,proto3" json:"action,omitempty"`                   // sanction.*: mute or ban
 	UntilMs       int64                  `protobuf:"varint,13,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // sanction.given: 0 until it is lifted
 	Actor         string                 `protobuf:"bytes,14,opt,name=actor,proto3" json:"actor,omitempty"`                     // sanction.*, message.retracted: who did it; empty: the sanction's time is over
-	Reason        string                 `protobuf:"bytes,15,opt,name=reason,proto3" json:"reason,omitempty"`
-	Region        string                 `protobuf:"bytes,16,opt,name=region,proto3" json:"region,omitempty"` // region.changed, with its new state and the previous one
+	Reason        string                 `protobuf:"bytes,15,opt,name=reason,proto3" json:"reason,omitempty"`                   // events.lost: see webhook.go
+	Region        string                 `protobuf:"bytes,16,opt,name=region,proto3" json:"region,omitempty"`                   // region.changed, with its new state and the previous one
 	State         string                 `protobuf:"bytes,17,opt,name=state,proto3" json:"state,omitempty"`
 	Previous      string                 `protobuf:"bytes,18,opt,name=previous,proto3" json:"previous,omitempty"`
 	unknownFields protoimpl.UnknownFields

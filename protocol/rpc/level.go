@@ -14,7 +14,7 @@ package rpc
 var levels = [...]string{
 	1: "everything that the first release reads",
 	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; marks on moderators' messages, for samples; the time of the newest message that a room has trimmed; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
-	3: "log entries at which replicas compare checksums of their state; core nodes and edges that must name their cluster; drills that cut or delay the link between two regions; slow mode over all edges; look-ups of the keys of refused messages; the rank of back ends, and taking users out without a ban",
+	3: "log entries at which replicas compare checksums of their state; core nodes and edges that must name their cluster; drills that cut or delay the link between two regions; slow mode over all edges; look-ups of the keys of refused messages; the rank of back ends, and taking users out without a ban; webhooks that have headers and a body limit, and keep their events while they are off; erasure of names in events",
 }
 
 // The levels by feature, for code that checks whether a feature is allowed.
@@ -30,6 +30,10 @@ const (
 	LevelReactions  = 2 // edges send reactions, and the shards keep their totals
 	LevelSamples    = 2 // records mark moderators' messages, so edges may send samples
 	LevelTrimmed    = 2 // rooms store the time of their newest trimmed message
+
+	LevelWebhookPause   = 3 // webhooks keep their events while they are off, and a narrower filter reports what it drops
+	LevelWebhookHeaders = 3 // webhooks have headers and a body limit
+	LevelEraseName      = 3 // the shards erase names in the events of members
 
 	LevelChecksums  = 3 // log entries ask the replicas for a checksum of their state
 	LevelClusterID  = 3 // core nodes and edges that do not name their cluster are refused

@@ -26,7 +26,16 @@ const (
 	EventSanctionGiven    = "sanction.given"    // a mute or a ban
 	EventSanctionEnded    = "sanction.ended"    // it was lifted, or its time is over
 	EventRegionChanged    = "region.changed"    // the state of a region has changed
-	EventLost             = "events.lost"       // the webhook was behind for too long
+	EventLost             = "events.lost"       // some events will not be delivered
+)
+
+// The reasons of events.lost.
+const (
+	LostBehind   = "behind"    // they were deleted before the webhook had received them
+	LostOff      = "off"       // the webhook was switched off below LevelWebhookPause
+	LostFilter   = "filter"    // they were waiting when the webhook's rooms or events were narrowed
+	LostTooLarge = "too_large" // one event does not fit into a request
+	LostRefused  = "refused"   // the receiver keeps refusing one event, and accepts others
 )
 
 // EventTypes lists all types of events.
@@ -60,6 +69,41 @@ const (
 	MaxEventAge       = 24 * time.Hour
 	MaxEventAgeMS     = uint64(MaxEventAge / time.Millisecond)
 )
+
+// Limits of a request's body, in bytes of JSON.
+const (
+	// DefaultBodyBytes is below 100 KB, the default limit of Express, and has room for the
+	// largest message in base64.
+	DefaultBodyBytes = 96 << 10
+	MinBodyBytes     = 4 << 10 // an events.lost always fits
+	MaxBodyBytes     = 4 << 20
+)
+
+// BodyBytes returns the size of the largest body that may be sent to the webhook.
+func (w *Webhook) BodyBytes() uint32 { return cmp.Or(w.GetMaxBodyBytes(), DefaultBodyBytes) }
+
+// KeepsEvents reports whether the shards keep events for the webhook.
+func (w *Webhook) KeepsEvents() bool { return w.GetOff() == "" || w.GetPaused() }
+
+// Level returns the level that a log needs before it may contain the webhook.
+func (w *Webhook) Level() uint32 {
+	switch {
+	case w.GetPaused():
+		return LevelWebhookPause
+	case len(w.GetHeaders()) > 0 || w.GetMaxBodyBytes() != 0:
+		return LevelWebhookHeaders
+	}
+	return LevelWebhooks
+}
+
+// Level returns the level that a log needs before it may contain the table.
+func (t *Webhooks) Level() uint32 {
+	level := uint32(LevelWebhooks)
+	for _, w := range t.GetWebhooks() {
+		level = max(level, w.Level())
+	}
+	return level
+}
 
 // EventBytes returns how many bytes of events the webhook wants each shard to keep.
 func (w *Webhook) EventBytes() uint64 { return cmp.Or(w.GetKeepBytes(), DefaultEventBytes) }
@@ -105,6 +149,8 @@ func CheckWebhook(w *Webhook) error {
 		return fmt.Errorf("webhook %s: %d patterns of rooms; the limit is %d", w.Name, len(w.Rooms), MaxWebhookRooms)
 	case w.EventBytes() < MinEventBytes || w.EventBytes() > MaxEventBytes:
 		return fmt.Errorf("webhook %s: a shard cannot keep %d bytes of events; use %d MiB to %d GiB", w.Name, w.KeepBytes, MinEventBytes>>20, MaxEventBytes>>30)
+	case w.BodyBytes() < MinBodyBytes || w.BodyBytes() > MaxBodyBytes:
+		return fmt.Errorf("webhook %s: a body cannot be limited to %d bytes; use %d KiB to %d MiB", w.Name, w.MaxBodyBytes, MinBodyBytes>>10, MaxBodyBytes>>20)
 	case w.ReplayMs > MaxEventAgeMS:
 		return fmt.Errorf("webhook %s: events can be kept for a replay for at most %.0f hours", w.Name, MaxEventAge.Hours())
 	case len(w.Off) > maxWebhookMessage || !utf8.ValidString(w.Off):
@@ -122,6 +168,9 @@ func CheckWebhook(w *Webhook) error {
 		case slices.Contains(w.Events[:i], kind):
 			return fmt.Errorf("webhook %s: event %s is named twice", w.Name, kind)
 		}
+	}
+	if err := checkHeaders(w); err != nil {
+		return fmt.Errorf("webhook %s: %w", w.Name, err)
 	}
 	return nil
 }
