@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
@@ -13,8 +14,7 @@ import (
 
 const (
 	defaultPage = 100
-	maxPage     = 500     // most rooms, members or records in one answer
-	pageBytes   = 1 << 20 // most bytes of history in one answer
+	maxPage     = 500 // most rooms, members or records in one answer
 )
 
 // page returns how many items to request.
@@ -116,27 +116,15 @@ type historyIn struct {
 	Limit uint32 `query:"limit" doc:"100 unless given, 500 at most"`
 }
 
-type historyPage struct {
-	First    uint64         `json:"first" doc:"seq of the oldest retained message"`
-	Head     uint64         `json:"head" doc:"seq of the newest"`
-	Messages []view.Message `json:"messages"`
-}
+// historyPage gives the answer its name in the OpenAPI document.
+type historyPage view.History
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) {
-	res, err := a.core.RoomHistory(ctx, &rpc.HistoryRequest{
-		Room: in.Room, From: in.From, Reverse: in.From == 0, Limit: page(in.Limit), MaxBytes: pageBytes,
-	})
-	if err != nil {
-		return nil, err
+	history, err := view.ReadHistory(ctx, a.core, in.Room, in.From, page(in.Limit))
+	if refusal, ok := errors.AsType[*protocol.Error](err); ok && refusal.Code != protocol.Corrupt {
+		return nil, roomRefusal(in.Room, uint32(refusal.Code))
 	}
-	if err := roomRefusal(in.Room, res.GetCode()); err != nil {
-		return nil, err
-	}
-	if protocol.CRC(res.GetRecords()) != res.GetCrc() {
-		return nil, protocol.Errorf(protocol.Corrupt, "the messages did not arrive as they were sent")
-	}
-	messages, err := view.OfRecords(res.GetRecords())
-	return &historyPage{res.GetFirst(), res.GetHead(), messages}, err
+	return (*historyPage)(history), err
 }
 
 func (a *API) moderation(ctx context.Context, in *roomIn) (*view.Moderation, error) {
@@ -161,6 +149,7 @@ type moderateIn struct {
 type moderated struct {
 	Seq  uint64    `json:"seq,omitempty" doc:"seq of the retraction or purge"`
 	Time time.Time `json:"time"`
+	Note string    `json:"note,omitempty" doc:"says that the room does not exist at the moment"`
 }
 
 func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) {
@@ -179,5 +168,5 @@ func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) 
 	if err := refused(res.GetResult().GetCode(), res.GetMessage()); err != nil {
 		return nil, err
 	}
-	return &moderated{res.GetResult().GetSeq(), time.UnixMilli(res.GetResult().GetTimeMs()).UTC()}, nil
+	return &moderated{res.GetResult().GetSeq(), time.UnixMilli(res.GetResult().GetTimeMs()).UTC(), view.NoteOn(in.Room, res.GetResult())}, nil
 }

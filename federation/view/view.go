@@ -7,11 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Room is the state of a room and the failures that it survives.
@@ -46,38 +43,6 @@ func OfRoom(r *rpc.RoomDetail) Room {
 	return v
 }
 
-// Message is one message of a room's history.
-type Message struct {
-	Seq    uint64    `json:"seq"`
-	Time   time.Time `json:"time"`
-	Sender string    `json:"sender"`
-	Name   string    `json:"name,omitempty"`
-	Kind   string    `json:"kind,omitempty"`
-	Text   string    `json:"text,omitempty"`
-	Data   []byte    `json:"data,omitempty"`
-
-	Retracts uint64 `json:"retracts,omitempty" doc:"seq of the message that this one retracts"`
-	Gone     string `json:"gone,omitempty" doc:"why the message no longer has content"`
-	Shadow   bool   `json:"shadow,omitempty" doc:"shown to its sender and to moderators only"`
-	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them"`
-}
-
-// OfRecords decodes a page of history.
-func OfRecords(records []byte) ([]Message, error) {
-	var batch wire.Batch // encoded records are a batch that has only this field
-	if err := proto.Unmarshal(records, &batch); err != nil {
-		return nil, fmt.Errorf("read records: %w", err)
-	}
-	messages := []Message{}
-	for _, m := range batch.GetMessages() {
-		messages = append(messages, Message{
-			m.GetSeq(), time.UnixMilli(m.GetTimeMs()).UTC(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(),
-			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(),
-		})
-	}
-	return messages, nil
-}
-
 // Moderation is a room's slow mode and its sanctions.
 type Moderation struct {
 	Room       string     `json:"room"`
@@ -107,6 +72,15 @@ func OfModeration(room string, m *rpc.Moderation) Moderation {
 		v.Sanctions = append(v.Sanctions, one)
 	}
 	return v
+}
+
+// NoteOn returns a remark on a moderation of a room that does not exist, or "". Such a
+// moderation works, but the room's name may be mistyped.
+func NoteOn(room string, res *rpc.Result) string {
+	if rpc.IsPattern(room) || res.GetEpoch() != 0 {
+		return ""
+	}
+	return fmt.Sprintf("there is no room %s at the moment; the change applies when it is created", room)
 }
 
 func rankName(rank uint32) string {

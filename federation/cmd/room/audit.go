@@ -31,13 +31,10 @@ func audit(ctx context.Context, c operator.Call, o *auditOptions) error {
 	if err != nil {
 		return err
 	}
-	if c.JSON {
-		return ops.WriteJSON(c.Out, records)
-	}
-	return writeAudit(c.Out, records, more)
+	return writeList(c, records, more, writeAudit)
 }
 
-func writeAudit(w io.Writer, views []view.Audit, more bool) error {
+func writeAudit(w io.Writer, views []view.Audit) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "TIME\tWHERE\tACTOR\tACTION\tDETAIL") // Flush returns any error
 	for _, v := range views {
@@ -47,5 +44,5 @@ func writeAudit(w io.Writer, views []view.Audit, more bool) error {
 		}
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", human.Time(v.Time), where, operator.Printable(v.Actor), operator.Printable(v.Action), operator.Printable(v.Detail))
 	}
-	return flushList(t, w, more)
+	return t.Flush()
 }

@@ -160,6 +160,9 @@ func moderate(ctx context.Context, c operator.Call, m *rpc.Moderate) (*rpc.Resul
 	if code := protocol.Code(res.GetResult().GetCode()); code != protocol.OK {
 		return nil, &protocol.Error{Code: code, Message: cmp.Or(res.GetMessage(), "core refused the request")}
 	}
+	if note := view.NoteOn(m.GetRoom(), res.GetResult()); note != "" {
+		c.Warnf("%s", operator.Printable(note))
+	}
 	return res.GetResult(), nil
 }
 

@@ -158,7 +158,7 @@ func TestErasingAUser(t *testing.T) {
 	if len(w.erased) != 2 || w.erased[1].GetCursor() != "k" || w.erased[1].GetRooms() != "live:*" || w.erased[1].GetReason() != "on request" {
 		t.Errorf("asked for %v", w.erased)
 	}
-	if _, err := run(t, flags, "erase", "ill"); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) || !strings.Contains(err.Error(), "done in 1 rooms so far") {
+	if _, err := run(t, flags, "erase", "ill"); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) || !strings.Contains(err.Error(), "done in 1 room so far") {
 		t.Errorf("got %v", err)
 	}
 	var usage *ops.UsageError

@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -77,7 +78,7 @@ func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) erro
 		return res.Err()
 	}
 	return c.Printf(map[string]any{"version": res.GetVersion(), "count": len(put.GetPolicies())},
-		"%d policies are in force, version %d", len(put.GetPolicies()), res.GetVersion())
+		"%s in force, version %d", human.Count(len(put.GetPolicies()), "policy is", "policies are"), res.GetVersion())
 }
 
 // writePolicies prints a file that "set" accepts. It has only the values that were

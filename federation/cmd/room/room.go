@@ -114,10 +114,8 @@ func Command() *cli.Command {
 
 const moderation = "Moderation"
 
-const (
-	pageRooms = 500     // rooms in one request
-	pageBytes = 1 << 20 // bytes of history in one request
-)
+// pageRooms is the number of rooms in one request.
+const pageRooms = 500
 
 type limitOptions struct {
 	operator.Options `yaml:",inline"`
@@ -160,10 +158,7 @@ func list(ctx context.Context, c operator.Call, o *limitOptions) error {
 			break
 		}
 	}
-	if c.JSON {
-		return ops.WriteJSON(c.Out, rooms)
-	}
-	return writeRooms(c.Out, rooms, cursor != "")
+	return writeList(c, rooms, cursor != "", writeRooms)
 }
 
 func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
@@ -190,31 +185,12 @@ func history(ctx context.Context, c operator.Call, o *historyOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	if o.Limit > protocol.MaxHistory {
-		c.Warnf("showing at most %d messages; use --from for more", protocol.MaxHistory)
+	h, err := view.ReadHistory(ctx, c.Core, room, o.From, o.Limit)
+	if errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
+		return protocol.Errorf(protocol.NotFound, "there is no room %s; see barrage room list", room)
 	}
-	request := &rpc.HistoryRequest{
-		Room: room, From: o.From, Reverse: o.From == 0,
-		Limit: min(o.Limit, protocol.MaxHistory), MaxBytes: pageBytes,
-	}
-	page, err := c.Core.RoomHistory(ctx, request)
 	if err != nil {
 		return err
 	}
-	if code := protocol.Code(page.GetCode()); code == protocol.NotFound {
-		return protocol.Errorf(code, "there is no room %s; see barrage room list", room)
-	} else if code != protocol.OK {
-		return protocol.Errorf(code, "room %s: the history has messages %d to %d", room, page.GetFirst(), page.GetHead())
-	}
-	if protocol.CRC(page.GetRecords()) != page.GetCrc() {
-		return protocol.Errorf(protocol.Corrupt, "the records of room %s were corrupted in transit", room)
-	}
-	messages, err := view.OfRecords(page.GetRecords())
-	if err != nil {
-		return err
-	}
-	if c.JSON {
-		return ops.WriteJSON(c.Out, messages)
-	}
-	return writeMessages(c.Out, messages)
+	return writeList(c, h.Messages, h.More, writeMessages)
 }

@@ -2,6 +2,7 @@ package room_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -104,6 +105,64 @@ func TestListGoesThroughThePages(t *testing.T) {
 	}
 	if out, err = run(t, flags, "list", "none", "-o", "json"); err != nil || strings.TrimSpace(out) != "[]" {
 		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// archive is a core node whose room has 2,500 messages, of which 700 fit into a page.
+type archive struct {
+	rpc.UnimplementedOperatorServer
+}
+
+func (archive) RoomHistory(_ context.Context, r *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
+	page, n := &rpc.HistoryPage{First: 1, Head: 2500}, uint64(min(r.GetLimit(), 700))
+	first, last := r.GetFrom(), min(r.GetFrom()+n-1, 2500)
+	if page.More = last < 2500; r.GetReverse() {
+		last = cmp.Or(r.GetFrom(), 2500)
+		first = last + 1 - min(n, last)
+		page.More = first > 1
+	}
+	for seq := first; seq <= last; seq++ {
+		page.Records = protocol.AppendRecord(page.GetRecords(), seq, noon.UnixMilli(), protocol.AppendBody(nil, "ann", "", "", "hi", nil))
+	}
+	page.Crc = protocol.CRC(page.GetRecords())
+	return page, nil
+}
+
+func TestHistoryGoesThroughThePages(t *testing.T) {
+	flags := operatortest.Serve(t, archive{})
+	for args, want := range map[string]struct {
+		first, count int
+		more         bool
+	}{"--from 1 -n 2500": {1, 2500, false}, "--from 2 -n 1500": {2, 1500, true}, "-n 9000": {1, 2500, false}, "-n 2499": {2, 2499, true}} {
+		var out, notes bytes.Buffer
+		var messages []struct{ Seq int }
+		err := room.Command().Run(t.Context(), append(strings.Fields("history lobby -o json "+args), flags...), &out, &notes)
+		if err := errors.Join(err, json.Unmarshal(out.Bytes(), &messages)); err != nil || len(messages) != want.count || strings.Contains(notes.String(), "there are more") != want.more {
+			t.Fatalf("%s: %d messages, %q, %v", args, len(messages), &notes, err)
+		}
+		for i, m := range messages {
+			if m.Seq != want.first+i {
+				t.Fatalf("%s: message %d has seq %d", args, i, m.Seq)
+			}
+		}
+	}
+}
+
+func TestNotesGoToStandardError(t *testing.T) {
+	for args, c := range map[string]struct {
+		core rpc.OperatorServer
+		want string
+	}{
+		"list":           {&operator{}, "there are more"},
+		"ban lobbby eve": {&warden{}, "there is no room lobbby at the moment"},
+		"slow lobbby 5s": {&warden{}, "there is no room lobbby at the moment"},
+		"ban live:* eve": {&warden{}, ""},
+	} {
+		var out, notes bytes.Buffer
+		err := room.Command().Run(t.Context(), append(strings.Fields(args+" -o json"), operatortest.Serve(t, c.core)...), &out, &notes)
+		if err != nil || !json.Valid(out.Bytes()) || !strings.Contains(notes.String(), c.want) || c.want == "" && notes.Len() > 0 {
+			t.Errorf("%s: %v, %q", args, err, &notes)
+		}
 	}
 }
 

@@ -10,26 +10,35 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-func writeRooms(w io.Writer, rooms []view.Room, more bool) error {
+func writeRooms(w io.Writer, rooms []view.Room) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tSIZE\tACTIVE\tSURVIVE") // Flush returns any error
 	for _, r := range rooms {
 		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, human.Size(r.Bytes),
 			human.Time(r.Active), r.Survive)
 	}
-	return flushList(t, w, more)
+	return t.Flush()
 }
 
-// flushList ends a table. If more is set, it adds that --limit has cut the table short.
-func flushList(t *tabwriter.Writer, w io.Writer, more bool) error {
-	if err := t.Flush(); err != nil || !more {
+// writeList prints rows as JSON or as a table. If more is set, it adds that --limit has cut
+// them short; with JSON, that goes to standard error.
+func writeList[T any](c operator.Call, rows []T, more bool, table func(io.Writer, []T) error) error {
+	const note = "there are more; raise --limit to see them"
+	if c.JSON {
+		if more {
+			c.Warnf(note)
+		}
+		return ops.WriteJSON(c.Out, rows)
+	}
+	if err := table(c.Out, rows); err != nil || !more {
 		return err
 	}
-	_, err := fmt.Fprintln(w, "there are more; raise --limit to see them")
+	_, err := fmt.Fprintln(c.Out, note)
 	return err
 }
 
@@ -50,11 +59,11 @@ func writeRoom(w io.Writer, r view.Room) error {
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
 	if p := r.Policy; p != nil {
 		row("policy", "%s", operator.Printable(p.Pattern))
-		row("  retention", "%d messages, %s, %s", p.RetainMessages, human.Size(int64(p.RetainBytes)), milliseconds(p.RetainAgeMS))
+		row("  retention", "%s, %s, %s", human.Count(p.RetainMessages, "message", "messages"), human.Size(int64(p.RetainBytes)), milliseconds(p.RetainAgeMS))
 		row("  message size", "up to %s", human.Size(int64(p.MessageBytes)))
 		row("  room rate", "%d/s, burst %d", p.PublishRate, p.PublishBurst)
 		row("  user rate", "%d/s, burst %d, slow mode %s", p.UserRate, p.UserBurst, milliseconds(uint64(p.SlowModeMS)))
-		row("  roster", "lists up to %d members, presence events %s", p.RosterLimit, map[bool]string{true: "on", false: "off"}[p.PresenceEvents])
+		row("  roster", "lists up to %s, presence events %s", human.Count(p.RosterLimit, "member", "members"), map[bool]string{true: "on", false: "off"}[p.PresenceEvents])
 		row("  default verbs", "%s", cmp.Or(strings.Join(p.Verbs, ", "), "none; tokens grant access"))
 		for _, list := range []struct {
 			name  string
@@ -114,7 +123,11 @@ func writeMessages(w io.Writer, messages []view.Message) error {
 		case m.Shadow:
 			text += " (shadow)"
 		}
-		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, human.Time(m.Time), operator.Printable(m.Sender), operator.Printable(m.Kind), text)
+		sender := operator.Printable(m.Sender)
+		if m.Moderator {
+			sender += " (moderator)"
+		}
+		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, human.Time(m.Time), sender, operator.Printable(m.Kind), text)
 	}
 	return t.Flush()
 }

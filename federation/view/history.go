@@ -1,0 +1,100 @@
+package view
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Message is one message of a room's history. It has the fields of a wire.Message, and the time as text.
+type Message struct {
+	Seq    uint64    `json:"seq"`
+	Time   time.Time `json:"time"`
+	TimeMS int64     `json:"time_ms" doc:"the same time, in milliseconds since 1970"`
+	Sender string    `json:"sender"`
+	Name   string    `json:"name,omitempty"`
+	Kind   string    `json:"kind,omitempty"`
+	Text   string    `json:"text,omitempty"`
+	Data   []byte    `json:"data,omitempty"`
+
+	Retracts uint64 `json:"retracts,omitempty" doc:"seq of the message that this one retracts"`
+	Gone     string `json:"gone,omitempty" doc:"why the message no longer has content"`
+	Shadow   bool   `json:"shadow,omitempty" doc:"shown to its sender and to moderators only"`
+	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them"`
+
+	Moderator bool `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
+}
+
+// OfRecords decodes a page of history.
+func OfRecords(records []byte) ([]Message, error) {
+	var batch wire.Batch // encoded records are a batch that has only this field
+	if err := proto.Unmarshal(records, &batch); err != nil {
+		return nil, fmt.Errorf("read records: %w", err)
+	}
+	messages := []Message{}
+	for _, m := range batch.GetMessages() {
+		messages = append(messages, Message{
+			m.GetSeq(), time.UnixMilli(m.GetTimeMs()).UTC(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(),
+			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetModerator(),
+		})
+	}
+	return messages, nil
+}
+
+// History is a part of a room's history.
+type History struct {
+	First    uint64    `json:"first" doc:"seq of the oldest retained message"`
+	Head     uint64    `json:"head" doc:"seq of the newest"`
+	Messages []Message `json:"messages"`
+	More     bool      `json:"more" doc:"the limit has left messages out: later ones if from was given, otherwise earlier ones"`
+}
+
+// ReadHistory reads up to limit messages from the seq from on, or the newest ones if from is 0.
+// A refusal of core is a *protocol.Error.
+func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from uint64, limit uint32) (*History, error) {
+	req := &rpc.HistoryRequest{Room: room, From: from, Reverse: from == 0}
+	out := &History{More: true}
+	var pages [][]Message
+	for left := int(limit); left > 0 && out.More; {
+		req.Limit = uint32(min(left, protocol.MaxHistory))
+		page, err := core.RoomHistory(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		out.First, out.Head, out.More = page.GetFirst(), page.GetHead(), page.GetMore()
+		code := protocol.Code(page.GetCode())
+		if code == protocol.Trimmed && req.Reverse {
+			break // the older ones have just left the history
+		}
+		if code != protocol.OK {
+			return nil, protocol.Errorf(code, "room %s: the history has messages %d to %d", room, out.First, out.Head)
+		}
+		if protocol.CRC(page.GetRecords()) != page.GetCrc() {
+			return nil, protocol.Errorf(protocol.Corrupt, "the records of room %s were corrupted in transit", room)
+		}
+		messages, err := OfRecords(page.GetRecords())
+		if err != nil {
+			return nil, err
+		}
+		if len(messages) == 0 {
+			break
+		}
+		pages, left = append(pages, messages), left-len(messages)
+		req.Epoch, req.From = page.GetEpoch(), messages[len(messages)-1].Seq+1
+		if req.Reverse {
+			req.From = messages[0].Seq - 1
+		}
+	}
+	if req.Reverse {
+		slices.Reverse(pages)
+	}
+	out.Messages = append([]Message{}, slices.Concat(pages...)...)
+	return out, nil
+}
