@@ -5,6 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/federation/webhook"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 )
 
 type webhookList struct {
@@ -26,19 +27,32 @@ func (a *API) showWebhook(ctx context.Context, in *webhookIn) (*view.Webhook, er
 
 type putWebhookIn struct {
 	Webhook string   `path:"webhook" doc:"its name: letters, digits, - and _"`
-	URL     string   `json:"url" doc:"where events are posted, such as https://example.com/barrage"`
+	URL     string   `json:"url" doc:"where events are posted, such as https://example.com/barrage; the URL as GET shows it keeps its secrets"`
 	Rooms   []string `json:"rooms,omitempty" doc:"patterns of room names; absent: all rooms"`
-	Events  []string `json:"events,omitempty" doc:"types of events; absent: all but message.*"`
+	Events  []string `json:"events,omitempty" doc:"types of events, or patterns such as message.*; absent: all but message.*"`
 	Key     *uint32  `json:"key,omitempty" doc:"number of the key that signs, one more than before to replace it; absent: as before"`
 	Off     string   `json:"off,omitempty" doc:"why nothing should be delivered; absent: the webhook is on"`
 
 	KeepBytes *uint64 `json:"keep_bytes,omitempty" doc:"how many bytes of events a shard keeps, 1 MiB to 16 GiB; absent: as before, or 256 MiB"`
 	ReplayMS  *uint64 `json:"replay_ms,omitempty" doc:"up to which age delivered events are kept for a replay, 0 to 24 hours; absent: as before, or 1 hour"`
+
+	MaxBodyBytes *uint32              `json:"max_body_bytes,omitempty" doc:"size of the largest body that is sent, 4 KiB to 4 MiB; absent: as before, or 96 KiB"`
+	Headers      []view.WebhookHeader `json:"headers,omitempty" doc:"sent with every request; absent: as before"`
+
+	// The rest of a view.Webhook, so that the answer to GET can be sent back.
+	Name      string              `json:"name,omitempty" doc:"cannot be changed"`
+	PublicKey string              `json:"public_key,omitempty" doc:"cannot be changed"`
+	Secret    string              `json:"secret,omitempty" doc:"cannot be changed"`
+	Skipped   []view.SkippedEvent `json:"skipped,omitempty" doc:"is no setting, and has no effect"`
 }
 
 func (a *API) putWebhook(ctx context.Context, in *putWebhookIn) (*view.Webhook, error) {
+	if in.Name != "" && in.Name != in.Webhook {
+		return nil, rest.Invalid("name %.80q differs from the name in the path; a webhook cannot be renamed, so leave it out", in.Name)
+	}
 	return a.webhooks.Put(ctx, in.Webhook, webhook.Change{
 		URL: in.URL, Rooms: in.Rooms, Events: in.Events, Key: in.Key, Off: in.Off, KeepBytes: in.KeepBytes, ReplayMS: in.ReplayMS,
+		MaxBodyBytes: in.MaxBodyBytes, Headers: in.Headers, PublicKey: in.PublicKey, Secret: in.Secret,
 	})
 }
 

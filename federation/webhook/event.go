@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,40 +15,46 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// payload is the body of every request.
-type payload struct {
-	Type      string    `json:"type"`
-	Timestamp time.Time `json:"timestamp"` // of the newest event, so that a repeated request has the same body
-	Data      batch     `json:"data"`
+// Payload is the body of every request.
+type Payload struct {
+	Type      string    `json:"type" doc:"always room.events"`
+	Timestamp time.Time `json:"timestamp" doc:"time of the newest event, so that a repeated request has the same body"`
+	Data      Batch     `json:"data"`
 }
 
-type batch struct {
-	Shard  uint32  `json:"shard"`
-	Events []event `json:"events"`
+// Batch has consecutive events of one queue of a shard.
+type Batch struct {
+	Shard  uint32  `json:"shard" doc:"shard that has the events; 0 in a test"`
+	Events []Event `json:"events" doc:"at least one; those of a room are in order"`
 }
 
-// event is an event as receivers see it.
-type event struct {
-	ID       string          `json:"id"`
-	Type     string          `json:"type"`
-	Time     time.Time       `json:"time"`
-	Room     string          `json:"room,omitempty"`
-	Epoch    string          `json:"epoch,omitempty"`
-	Seq      uint64          `json:"seq,omitempty"`
-	First    uint64          `json:"first,omitempty"` // of the events that were lost, with Last
-	Last     uint64          `json:"last,omitempty"`
-	User     string          `json:"user,omitempty"`
-	Name     string          `json:"name,omitempty"`
-	Members  *uint64         `json:"members,omitempty"`
-	Message  json.RawMessage `json:"message,omitempty"`
-	Action   string          `json:"action,omitempty"`
-	Until    *time.Time      `json:"until,omitempty"`
-	By       string          `json:"by,omitempty"`
-	Region   string          `json:"region,omitempty"`
-	State    string          `json:"state,omitempty"`
-	Previous string          `json:"previous,omitempty"`
-	Reason   string          `json:"reason,omitempty"`
+// Event is an event as receivers see it. Its type decides which of the optional fields it has.
+type Event struct {
+	ID        string          `json:"id" doc:"the same in every delivery: use it to skip duplicates"`
+	Type      string          `json:"type" doc:"ignore types that you do not know"`
+	Time      time.Time       `json:"time"`
+	Room      string          `json:"room,omitempty"`
+	Epoch     string          `json:"epoch,omitempty" doc:"changes when the room is created again, and seq restarts at 1"`
+	Seq       uint64          `json:"seq,omitempty" doc:"seq of the message; of message.held: in the moderation feed"`
+	First     uint64          `json:"first,omitempty" doc:"events.lost: the third number in the id of the first event that may be missing"`
+	Last      uint64          `json:"last,omitempty" doc:"events.lost: the same of the last one"`
+	EventID   string          `json:"event_id,omitempty" doc:"events.lost for one event: its id"`
+	EventType string          `json:"event_type,omitempty" doc:"events.lost for one event: its type"`
+	User      string          `json:"user,omitempty" doc:"user whom the event is about"`
+	Name      string          `json:"name,omitempty" doc:"display name of that user"`
+	Members   *uint64         `json:"members,omitempty" doc:"number of sessions in the room"`
+	Message   json.RawMessage `json:"message,omitempty" doc:"the message, as clients receive it in JSON"`
+	Action    string          `json:"action,omitempty" doc:"of a sanction: mute or ban"`
+	Until     *time.Time      `json:"until,omitempty" doc:"end of a sanction; absent: until it is lifted"`
+	By        string          `json:"by,omitempty" doc:"moderator who did it"`
+	Region    string          `json:"region,omitempty"`
+	State     string          `json:"state,omitempty" doc:"new state of the region"`
+	Previous  string          `json:"previous,omitempty" doc:"previous state of the region"`
+	Reason    string          `json:"reason,omitempty" doc:"text of a moderator or an operator; of events.lost: behind, filter, off, too_large or refused"`
 }
+
+// EventTypes lists the values of Event.Type.
+func EventTypes() []string { return append(rpc.EventTypes(), testType) }
 
 const (
 	bodyType = "room.events"
@@ -56,8 +63,8 @@ const (
 	recordField = 15
 )
 
-func eventOf(e *rpc.RoomEvent) event {
-	out := event{
+func eventOf(e *rpc.RoomEvent) Event {
+	out := Event{
 		ID: e.GetId(), Type: e.GetType(), Time: time.UnixMilli(e.GetTimeMs()).UTC(), Room: e.GetRoom(), Seq: e.GetSeq(), Last: e.GetLast(),
 		User: e.GetUser(), Name: e.GetName(), Action: e.GetAction(), By: e.GetActor(), Reason: e.GetReason(),
 		Region: e.GetRegion(), State: e.GetState(), Previous: e.GetPrevious(),
@@ -85,13 +92,37 @@ func eventOf(e *rpc.RoomEvent) event {
 	return out
 }
 
+// lost returns the event that is sent in place of e. It has an id of its own, so that a receiver
+// does not skip e in a replay.
+func (e *Event) lost(reason string) Event {
+	out := Event{
+		ID: e.ID + "-lost", Type: rpc.EventLost, Time: e.Time, Room: e.Room, Epoch: e.Epoch, Seq: e.Seq,
+		EventID: e.ID, EventType: e.Type, User: e.User, Reason: reason,
+	}
+	if parts := strings.Split(e.ID, "-"); len(parts) > 2 {
+		out.First, _ = strconv.ParseUint(parts[2], 10, 64) // core's ids have a number there
+		out.Last = out.First
+	}
+	return out
+}
+
+// fit is encode for the first n events, as many as fit into limit bytes. n is at least 1, so
+// the body may be larger.
+func fit(shard uint32, events []Event, limit int) (n int, id string, body []byte, err error) {
+	for n = len(events); ; n = max(1, n*limit/len(body)) {
+		if id, body, err = encode(shard, events[:n]); err != nil || len(body) <= limit || n == 1 {
+			return n, id, body, err
+		}
+	}
+}
+
 // encode returns the body for some events, and the id of the request. Equal events give
 // the same id, from every process.
-func encode(shard uint32, events []event) (id string, body []byte, err error) {
+func encode(shard uint32, events []Event) (id string, body []byte, err error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	if err := e.Encode(payload{bodyType, events[len(events)-1].Time, batch{shard, events}}); err != nil {
+	if err := e.Encode(Payload{bodyType, events[len(events)-1].Time, Batch{shard, events}}); err != nil {
 		return "", nil, err
 	}
 	body = bytes.TrimSuffix(b.Bytes(), []byte("\n"))

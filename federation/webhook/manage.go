@@ -1,12 +1,8 @@
 package webhook
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
-	"net/netip"
-	"net/url"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -42,48 +38,6 @@ func (s *Service) Get(ctx context.Context, name string) (*view.Webhook, error) {
 	return &v, nil
 }
 
-// A Change has the fields of a webhook that callers may set.
-type Change struct {
-	URL    string
-	Rooms  []string
-	Events []string
-	Key    *uint32 // nil: as before
-	Off    string
-
-	KeepBytes, ReplayMS *uint64 // nil: as before, or the default
-}
-
-// Put adds a webhook, or replaces the one of that name.
-func (s *Service) Put(ctx context.Context, name string, c Change) (*view.Webhook, error) {
-	if s.keys == nil {
-		return nil, noSecret()
-	}
-	if err := s.checkURL(c.URL); err != nil {
-		return nil, err
-	}
-	state := s.cluster.Refresh(ctx)
-	if state.Err != nil { // the number of the current key must not be guessed
-		return nil, unknown(state)
-	}
-	before := cmp.Or(find(state, name), &rpc.Webhook{ReplayMs: defaultReplayMS})
-	w := &rpc.Webhook{
-		Name: name, Url: c.URL, Rooms: c.Rooms, Events: c.Events, Key: before.GetKey(), Off: c.Off,
-		KeepBytes: *cmp.Or(c.KeepBytes, &before.KeepBytes), ReplayMs: *cmp.Or(c.ReplayMS, &before.ReplayMs),
-	}
-	if c.Key != nil {
-		if *c.Key < w.GetKey() {
-			return nil, protocol.Errorf(protocol.BadArgument, "key %d of webhook %s was replaced by key %d; numbers of keys only grow", *c.Key, name, w.GetKey())
-		}
-		w.Key = *c.Key
-	}
-	if err := s.put(ctx, w); err != nil {
-		return nil, err
-	}
-	s.cluster.Refresh(ctx) // so that the next request sees it
-	v := s.view(w)
-	return &v, nil
-}
-
 // Remove removes a webhook.
 func (s *Service) Remove(ctx context.Context, name string) error {
 	res, err := s.core.DropWebhook(ctx, &rpc.RemoveWebhook{Name: name})
@@ -104,11 +58,11 @@ func (s *Service) Test(ctx context.Context, name string) (*view.WebhookAttempt, 
 	if err != nil {
 		return nil, err
 	}
-	id, body, err := encode(0, []event{{ID: "test-" + rand.Text(), Type: testType, Time: time.Now().UTC().Truncate(time.Millisecond)}})
+	id, body, err := encode(0, []Event{{ID: "test-" + rand.Text(), Type: testType, Time: time.Now().UTC().Truncate(time.Millisecond)}})
 	if err != nil {
 		return nil, err
 	}
-	out := s.attempt(ctx, name, w.GetUrl(), w.GetKey(), id, body, 1)
+	out := s.attempt(ctx, w, id, body, 1)
 	if t := s.target(name); t != nil && out.err == nil {
 		t.resume()
 	}
@@ -126,6 +80,7 @@ func (s *Service) Deliveries(ctx context.Context, name string) ([]view.WebhookAt
 
 func (s *Service) view(w *rpc.Webhook) view.Webhook {
 	v := view.OfWebhook(w)
+	v.Skipped = s.skips.newest(w.GetName())
 	if s.keys != nil {
 		pair := s.keys.pair(w.GetName(), w.GetKey())
 		v.PublicKey, v.Secret = pair.PublicText(), pair.SecretText()
@@ -173,33 +128,6 @@ func unknown(state cluster.Status) error {
 func noSecret() error {
 	return protocol.Errorf(protocol.Forbidden, "webhooks need a secret from which their keys are derived. Make one with: %s. "+
 		"Give the same file to all federation processes, as webhooks.secret of their configuration", MakeSecret)
-}
-
-// checkURL refuses a URL that could never receive deliveries. Names are resolved later, at each
-// connection.
-func (s *Service) checkURL(text string) error {
-	bad := func(format string, args ...any) error {
-		return protocol.Errorf(protocol.BadArgument, "url: "+format, args...)
-	}
-	u, err := url.Parse(text)
-	switch {
-	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http":
-		return bad("use an address such as https://example.com/barrage")
-	case u.Fragment != "":
-		return bad("leave out the part after #, which is never sent")
-	case u.Scheme == "http" && !s.cfg.Private && !s.cfg.Loopback:
-		return bad("use https; http is for private networks, which the setting webhooks.private of barrage federation allows")
-	}
-	host := u.Hostname()
-	if strings.EqualFold(host, "localhost") {
-		host = "127.0.0.1"
-	}
-	if ip, err := netip.ParseAddr(host); err == nil {
-		if err := s.guard.check(ip, u.Scheme == "http"); err != nil {
-			return bad("%v", err)
-		}
-	}
-	return nil
 }
 
 // switchOff records in the cluster's state that a receiver wants no more events. If that

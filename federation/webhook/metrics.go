@@ -4,11 +4,14 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 type metrics struct {
 	deliveries *prometheus.CounterVec
 	events     *prometheus.CounterVec
+	skipped    *prometheus.CounterVec
 	seconds    *prometheus.HistogramVec
 	waiting    *prometheus.GaugeVec
 	behind     *prometheus.GaugeVec
@@ -22,6 +25,9 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_webhook_events_total", Help: "Events that were delivered.",
 		}, []string{"webhook"}),
+		skipped: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_webhook_skipped_events_total", Help: "Events that were replaced by events.lost, by reason: too_large or refused.",
+		}, []string{"webhook", "reason"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "barrage_webhook_delivery_seconds", Help: "Duration of the requests to webhooks.",
 			Buckets: prometheus.ExponentialBuckets(0.005, 2, 13),
@@ -33,7 +39,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			Name: "barrage_webhook_behind_seconds", Help: "Age of the oldest event that this process has read from core and not delivered.",
 		}, []string{"webhook"}),
 	}
-	registry.MustRegister(m.deliveries, m.events, m.seconds, m.waiting, m.behind)
+	registry.MustRegister(m.deliveries, m.events, m.skipped, m.seconds, m.waiting, m.behind)
 	return m
 }
 
@@ -43,6 +49,8 @@ func (m *metrics) add(webhook string) {
 		m.deliveries.WithLabelValues(webhook, result)
 	}
 	m.events.WithLabelValues(webhook)
+	m.skipped.WithLabelValues(webhook, rpc.LostTooLarge)
+	m.skipped.WithLabelValues(webhook, rpc.LostRefused)
 	m.seconds.WithLabelValues(webhook)
 	m.backlog(webhook, 0, time.Time{})
 }
@@ -68,6 +76,7 @@ func (m *metrics) remove(webhook string) {
 	of := prometheus.Labels{"webhook": webhook}
 	m.deliveries.DeletePartialMatch(of)
 	m.events.DeletePartialMatch(of)
+	m.skipped.DeletePartialMatch(of)
 	m.seconds.DeletePartialMatch(of)
 	m.waiting.DeletePartialMatch(of)
 	m.behind.DeletePartialMatch(of)

@@ -15,6 +15,7 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 const (
@@ -72,23 +73,26 @@ const (
 var results = []string{resultOK, resultRefused, resultGone, resultTimeout, resultUnreachable, resultForbidden}
 
 // post makes one attempt.
-func (p *poster) post(ctx context.Context, address, id string, body []byte, pairs []signature.Pair) outcome {
+func (p *poster) post(ctx context.Context, w *rpc.Webhook, id string, body []byte, pairs []signature.Pair) outcome {
 	began := time.Now()
-	out := p.try(ctx, address, id, body, pairs)
+	out := p.try(ctx, w, id, body, pairs)
 	out.began, out.took = began, time.Since(began)
 	return out
 }
 
-func (p *poster) try(ctx context.Context, address, id string, body []byte, pairs []signature.Pair) outcome {
-	if strings.HasPrefix(address, "http:") {
+func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte, pairs []signature.Pair) outcome {
+	if strings.HasPrefix(w.GetUrl(), "http:") {
 		ctx = context.WithValue(ctx, unencryptedKey{}, true)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.GetUrl(), bytes.NewReader(body))
 	if err != nil {
-		return outcome{result: resultUnreachable, err: err}
+		return outcome{result: resultUnreachable, err: errors.New("the URL is malformed; set it again")} // err quotes it
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "barrage/"+ops.Version().Version)
+	for _, h := range w.GetHeaders() {
+		req.Header.Set(h.GetName(), h.GetValue())
+	}
 	signature.Sign(req.Header, id, time.Now(), body, pairs...)
 	resp, err := p.client.Do(req)
 	if err != nil {
@@ -108,6 +112,8 @@ func (p *poster) try(ctx context.Context, address, id string, body []byte, pairs
 	switch {
 	case resp.StatusCode == http.StatusGone:
 		out.result, out.err = resultGone, errors.New("the receiver answered 410 Gone: it wants no more events")
+	case resp.StatusCode == http.StatusRequestEntityTooLarge:
+		out.err = fmt.Errorf("the receiver answered 413 to a body of %d bytes; raise its limit, or lower the webhook's max_body_bytes", len(body))
 	case resp.StatusCode < 400:
 		out.err = fmt.Errorf("the receiver answered %d with a redirect, which is not followed; set the URL to which it leads", resp.StatusCode)
 	default:

@@ -84,7 +84,7 @@ type delivery struct {
 	at      time.Time
 	header  http.Header
 	raw     string
-	payload payload
+	payload Payload
 }
 
 // A receiver is the back end of an application.

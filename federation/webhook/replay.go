@@ -31,7 +31,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 		return nil, err
 	}
 	if w.GetOff() != "" {
-		return nil, protocol.Errorf(protocol.BadArgument, "webhook %s is off, so no events are kept for it. Switch it on, and read what it has missed from the history of the rooms", name)
+		return nil, protocol.Errorf(protocol.BadArgument, "webhook %s is off; switch it on first", name)
 	}
 	var shards []uint32
 	for _, shard := range state.View.Shards {
@@ -59,7 +59,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 	}
 	out := &view.WebhookReplay{Since: time.UnixMilli(since).UTC(), Complete: complete}
 	if !complete {
-		out.Missing = fmt.Sprintf("Earlier events cannot be replayed: the webhook was not on yet, or they are deleted. "+
+		out.Missing = fmt.Sprintf("Earlier events cannot be replayed: the webhook did not exist or had another filter, or they are deleted. "+
 			"It keeps delivered events for %s, up to %s in a shard. Read earlier messages from the history of the rooms.",
 			time.Duration(w.GetReplayMs())*time.Millisecond, config.Bytes(w.EventBytes()))
 	}

@@ -42,7 +42,7 @@ func TestReplaysThatAreRefused(t *testing.T) {
 			{"shop", 0, "last_ms: use 1 to"},
 			{"shop", rpc.MaxEventAgeMS + 1, "more than 24 hours"},
 			{"other", 1000, "there is no webhook"},
-			{"old", 1000, "is off, so no events are kept"},
+			{"old", 1000, "is off; switch it on"},
 			{"shop", 1000, "shard 3 has not confirmed the replay: no leader"},
 		} {
 			if _, err := s.Replay(t.Context(), c.name, c.last); err == nil || !strings.Contains(err.Error(), c.says) {

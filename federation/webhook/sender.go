@@ -52,6 +52,8 @@ type sender struct {
 	failures  int       // in a row
 	notBefore time.Time // of the next attempt
 	delivered recent
+	budget    budget
+	suspect   suspect
 	replays   uint64 // the webhook's number of replays when the delivered events were read
 
 	waiting atomic.Int64 // events that were read and not delivered
@@ -68,7 +70,7 @@ type recent struct {
 
 func (r *recent) has(id string) bool { return r.same[id] || r.before[id] }
 
-func (r *recent) add(cursor uint64, events []event) {
+func (r *recent) add(cursor uint64, events []Event) {
 	if cursor != r.cursor || r.same == nil {
 		r.cursor, r.before, r.same = cursor, r.same, make(map[string]bool, len(events))
 	}
@@ -167,48 +169,5 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 				return true, err
 			}
 		}
-	}
-}
-
-// deliver repeats a batch until the receiver accepts it. It gives up when the stream ends, but
-// finishes an attempt that has begun: another process may have been admitted because the
-// receiver is slow, and this attempt may be the one that succeeds.
-func (s *sender) deliver(life, stream context.Context, b readEvents) error {
-	var events []event
-	for _, e := range b.GetEvents() {
-		if !s.delivered.has(e.GetId()) {
-			events = append(events, eventOf(e))
-		}
-	}
-	if len(events) == 0 {
-		return nil
-	}
-	id, body, err := encode(s.shard, events)
-	if err != nil {
-		return err
-	}
-	s.waiting.Store(int64(len(events)))
-	s.oldest.Store(events[0].Time.UnixMilli())
-	defer s.waiting.Store(0)
-	for {
-		if err := s.target.turn(stream, s); err != nil {
-			return err
-		}
-		if time.Since(b.at) > freshFor {
-			s.target.endTurn()
-			return errStale
-		}
-		out := s.target.post(life, id, body, len(events))
-		s.target.endTurn()
-		if out.err == nil {
-			s.failures, s.notBefore = 0, time.Time{}
-			s.delivered.add(b.GetCursor(), events)
-			return nil
-		}
-		if life.Err() != nil {
-			return life.Err()
-		}
-		s.failures++
-		s.notBefore = time.Now().Add(wait(s.failures, s.target.service.chance()))
 	}
 }

@@ -22,14 +22,15 @@ type target struct {
 	stop    context.CancelFunc
 	slots   chan struct{} // has one element for each request that is on its way
 
-	number  atomic.Uint32 // of the key that signs
-	closing atomic.Bool   // a sender is switching the webhook off
+	hook    atomic.Pointer[rpc.Webhook] // its newest settings; the URL stays the same
+	closing atomic.Bool                 // a sender is switching the webhook off
 	running sync.WaitGroup
 	senders map[place]*sender // owned by Service.Run
 
-	mu        sync.Mutex    // guards the fields below
-	notBefore time.Time     // the receiver has asked for a pause
-	retry     chan struct{} // closed when waiting senders should try again at once
+	mu        sync.Mutex           // guards the fields below
+	notBefore time.Time            // the receiver has asked for a pause
+	retry     chan struct{}        // closed when waiting senders should try again at once
+	accepted  map[string]time.Time // by type of event: when the receiver last accepted one
 }
 
 // A place is one queue of a shard.
@@ -38,7 +39,9 @@ type place struct{ shard, queue uint32 }
 func newTarget(ctx context.Context, s *Service, w *rpc.Webhook) *target {
 	t := &target{
 		service: s, name: w.GetName(), url: w.GetUrl(), slots: make(chan struct{}, maxPosts), senders: map[place]*sender{}, retry: make(chan struct{}),
+		accepted: map[string]time.Time{},
 	}
+	t.hook.Store(w)
 	t.life, t.stop = context.WithCancel(ctx)
 	return t
 }
@@ -98,22 +101,40 @@ func (t *target) resume() {
 }
 
 // post makes one attempt to deliver events.
-func (t *target) post(ctx context.Context, id string, body []byte, events int) outcome {
-	out := t.service.attempt(ctx, t.name, t.url, t.number.Load(), id, body, events)
+func (t *target) post(ctx context.Context, id string, body []byte, events []Event) outcome {
+	out := t.service.attempt(ctx, t.hook.Load(), id, body, len(events))
 	if ctx.Err() != nil && out.err != nil {
 		return out
 	}
-	t.service.metrics.attempt(t.name, out, events)
-	if out.retryAfter > 0 {
-		t.mu.Lock()
-		t.notBefore = time.Now().Add(out.retryAfter)
-		t.mu.Unlock()
-	}
+	t.service.metrics.attempt(t.name, out, len(events))
+	t.note(out, events)
 	if out.result == resultGone && t.closing.CompareAndSwap(false, true) {
 		t.service.switchOff(ctx, t, out.err.Error())
 		t.closing.Store(false)
 	}
 	return out
+}
+
+// note remembers what an attempt means for all senders.
+func (t *target) note(out outcome, events []Event) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	if out.retryAfter > 0 {
+		t.notBefore = now.Add(out.retryAfter)
+	}
+	if out.err == nil {
+		for i := range events {
+			t.accepted[events[i].Type] = now
+		}
+	}
+}
+
+// acceptedAt returns when the receiver last accepted an event of a type.
+func (t *target) acceptedAt(kind string) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.accepted[kind]
 }
 
 // backlog returns the events that its senders have read and not delivered, and the time

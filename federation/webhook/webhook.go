@@ -67,7 +67,8 @@ type Service struct {
 	metrics *metrics
 	chance  func() float64
 
-	attempts attempts
+	attempts latest[view.WebhookAttempt]
+	skips    latest[view.SkippedEvent]
 
 	mu      sync.Mutex         // guards the field below
 	targets map[string]*target // by name; only Run adds and removes them
@@ -77,7 +78,7 @@ type Service struct {
 func New(cfg Config, state Cluster, streams Streams, core Core, log *slog.Logger, registry prometheus.Registerer) (*Service, error) {
 	s := &Service{
 		cfg: cfg, cluster: state, streams: streams, core: core, guard: newGuard(cfg), log: log, metrics: newMetrics(registry), chance: rand.Float64,
-		attempts: attempts{by: map[string][]view.WebhookAttempt{}}, targets: map[string]*target{},
+		targets: map[string]*target{},
 	}
 	s.poster = newPoster(s.guard)
 	if cfg.Secret != "" {
@@ -138,7 +139,7 @@ func (s *Service) compare(ctx context.Context, state cluster.Status) {
 		if t == nil {
 			t = s.add(ctx, w)
 		}
-		t.number.Store(w.GetKey())
+		t.hook.Store(w)
 		for _, shard := range state.View.Shards {
 			if shard.Shard != 0 { // control has no rooms
 				t.follow(shard.Shard)
@@ -148,6 +149,7 @@ func (s *Service) compare(ctx context.Context, state cluster.Status) {
 		s.metrics.backlog(name, events, oldest)
 	}
 	s.attempts.keep(webhooks)
+	s.skips.keep(webhooks)
 }
 
 func (s *Service) add(ctx context.Context, w *rpc.Webhook) *target {
@@ -183,10 +185,17 @@ func (s *Service) running() []*target {
 }
 
 // attempt makes a request and records its outcome for operators.
-func (s *Service) attempt(ctx context.Context, webhook, url string, key uint32, id string, body []byte, events int) outcome {
-	out := s.poster.post(ctx, url, id, body, s.keys.pairs(webhook, key))
+func (s *Service) attempt(ctx context.Context, w *rpc.Webhook, id string, body []byte, events int) outcome {
+	out := s.poster.post(ctx, w, id, body, s.keys.pairs(w.GetName(), w.GetKey()))
 	if ctx.Err() == nil || out.err == nil { // otherwise it was interrupted, which says nothing about the receiver
-		s.attempts.add(webhook, out.attempt(events))
+		s.attempts.add(w.GetName(), out.attempt(events))
 	}
 	return out
+}
+
+// skipped records for operators that a receiver has accepted events.lost in place of an event.
+func (s *Service) skipped(webhook string, e *Event, reason string, bytes int) {
+	s.skips.add(webhook, view.SkippedEvent{Time: time.Now().UTC(), ID: e.ID, Type: e.Type, Room: e.Room, Seq: e.Seq, Bytes: bytes, Reason: reason})
+	s.metrics.skipped.WithLabelValues(webhook, reason).Inc()
+	s.log.Warn("skipped an event of a webhook, and sent events.lost instead", "webhook", webhook, "event", e.ID, "room", e.Room, "reason", reason, "bytes", bytes)
 }

@@ -1,5 +1,6 @@
 <?php
-// Receives webhooks, verifies their signatures and skips duplicates. Set WEBHOOK_SECRET: see docs/guide/webhooks.md.
+// Receives webhooks, verifies their signatures, skips duplicates, and keeps an archive of messages up to date.
+// Set WEBHOOK_SECRET: see docs/guide/webhooks.md.
 
 function verify(string $body): bool
 {
@@ -18,17 +19,44 @@ function verify(string $body): bool
     return false;
 }
 
+// This file stands for your database.
+function archive(string $line): void
+{
+    if (@file_put_contents(getenv('ARCHIVE') ?: 'archive.log', "$line\n", FILE_APPEND) === false) {
+        throw new RuntimeException('cannot write to the archive');
+    }
+}
+
+function handle(array $event): void
+{
+    [$type, $room, $seq] = [$event['type'], $event['room'] ?? null, $event['seq'] ?? null];
+    if ($type === 'message.published' && !isset($event['message']['gone'])) {
+        archive("store $room $seq");
+    } elseif ($type === 'message.retracted') {
+        archive("delete $room $seq");
+    } elseif ($type === 'message.purged') {
+        archive("delete $room of {$event['user']} before $seq");
+    } elseif ($type === 'events.lost') {
+        archive('reload ' . ($room ?? 'all rooms')); // from the server API
+    }
+    error_log("$type $room");
+}
+
 $body = file_get_contents('php://input');
 if (!verify($body)) {
     http_response_code(400);
     exit('bad signature');
 }
-foreach (json_decode($body, true)['data']['events'] as $event) {
-    $handled = __DIR__ . '/handled-' . $event['id'];
-    if (file_exists($handled)) {
-        continue;
+try {
+    foreach (json_decode($body, true)['data']['events'] as $event) {
+        $handled = __DIR__ . '/handled-' . $event['id'];
+        if (!file_exists($handled)) {
+            handle($event);
+            touch($handled); // only after it has worked
+        }
     }
-    touch($handled);
-    error_log($event['type'] . ' ' . ($event['room'] ?? ''));
+    http_response_code(204);
+} catch (RuntimeException $error) {
+    error_log('not handled: ' . $error->getMessage());
+    http_response_code(503); // Barrage sends the events again
 }
-http_response_code(204);

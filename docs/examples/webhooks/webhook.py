@@ -1,4 +1,5 @@
-# Receives webhooks, verifies their signatures and skips duplicates. Set WEBHOOK_SECRET: see docs/guide/webhooks.md.
+# Receives webhooks, verifies their signatures, skips duplicates, and keeps an archive of messages up to date.
+# Set WEBHOOK_SECRET: see docs/guide/webhooks.md.
 
 import base64, hashlib, hmac, json, os, time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -17,15 +18,38 @@ def verify(headers, body):
     return any(hmac.compare_digest(expected, s) for s in signatures)
 
 
+def archive(line):
+    """This file stands for your database."""
+    with open(os.environ.get("ARCHIVE", "archive.log"), "a", encoding="utf-8") as file:
+        print(line, file=file)
+
+
+def handle(event):
+    kind, room, seq = event["type"], event.get("room"), event.get("seq")
+    if kind == "message.published" and "gone" not in event.get("message", {}):
+        archive(f"store {room} {seq}")
+    elif kind == "message.retracted":
+        archive(f"delete {room} {seq}")
+    elif kind == "message.purged":
+        archive(f"delete {room} of {event['user']} before {seq}")
+    elif kind == "events.lost":
+        archive(f"reload {room or 'all rooms'}")  # from the server API
+    print(kind, room or "", flush=True)
+
+
 class Receiver(BaseHTTPRequestHandler):
     def do_POST(self):
-        body = self.rfile.read(int(self.headers["content-length"]))
+        body = self.rfile.read(int(self.headers.get("content-length", 0)))
         if not verify(self.headers, body):
             return self.send_error(400, "bad signature")
-        for event in json.loads(body)["data"]["events"]:
-            if event["id"] not in handled:
-                handled.add(event["id"])
-                print(event["type"], event.get("room", ""), flush=True)
+        try:
+            for event in json.loads(body)["data"]["events"]:
+                if event["id"] not in handled:
+                    handle(event)
+                    handled.add(event["id"])  # only after it has worked
+        except OSError as error:
+            print("not handled:", error, flush=True)
+            return self.send_error(503)  # Barrage sends the events again
         self.send_response(204)
         self.end_headers()
 

@@ -3,6 +3,7 @@ package webhook
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,12 +19,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 const (
-	// maxBody is more than the largest request, in bytes.
-	maxBody = 4 << 20
 	// remembered is how many ids of events are kept, to recognise an event that comes again.
 	remembered    = 10_000
 	headerTimeout = 5 * time.Second
@@ -105,7 +105,7 @@ type receiver struct {
 }
 
 func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxBody))
+	body, err := io.ReadAll(http.MaxBytesReader(w, req.Body, rpc.MaxBodyBytes))
 	if err == nil {
 		err = r.key.Verify(req.Header, body, time.Now())
 	}
@@ -150,13 +150,13 @@ func (r *receiver) print(raw json.RawMessage) error {
 	}
 	at, _ := time.Parse(time.RFC3339, text("time")) // an event without a time shows the year 1
 	line := []string{human.Time(at), fmt.Sprintf("%-17s", text("type")), text("room")}
-	for _, key := range []string{"seq", "first", "last", "user", "members", "region", "state", "previous", "action", "until", "by", "reason"} {
+	for _, key := range []string{"seq", "first", "last", "event_id", "event_type", "user", "members", "region", "state", "previous", "action", "until", "by", "reason"} {
 		if v, has := e[key]; has {
 			line = append(line, key+"="+operator.Printable(fmt.Sprint(v)))
 		}
 	}
 	if m, ok := e["message"].(map[string]any); ok {
-		line = append(line, operator.Printable(fmt.Sprint(m["text"])))
+		line = append(line, describeMessage(m)...)
 	}
 	id := text("id")
 	if r.seen[id] {
@@ -168,4 +168,21 @@ func (r *receiver) print(raw json.RawMessage) error {
 	r.seen[id] = true
 	_, err := fmt.Fprintln(r.stdout, strings.Join(line, "  "))
 	return err
+}
+
+// describeMessage returns the parts of a line for a message: what it has besides its text, and
+// then the text, if there is one.
+func describeMessage(m map[string]any) (parts []string) {
+	for _, key := range []string{"kind", "moderator", "gone"} {
+		if v, has := m[key]; has {
+			parts = append(parts, key+"="+operator.Printable(fmt.Sprint(v)))
+		}
+	}
+	if data, ok := m["data"].(string); ok {
+		parts = append(parts, "data="+human.Size(base64.RawStdEncoding.DecodedLen(len(strings.TrimRight(data, "=")))))
+	}
+	if text, ok := m["text"].(string); ok {
+		parts = append(parts, operator.Printable(text))
+	}
+	return parts
 }

@@ -32,6 +32,11 @@ func (c *call) list(ctx context.Context, _ []string) error {
 	if err := c.do(ctx, http.MethodGet, "", nil, &all); err != nil {
 		return err
 	}
+	for _, h := range all.Webhooks {
+		if len(h.Skipped) > 0 {
+			c.Warnf("%s has skipped events; see barrage webhook show %[1]s", h.Name)
+		}
+	}
 	if c.JSON {
 		return c.json(all.Webhooks)
 	}
@@ -70,64 +75,24 @@ func (c *call) print(h view.Webhook) error {
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "name\t%s\nurl\t%s\nrooms\t%s\nevents\t%s\n", h.Name, operator.Printable(h.URL), roomsOf(h), eventsOf(h))
 	fmt.Fprintf(w, "keep bytes\t%s\nreplay for\t%s\n", human.Size(int64(h.KeepBytes)), human.Duration(time.Duration(h.ReplayMS)*time.Millisecond))
+	if h.MaxBodyBytes > 0 { // a federation process of 0.2.0 has no limit
+		fmt.Fprintf(w, "max body\t%s\n", human.Size(h.MaxBodyBytes))
+	}
+	for _, header := range h.Headers {
+		fmt.Fprintf(w, "header\t%s\n", operator.Printable(header.Name+": "+header.Value))
+	}
 	if h.Off != "" {
 		fmt.Fprintf(w, "off\t%s\n", operator.Printable(h.Off))
 	}
-	fmt.Fprintf(w, "public key\t%s\nsecret\t%s\n", h.PublicKey, h.Secret)
+	fmt.Fprintf(w, "public key\t%s\n", h.PublicKey)
+	if h.Secret != "" {
+		fmt.Fprintf(w, "secret\t%s\n", h.Secret)
+	}
+	for _, e := range h.Skipped {
+		fmt.Fprintf(w, "skipped\t%s  %s\n", human.Time(e.Time),
+			operator.Printable(fmt.Sprintf("%s  %s  %s  %s, %s", e.ID, e.Type, e.Room, e.Reason, human.Size(e.Bytes))))
+	}
 	return w.Flush()
-}
-
-// set adds a webhook, or changes what the flags name. Everything else stays as it is,
-// except that the webhook is enabled unless --off is given.
-func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
-	for flag, empty := range map[string]bool{"rooms": len(o.Rooms) == 0, "events": len(o.Events) == 0, "keep-bytes": o.KeepBytes == 0, "replay-for": o.ReplayFor == ""} {
-		if empty {
-			c.Ignoref([]string{flag}, "when it is empty or zero; the setting keeps its value")
-		}
-	}
-	var h view.Webhook
-	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)
-	if isNotFound(err) {
-		if len(args) == 1 {
-			return ops.Usagef("%w. To add it, give the URL of its receiver: barrage webhook set %s URL", err, args[0])
-		}
-		err = nil
-	}
-	if err != nil {
-		return err
-	}
-	if len(args) == 2 {
-		h.URL = args[1]
-	}
-	if len(o.Rooms) > 0 {
-		h.Rooms = o.Rooms
-	}
-	if len(o.Events) > 0 {
-		h.Events = o.Events
-	}
-	if o.NewKey {
-		h.Key++
-	}
-	body := map[string]any{"url": h.URL, "key": h.Key, "off": o.Off}
-	if len(h.Rooms) > 0 {
-		body["rooms"] = h.Rooms
-	}
-	if len(h.Events) > 0 {
-		body["events"] = h.Events
-	}
-	if o.KeepBytes != 0 {
-		body["keep_bytes"] = int64(o.KeepBytes)
-	}
-	if o.ReplayFor != "" {
-		if body["replay_ms"], err = eventAge("--replay-for", o.ReplayFor, 0); err != nil {
-			return err
-		}
-	}
-	var now view.Webhook
-	if err := c.do(ctx, http.MethodPut, path(args[0]), body, &now); err != nil {
-		return err
-	}
-	return c.print(now)
 }
 
 func (c *call) remove(ctx context.Context, args []string) error {

@@ -30,8 +30,8 @@ These commands call the admin API of "barrage federation" at --api, with the tok
 			{Name: "show", Args: "NAME", Summary: "Show a webhook and its keys", Examples: "barrage webhook show shop", Action: request((*call).show)},
 			{
 				Name: "set", Args: "NAME [URL]", Summary: "Add, change or enable a webhook",
-				About:    "Settings that you leave out keep their values, except that the webhook is enabled unless\nyou give --off.",
-				Examples: "barrage webhook set shop https://shop.example.com/events --rooms 'live:*'\nbarrage webhook set shop --events member.joined,member.left\nbarrage webhook set shop --off maintenance",
+				About:    "Settings that you leave out keep their values, except that the webhook is enabled unless\nyou give --off. The secret is printed only when it is new, or with -o json.",
+				Examples: "barrage webhook set shop https://shop.example.com/events --rooms 'live:*'\nbarrage webhook set shop --events 'member.*,message.*'\nbarrage webhook set shop --off maintenance",
 				Action: cli.Do(func() setOptions { return setOptions{options: defaults} }, func(ctx context.Context, c *cli.Call, o *setOptions) error {
 					return o.connect(ctx, c, func(ctx context.Context, c *call) error { return c.set(ctx, c.Args, o) })
 				}),
@@ -72,12 +72,15 @@ type setOptions struct {
 	options `yaml:",inline"`
 
 	Rooms  []string `yaml:"rooms" value:"PATTERN,..." help:"rooms whose events are sent, such as live:* (default: all)"`
-	Events []string `yaml:"events" value:"TYPE,..." help:"event types to send (default: all except message.*)"`
+	Events []string `yaml:"events" value:"TYPE,..." help:"event types to send, or patterns such as message.* (default: all except message.*)"`
 	NewKey bool     `yaml:"new_key" help:"rotate the signing key; the old key also signs until the next rotation"`
-	Off    string   `yaml:"off" value:"REASON" help:"disable the webhook"`
+	Off    string   `yaml:"off" value:"REASON" help:"pause the webhook; its events wait for up to 24 hours"`
 
 	KeepBytes config.Bytes `yaml:"keep_bytes" help:"how much each shard stores of the webhook's events, 1MiB to 16GiB (default: 256MiB)"`
 	ReplayFor string       `yaml:"replay_for" value:"DURATION" help:"how long delivered events are kept for replay, 0s to 24h (default: 1h)"`
+
+	MaxBodyBytes config.Bytes `yaml:"max_body_bytes" help:"size of the largest request body, 4KiB to 4MiB (default: 96KiB)"`
+	HeadersFile  string       `yaml:"headers_file" value:"FILE" help:"file with a line 'Name: value' for each request header; an empty file removes all"`
 }
 
 type listenOptions struct {

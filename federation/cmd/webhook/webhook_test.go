@@ -134,13 +134,15 @@ func TestSetChangesWhatIsNamed(t *testing.T) {
 func TestMistakes(t *testing.T) {
 	start(t)
 	for args, want := range map[string]string{
-		"sit":                                "did you mean set?",
-		"show":                               "usage: barrage webhook show",
-		"set":                                "usage: barrage webhook set",
-		"replay shop":                        "NAME DURATION",
-		"replay shop 25h":                    "from 1ms to 24h",
-		"set shop --replay-for long":         "from 0s to 24h",
-		"set new":                            "barrage webhook set new URL",
+		"sit":                            "did you mean set?",
+		"show":                           "usage: barrage webhook show",
+		"set":                            "usage: barrage webhook set",
+		"replay shop":                    "NAME DURATION",
+		"replay shop 25h":                "from 1ms to 24h",
+		"set shop --replay-for long":     "from 0s to 24h",
+		"set new":                        "barrage webhook set new URL",
+		"set shop --max-body-bytes 1KiB": "use 4KiB to 4MiB",
+		"set shop --headers-file " + wrongToken(t): "has no colon",
 		"show other":                         "there is no such webhook",
 		"listen":                             "name the webhook, or pass its key",
 		"listen other":                       "To add it, run: barrage webhook set other http://127.0.0.1:9000/",
@@ -284,5 +286,9 @@ func TestListen(t *testing.T) {
 		if line := <-out.lines; !strings.Contains(line, c.want) {
 			t.Errorf("printed %q, want %q", line, c.want)
 		}
+	}
+	post(0, `{"data":{"events":[{"id":"2","type":"message.published","room":"lobby","message":{"kind":"gift","data":"AAA="}}]}}`)
+	if line := <-out.lines; !strings.HasSuffix(line, "lobby  kind=gift  data=2 B\n") {
+		t.Errorf("a message without text: %q", line)
 	}
 }

@@ -1,4 +1,5 @@
 // webhooks.ts
+var KIB = 1 << 10;
 var MIB = 1 << 20;
 var MINUTE = 6e4;
 var $ = (id) => document.getElementById(id);
@@ -7,6 +8,10 @@ var value = (name) => $(`hook-${name}`).value.trim();
 var words = (name) => value(name).split(/\s+/).filter(Boolean);
 var amount = (name, unit) => value(name) ? Math.round(Number(value(name)) * unit) : void 0;
 var clock = (time) => new Date(time).toLocaleString();
+var header = (line) => {
+  const [name = "", ...rest] = line.split(":");
+  return { name: name.trim(), value: rest.join(":").trim() };
+};
 var explain = (e) => [e.message, e.hint].filter(Boolean).join(". ");
 function webhookSection({ api, el, fill, may, plural, audit }) {
   const dialog = $("hook-dialog");
@@ -77,7 +82,24 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
         step: "any",
         value: w && w.replay_ms / MINUTE,
         placeholder: "default"
-      })
+      }),
+      field("body", "Largest request, in KiB", {
+        type: "number",
+        min: 4,
+        step: "any",
+        value: w && w.max_body_bytes / KIB,
+        placeholder: "default"
+      }),
+      el(
+        "label",
+        {},
+        el("span", { class: "soft" }, "Headers, one Name: value per line. REDACTED keeps a value"),
+        el(
+          "textarea",
+          { id: "hook-headers", spellcheck: "false" },
+          w?.headers.map((h) => `${h.name}: ${h.value}`).join("\n") ?? null
+        )
+      )
     ],
     action: {
       label: "save",
@@ -87,7 +109,9 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
           rooms: words("rooms"),
           events: words("events"),
           keep_bytes: amount("keep", MIB),
-          replay_ms: amount("age", MINUTE)
+          replay_ms: amount("age", MINUTE),
+          max_body_bytes: amount("body", KIB),
+          headers: value("headers").split(/\s*\n\s*/).filter(Boolean).map(header)
         };
         return w ? change(w.name, settings) : add(value("name"), settings);
       }
@@ -104,14 +128,14 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
   const switchOff = (w) => ({
     title: `Switch ${w.name} off?`,
     content: [
-      note("Queued events, and any that occur while it is off, will never be sent."),
+      note("Its events wait for up to 24 hours, and are sent when you switch it on again."),
       field("off", "Why?", { maxlength: 80 })
     ],
     action: { label: "switch off", run: () => change(w.name, { off: value("off") || "switched off in the console" }) }
   });
   const switchOn = (w) => ({
     title: `Switch ${w.name} on?`,
-    content: [note("It will receive events from now on.")],
+    content: [note("It will first receive the events that have waited.")],
     action: { label: "switch on", run: () => change(w.name, { off: "" }) }
   });
   const remove = (w) => ({
@@ -181,6 +205,7 @@ function webhookSection({ api, el, fill, may, plural, audit }) {
         el("span", { class: "state" }, state),
         w.off ? el("span", { class: "soft" }, w.off) : null,
         el("span", { class: "detail" }, w.url),
+        w.skipped?.[0] ? el("span", { class: "detail alarm" }, `Last skipped event: ${w.skipped[0].id} (${w.skipped[0].reason})`) : null,
         el(
           "span",
           { class: "wide" },

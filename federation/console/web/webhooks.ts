@@ -18,6 +18,9 @@ interface Webhook {
   events: string[];
   keep_bytes: number;
   replay_ms: number;
+  max_body_bytes: number;
+  headers: { name: string; value: string }[];
+  skipped?: { id: string; reason: string }[];
   off?: string;
   public_key?: string;
   secret?: string;
@@ -38,6 +41,7 @@ interface Sheet {
   action?: { label: string; run(): Promise<Sheet | undefined> };
 }
 
+const KIB = 1 << 10;
 const MIB = 1 << 20;
 const MINUTE = 60_000;
 
@@ -47,6 +51,10 @@ const value = (name: string) => $<HTMLInputElement>(`hook-${name}`).value.trim()
 const words = (name: string) => value(name).split(/\s+/).filter(Boolean);
 const amount = (name: string, unit: number) => (value(name) ? Math.round(Number(value(name)) * unit) : undefined);
 const clock = (time: string) => new Date(time).toLocaleString();
+const header = (line: string) => {
+  const [name = "", ...rest] = line.split(":");
+  return { name: name.trim(), value: rest.join(":").trim() };
+};
 const explain = (e: unknown) => [(e as Error).message, (e as { hint?: string }).hint].filter(Boolean).join(". ");
 
 export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
@@ -128,6 +136,23 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
         value: w && w.replay_ms / MINUTE,
         placeholder: "default",
       }),
+      field("body", "Largest request, in KiB", {
+        type: "number",
+        min: 4,
+        step: "any",
+        value: w && w.max_body_bytes / KIB,
+        placeholder: "default",
+      }),
+      el(
+        "label",
+        {},
+        el("span", { class: "soft" }, "Headers, one Name: value per line. REDACTED keeps a value"),
+        el(
+          "textarea",
+          { id: "hook-headers", spellcheck: "false" },
+          w?.headers.map((h) => `${h.name}: ${h.value}`).join("\n") ?? null,
+        ),
+      ),
     ],
     action: {
       label: "save",
@@ -138,6 +163,11 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
           events: words("events"),
           keep_bytes: amount("keep", MIB),
           replay_ms: amount("age", MINUTE),
+          max_body_bytes: amount("body", KIB),
+          headers: value("headers")
+            .split(/\s*\n\s*/)
+            .filter(Boolean)
+            .map(header),
         };
         return w ? change(w.name, settings) : add(value("name"), settings);
       },
@@ -156,7 +186,7 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
   const switchOff = (w: Webhook): Sheet => ({
     title: `Switch ${w.name} off?`,
     content: [
-      note("Queued events, and any that occur while it is off, will never be sent."),
+      note("Its events wait for up to 24 hours, and are sent when you switch it on again."),
       field("off", "Why?", { maxlength: 80 }),
     ],
     action: { label: "switch off", run: () => change(w.name, { off: value("off") || "switched off in the console" }) },
@@ -164,7 +194,7 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
 
   const switchOn = (w: Webhook): Sheet => ({
     title: `Switch ${w.name} on?`,
-    content: [note("It will receive events from now on.")],
+    content: [note("It will first receive the events that have waited.")],
     action: { label: "switch on", run: () => change(w.name, { off: "" }) },
   });
 
@@ -241,6 +271,9 @@ export function webhookSection({ api, el, fill, may, plural, audit }: Page) {
         el("span", { class: "state" }, state),
         w.off ? el("span", { class: "soft" }, w.off) : null,
         el("span", { class: "detail" }, w.url),
+        w.skipped?.[0]
+          ? el("span", { class: "detail alarm" }, `Last skipped event: ${w.skipped[0].id} (${w.skipped[0].reason})`)
+          : null,
         el(
           "span",
           { class: "wide" },

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -43,27 +44,27 @@ func receivers() []webhookReceiver {
 }
 
 // TestWebhookReceivers delivers events of a real room to the receivers in
-// docs/examples/webhooks.
+// docs/examples/webhooks. Their archives fail at first.
 func TestWebhookReceivers(t *testing.T) {
 	d := startDev(t)
-	d.operator.atLevel(t, rpc.LevelWebhooks) // a moment after the start
+	d.operator.atLevel(t, rpc.LevelWebhookHeaders) // a moment after the start
 	t.Setenv("BARRAGE_OPERATOR_TLS", d.operator.dir)
 	t.Setenv("BARRAGE_CONTEXTS_FILE", filepath.Join(t.TempDir(), "none"))
 	webhook := func(args ...string) (string, error) {
 		return d.operator.local(t, append([]string{"webhook"}, args...)...)
 	}
-	running := map[string]*process{}
+	running, archives := map[string]*process{}, filepath.Join(t.TempDir(), "later")
 	for _, r := range receivers() {
 		address := freeAddress(t)
 		name, url := strings.ReplaceAll(r.name, ".", "-"), "http://"+address+"/"
-		out, err := webhook("set", name, url, "--json", "--events", "room.occupied,message.published")
+		out, err := webhook("set", name, url, "--json", "--events", "room.occupied,message.*", "--max-body-bytes", "4KiB")
 		var hook view.Webhook
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &hook)); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		command := r.run(t, exampleProgram(t, "webhooks", r.name), address)
 		p := newProcess(t, r.name, command[0], "", command[1:]...)
-		p.env = []string{"WEBHOOK_SECRET=" + hook.Secret, "PORT=" + portOf(address)}
+		p.env = []string{"WEBHOOK_SECRET=" + hook.Secret, "PORT=" + portOf(address), "ARCHIVE=" + filepath.Join(archives, r.name)}
 		p.start(t)
 		running[r.name] = p
 		await.Success(t, r.name+" takes a test", func() error {
@@ -80,16 +81,33 @@ func TestWebhookReceivers(t *testing.T) {
 			t.Errorf("%s answers %d to a request without a signature: %v", r.name, a.status, err)
 		}
 	}
-	d.enter(t, 0, "ann", "lobby").say(t, "hello")
+	ann := d.enter(t, 0, "ann", "lobby")
+	ann.say(t, "hello")
 	for name, p := range running {
-		await.Success(t, name+" hears of the room", func() error {
-			for _, want := range []string{"webhook.test", "room.occupied lobby", "message.published lobby"} {
-				if !strings.Contains(p.said(t), want) {
-					return fmt.Errorf("it did not print %s", want)
+		await.True(t, name+" fails", func() bool { return strings.Contains(p.said(t), "not handled") })
+	}
+	if err := os.Mkdir(archives, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	archived := func(want string) {
+		t.Helper()
+		for name := range running {
+			await.Success(t, name+" keeps its archive", func() error {
+				if got, err := os.ReadFile(filepath.Join(archives, name)); string(got) != want {
+					return errors.Join(err, fmt.Errorf("it has %q, want %q", got, want))
 				}
-			}
-			return nil
-		})
+				return nil
+			})
+		}
+	}
+	archived("store lobby 1\n")
+	ann.say(t, strings.Repeat("\x01", 1000)) // 6,000 bytes in JSON
+	archived("store lobby 1\nreload lobby\n")
+	d.operator.run(t, "room", "retract", "lobby", "1")
+	d.operator.run(t, "room", "purge", "lobby", "ann")
+	archived("store lobby 1\nreload lobby\ndelete lobby 1\ndelete lobby of ann before 4\n")
+	for name, p := range running {
+		says(t, p.said(t), "webhook.test", "room.occupied lobby", "message.published lobby")
 		if strings.Contains(p.said(t), "forged") {
 			t.Errorf("%s believed a request without a signature", name)
 		}

@@ -1,10 +1,11 @@
-// Webhook receives webhooks, verifies their signatures and skips duplicates.
-// Set WEBHOOK_SECRET: see docs/guide/webhooks.md.
+// Webhook receives webhooks, verifies their signatures, skips duplicates, and keeps an archive
+// of messages up to date. Set WEBHOOK_SECRET: see docs/guide/webhooks.md.
 package main
 
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -14,6 +15,36 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 )
+
+type event struct {
+	ID, Type, Room, User string
+	Seq                  uint64
+	Message              struct{ Gone string }
+}
+
+// archive appends a line to a file, which stands for your database.
+func archive(format string, args ...any) error {
+	f, err := os.OpenFile(cmp.Or(os.Getenv("ARCHIVE"), "archive.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, format+"\n", args...)
+	return errors.Join(err, f.Close())
+}
+
+func handle(e event) error {
+	switch {
+	case e.Type == "message.published" && e.Message.Gone == "":
+		return archive("store %s %d", e.Room, e.Seq)
+	case e.Type == "message.retracted":
+		return archive("delete %s %d", e.Room, e.Seq)
+	case e.Type == "message.purged":
+		return archive("delete %s of %s before %d", e.Room, e.User, e.Seq)
+	case e.Type == "events.lost":
+		return archive("reload %s", cmp.Or(e.Room, "all rooms")) // from the server API
+	}
+	return nil
+}
 
 func main() {
 	webhook, err := standardwebhooks.NewWebhook(os.Getenv("WEBHOOK_SECRET"))
@@ -28,7 +59,7 @@ func main() {
 		}
 		var batch struct {
 			Data struct {
-				Events []struct{ ID, Type, Room string }
+				Events []event
 			}
 		}
 		if err == nil {
@@ -39,9 +70,16 @@ func main() {
 			return
 		}
 		for _, e := range batch.Data.Events {
-			if _, seen := handled.LoadOrStore(e.ID, true); !seen {
-				fmt.Fprintln(os.Stdout, e.Type, e.Room)
+			if _, seen := handled.Load(e.ID); seen {
+				continue
 			}
+			if err := handle(e); err != nil {
+				log.Println("not handled:", err)
+				w.WriteHeader(http.StatusServiceUnavailable) // Barrage sends the events again
+				return
+			}
+			handled.Store(e.ID, true) // only after it has worked
+			fmt.Fprintln(os.Stdout, e.Type, e.Room)
 		}
 		w.WriteHeader(http.StatusNoContent)
 	}

@@ -95,6 +95,7 @@ try {
     await adminPage.locator("#hook-url").fill(`http://127.0.0.1:${receiver.address().port}/<i>x</i>`);
     await adminPage.locator("#hook-events").fill("<b>none</b>");
     await adminPage.locator("#hook-keep").fill("64");
+    await adminPage.locator("#hook-headers").fill("X-Key: open:sesame");
     await adminPage.locator("#hook-do").click();
     await dialogSays(adminPage, 'unknown type of event "<b>none</b>"');
     await picture(adminPage, "-webhook-form");
@@ -173,6 +174,7 @@ try {
     await shop(adminPage).getByText("<b>holiday</b>").waitFor();
     await press(adminPage, "change");
     assert.equal(await adminPage.locator("#hook-keep").inputValue(), "64");
+    assert.equal(await adminPage.locator("#hook-headers").inputValue(), "X-Key: REDACTED");
     await adminPage.locator("#hook-rooms").fill("live:* lobby");
     await confirm();
     await shop(adminPage).getByText("live:* lobby · region.changed member.left").waitFor();

@@ -1,0 +1,114 @@
+package webhook
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// maxHeadersFile limits what is read if the path is wrong, in bytes.
+const maxHeadersFile = 2 * rpc.MaxWebhookHeaderBytes
+
+// set adds a webhook, or changes what the flags name. Everything else stays as it is,
+// except that the webhook is enabled unless --off is given.
+func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
+	for flag, empty := range map[string]bool{
+		"rooms": len(o.Rooms) == 0, "events": len(o.Events) == 0, "keep-bytes": o.KeepBytes == 0, "replay-for": o.ReplayFor == "",
+		"max-body-bytes": o.MaxBodyBytes == 0, "headers-file": o.HeadersFile == "",
+	} {
+		if empty {
+			c.Ignoref([]string{flag}, "when it is empty or zero; the setting keeps its value")
+		}
+	}
+	var h view.Webhook
+	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)
+	if isNotFound(err) {
+		if len(args) == 1 {
+			return ops.Usagef("%w. To add it, give the URL of its receiver: barrage webhook set %s URL", err, args[0])
+		}
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	if len(args) == 2 {
+		h.URL = args[1]
+	}
+	if len(o.Rooms) > 0 {
+		h.Rooms = o.Rooms
+	}
+	if len(o.Events) > 0 {
+		h.Events = o.Events
+	}
+	if o.NewKey {
+		h.Key++
+	}
+	body := map[string]any{"url": h.URL, "key": h.Key, "off": o.Off}
+	if len(h.Rooms) > 0 {
+		body["rooms"] = h.Rooms
+	}
+	if len(h.Events) > 0 {
+		body["events"] = h.Events
+	}
+	if o.KeepBytes != 0 {
+		body["keep_bytes"] = int64(o.KeepBytes)
+	}
+	if o.ReplayFor != "" {
+		if body["replay_ms"], err = eventAge("--replay-for", o.ReplayFor, 0); err != nil {
+			return err
+		}
+	}
+	if o.MaxBodyBytes != 0 {
+		if o.MaxBodyBytes < rpc.MinBodyBytes || o.MaxBodyBytes > rpc.MaxBodyBytes {
+			return ops.Usagef("--max-body-bytes: use %dKiB to %dMiB", rpc.MinBodyBytes>>10, rpc.MaxBodyBytes>>20)
+		}
+		body["max_body_bytes"] = int64(o.MaxBodyBytes)
+	}
+	if o.HeadersFile != "" {
+		if body["headers"], err = readHeaders(o.HeadersFile); err != nil {
+			return err
+		}
+	}
+	var now view.Webhook
+	if err := c.do(ctx, http.MethodPut, path(args[0]), body, &now); err != nil {
+		return err
+	}
+	if now.Secret == h.Secret && !c.JSON {
+		now.Secret = "" // the output of a change often ends up in a log
+	}
+	return c.print(now)
+}
+
+// readHeaders reads a file of headers. Its errors do not quote a line, which may be a secret.
+func readHeaders(path string) ([]view.WebhookHeader, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, ops.Usagef("--headers-file: %w", err)
+	}
+	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, maxHeadersFile+1))
+	if err != nil {
+		return nil, ops.Usagef("--headers-file: %w", err)
+	}
+	if len(text) > maxHeadersFile {
+		return nil, ops.Usagef("--headers-file: %s is too long; all headers together may have %d bytes", path, rpc.MaxWebhookHeaderBytes)
+	}
+	headers := []view.WebhookHeader{} // not nil, which would keep the old ones
+	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(line, ":")
+		if !ok {
+			return nil, ops.Usagef("--headers-file: line %d of %s has no colon; write it as Name: value", i+1, path)
+		}
+		headers = append(headers, view.WebhookHeader{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)})
+	}
+	return headers, nil
+}

@@ -1,0 +1,162 @@
+package webhook
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// See docs/adr/0047-no-single-event-blocks-a-webhook.md for the reasons.
+const (
+	// divideAfter is how many failures in a row make a sender halve its requests. Status 413
+	// does so at once.
+	divideAfter = 3
+	// rememberLimit is how long requests stay small after a 413.
+	rememberLimit = 10 * time.Minute
+	// skipAfter is how often an event must be refused alone before it may be skipped. With the
+	// waits in between, that takes at least four minutes.
+	skipAfter = 10
+)
+
+// A budget limits the bodies of a sender below the webhook's own limit.
+type budget struct {
+	bytes int       // 0: no limit
+	hold  time.Time // it does not grow before this time
+}
+
+func (b *budget) limit(most int) int {
+	if b.bytes == 0 {
+		return most
+	}
+	return min(b.bytes, most)
+}
+
+func (b *budget) grow(now time.Time) {
+	if now.After(b.hold) {
+		b.bytes = min(2*b.bytes, rpc.MaxBodyBytes)
+	}
+}
+
+// A suspect is an event that the receiver has refused alone, with a status that may be about
+// its content.
+type suspect struct {
+	id       string
+	last     time.Time // when it was last refused
+	refusals int       // in a row
+}
+
+// deliver sends the events of a batch until the receiver has accepted all of them, or an
+// events.lost in place of some. It gives up when the stream ends, but finishes an attempt that
+// has begun: another process may have been admitted because the receiver is slow, and this
+// attempt may be the one that succeeds.
+func (s *sender) deliver(life, stream context.Context, b readEvents) error {
+	var events []Event
+	for _, e := range b.GetEvents() {
+		if !s.delivered.has(e.GetId()) {
+			events = append(events, eventOf(e))
+		}
+	}
+	defer s.waiting.Store(0)
+	for len(events) > 0 {
+		s.waiting.Store(int64(len(events)))
+		s.oldest.Store(events[0].Time.UnixMilli())
+		if err := s.target.turn(stream, s); err != nil {
+			return err
+		}
+		if time.Since(b.at) > freshFor {
+			s.target.endTurn()
+			return errStale
+		}
+		done, err := s.try(life, events)
+		s.target.endTurn()
+		if err != nil {
+			return err
+		}
+		if done > 0 {
+			s.failures, s.notBefore = 0, time.Time{}
+			s.budget.grow(time.Now())
+			s.delivered.add(b.GetCursor(), events[:done])
+			events = events[done:]
+		}
+	}
+	return nil
+}
+
+// try sends the first events once, and returns how many are done. After a failure, it sets
+// the time and the size of the next attempt.
+func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
+	most := int(s.target.hook.Load().BodyBytes())
+	n, id, body, err := fit(s.shard, events, s.budget.limit(most))
+	if err != nil {
+		return 0, err
+	}
+	reason := rpc.LostTooLarge
+	if len(body) <= most {
+		out := s.target.post(ctx, id, body, events[:n])
+		switch {
+		case out.err == nil:
+			return n, nil
+		case ctx.Err() != nil:
+			return 0, ctx.Err()
+		case n == 1:
+			reason = s.judge(&events[0], out)
+		case out.status == http.StatusRequestEntityTooLarge:
+			s.budget = budget{len(body) / 2, time.Now().Add(rememberLimit)}
+			return 0, nil
+		default:
+			if reason = ""; s.failures+1 >= divideAfter {
+				s.budget.bytes = len(body) / 2
+			}
+		}
+	}
+	if reason != "" && s.skip(ctx, &events[0], reason, len(body)) {
+		return 1, nil
+	}
+	s.failures++
+	s.notBefore = time.Now().Add(wait(s.failures, s.target.service.chance()))
+	return 0, ctx.Err()
+}
+
+// judge returns why an event that has failed alone should be skipped, or "" if it must be kept.
+// A receiver that is down, overloaded or at another address says nothing about the event.
+func (s *sender) judge(e *Event, out outcome) (reason string) {
+	before := s.suspect
+	s.suspect = suspect{}
+	switch out.status {
+	case http.StatusRequestEntityTooLarge:
+		if out.retryAfter == 0 { // otherwise it is temporary: RFC 9110, 15.5.14
+			return rpc.LostTooLarge
+		}
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusNotAcceptable, http.StatusUnprocessableEntity, http.StatusInternalServerError:
+		if before.id != e.ID {
+			before = suspect{}
+		}
+		s.suspect = suspect{e.ID, time.Now(), before.refusals + 1}
+		// A receiver whose database is down may answer 500 to all events that it stores, and
+		// still accept events.lost. So it must have accepted another event of this type
+		// since the previous refusal.
+		if s.suspect.refusals >= skipAfter && (out.status != http.StatusInternalServerError || s.target.acceptedAt(e.Type).After(before.last)) {
+			return rpc.LostRefused
+		}
+	}
+	return ""
+}
+
+// skip sends events.lost in place of an event, and reports whether the receiver has accepted it.
+// If not, the next attempt is with the event itself again. So a receiver that refuses
+// everything loses nothing.
+func (s *sender) skip(ctx context.Context, e *Event, reason string, bytes int) bool {
+	if e.Type == rpc.EventLost {
+		return false // nothing can stand for it
+	}
+	lost := []Event{e.lost(reason)}
+	id, body, err := encode(s.shard, lost)
+	if err != nil || s.target.post(ctx, id, body, lost).err != nil {
+		s.suspect = suspect{}
+		return false
+	}
+	s.target.service.skipped(s.target.name, e, reason, bytes)
+	return true
+}

@@ -1,0 +1,77 @@
+package webhook
+
+import (
+	"encoding/json"
+	"reflect"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// TestEveryFieldOfAMessageIsPassedOn fails if wire.Message gets a field that webhooks lack, or
+// the view that the admin API and "barrage room history" share.
+func TestEveryFieldOfAMessageIsPassedOn(t *testing.T) {
+	m, want := (&wire.Message{}).ProtoReflect(), map[string]any{}
+	for i := range m.Descriptor().Fields().Len() {
+		field := m.Descriptor().Fields().Get(i)
+		value, known := map[protoreflect.Kind]any{
+			protoreflect.Uint64Kind: uint64(i + 1), protoreflect.Int64Kind: int64(i + 1), protoreflect.BoolKind: true,
+			protoreflect.StringKind: string(field.Name()), protoreflect.BytesKind: []byte(field.Name()),
+		}[field.Kind()]
+		if !known {
+			t.Fatalf("add a value for the field %s", field.Name())
+		}
+		m.Set(field, protoreflect.ValueOf(value))
+		want[string(field.Name())] = value
+	}
+	encoded := recordOf(t, m)
+	history, err := view.OfRecords(protowire.AppendBytes(protowire.AppendTag(nil, recordField, protowire.BytesType), encoded))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for way, message := range map[string]any{"webhook": eventOf(&rpc.RoomEvent{Message: encoded}).Message, "view": history[0]} {
+		got := members(t, message)
+		delete(got, "time")
+		if !reflect.DeepEqual(got, members(t, want)) {
+			t.Errorf("%s:\ngot  %v\nwant %v", way, got, members(t, want))
+		}
+	}
+}
+
+// recordOf encodes a message in the order in which core stores its fields: the place, the marks, the body.
+func recordOf(t *testing.T, m protoreflect.Message) []byte {
+	t.Helper()
+	var encoded []byte
+	for _, numbers := range [][2]protowire.Number{{1, 2}, {8, protowire.MaxValidNumber}, {3, 7}} {
+		part := m.New()
+		m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+			if field.Number() >= numbers[0] && field.Number() <= numbers[1] {
+				part.Set(field, value)
+			}
+			return true
+		})
+		var err error
+		if encoded, err = (proto.MarshalOptions{}).MarshalAppend(encoded, part.Interface()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return encoded
+}
+
+func members(t *testing.T, v any) (out map[string]any) {
+	t.Helper()
+	text, err := json.Marshal(v)
+	if err == nil {
+		err = json.Unmarshal(text, &out)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
