@@ -1,6 +1,7 @@
 package client
 
 import (
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -52,7 +53,7 @@ func (c *Client) sendModeLocked(l *connection) {
 func (c *Client) ChangeNetwork(network string, known IdleLimits) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.network, c.known, c.networkChanged = valid(network), known, time.Now()
+	c.network, c.known, c.networkChanged = strings.ToValidUTF8(network, "\ufffd"), known, time.Now()
 	if c.current != nil && c.next == nil && !c.dialing {
 		c.hedging, c.dialAt = false, time.Now()
 	}

@@ -88,6 +88,10 @@ type Client struct {
 	ready     chan struct{} // closed at the first connection
 	everReady bool
 
+	user       string // of the current connection, or of the last one
+	reconnects uint64 // calls of Reconnect
+	userSince  uint64 // reconnects, when that connection became the current one
+
 	routes     routes
 	retry      backoff
 	brief      int         // consecutive connections that ended before they were stable
@@ -233,15 +237,6 @@ func (c *Client) Ping(ctx context.Context) (time.Duration, error) {
 		return 0, fmt.Errorf("ping: %w", err)
 	}
 	return time.Since(start), nil
-}
-
-// Reconnect drops the connection, as a broken network would, and opens a new one.
-func (c *Client) Reconnect() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.current != nil {
-		c.dropLocked(c.current, errDropped)
-	}
 }
 
 // fail closes the client with err, unless it is closed already.

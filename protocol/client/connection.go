@@ -50,8 +50,9 @@ type connection struct {
 	others       []string // other endpoints from the server's answer
 	lastID       uint64
 	answers      map[uint64]answer
-	inFlight     int    // how many of the awaited answers are for publishes
-	out          []byte // encoded frames to be written
+	inFlight     int          // how many of the awaited answers are for publishes
+	out          []byte       // encoded frames to be written
+	queued       []queuedCall // the calls in out
 	lastReceived time.Time
 	waitingSince time.Time     // since when replies have been outstanding
 	checkAt      time.Time     // when to check for overdue answers; zero: none were expected at the last check
@@ -123,8 +124,7 @@ func (c *Client) write(l *connection) {
 		}
 		for {
 			c.mu.Lock()
-			frames := l.out
-			l.out = spare[:0]
+			frames := l.takeOutLocked(spare)
 			c.mu.Unlock()
 			if len(frames) == 0 {
 				spare = frames
@@ -151,7 +151,11 @@ func (c *Client) sendLocked(l *connection, f *wire.ClientFrame, a answer) {
 		l.lastID++
 		f.Id = l.lastID
 	}
+	start := len(l.out)
 	l.out = l.codec.append(l.out, f)
+	if a.call != nil {
+		l.queued = append(l.queued, queuedCall{f.GetId(), start, len(l.out), a.call.ended})
+	}
 	if f.GetId() != 0 {
 		c.expectLocked(l, f.GetId(), a, time.Now())
 	}

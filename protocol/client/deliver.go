@@ -40,7 +40,7 @@ func (c *Client) batchLocked(l *connection, b *wire.Batch, size int) error {
 
 func (r *Room) changeEpochLocked(epoch string, start uint64) {
 	gap := Gap{First: 1, Last: start, Reason: "epoch", Epoch: epoch, Was: r.pos.Epoch}
-	r.pos, r.startUnknown = Position{Epoch: epoch, Seq: start}, false
+	r.pos, r.startUnknown, r.liveAfter = Position{Epoch: epoch, Seq: start}, false, 0
 	r.gapEventLocked(gap)
 }
 
@@ -97,35 +97,12 @@ func (c *Client) presenceLocked(l *connection, m *wire.Presence) {
 	if r == nil {
 		return
 	}
-	r.members = m.GetMembers()
+	r.state.Members = m.GetMembers()
 	if r.events.OnPresence == nil {
 		return
 	}
 	p := Presence{Members: m.GetMembers(), Joined: toMembers(m.GetJoined()), Left: toMembers(m.GetLeft())}
 	r.eventLocked(func() { r.events.OnPresence(p) }, 0)
-}
-
-func (c *Client) roomStateLocked(l *connection, m *wire.RoomState) {
-	if r := c.pushedRoomLocked(l, m.GetRoom()); r != nil {
-		if m.GetRole() != "" {
-			r.role = m.GetRole()
-		}
-		r.stateLocked(RoomState{
-			Joined: true, Recovered: true, Members: r.members, Survive: m.GetSurvive(), MaxBytes: m.GetMessageBytes(),
-			SlowMode: milliseconds(m.GetSlowModeMs()), Role: r.role,
-		})
-	}
-}
-
-func (r *Room) stateLocked(s RoomState) {
-	if r.events.OnState == nil {
-		return
-	}
-	if s.Err != nil { // the last event of a room; eventLocked would skip it
-		r.c.queue.push(event{call: func() { r.events.OnState(s) }})
-		return
-	}
-	r.eventLocked(func() { r.events.OnState(s) }, 0)
 }
 
 func (r *Room) gapEventLocked(g Gap) {
@@ -142,9 +119,14 @@ func (r *Room) messagesEventLocked(ms []*wire.Message, size int) {
 		return
 	}
 	at := Position{Epoch: r.pos.Epoch, Seq: ms[len(ms)-1].GetSeq()}
+	liveAfter := r.liveAfter
 	r.eventLocked(func() {
 		if r.events.OnMessages != nil {
-			r.events.OnMessages(toMessages(at.Epoch, ms))
+			list := toMessages(at.Epoch, ms)
+			for i := range list {
+				list[i].Live = list[i].Seq > liveAfter
+			}
+			r.events.OnMessages(list)
 		}
 		r.setDelivered(at)
 	}, size)

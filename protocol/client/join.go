@@ -39,20 +39,6 @@ func (r *Room) forgetLocked(l *connection) {
 	}
 }
 
-// loseLocked removes a room that the client cannot stay in.
-func (r *Room) loseLocked(err error) {
-	if r.gone {
-		return
-	}
-	if r.first != nil {
-		r.first <- err
-		r.first = nil
-	} else {
-		r.stateLocked(RoomState{Err: err})
-	}
-	r.removeLocked()
-}
-
 // joinedLocked processes the reply to a join or leave.
 func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size int) error {
 	r := a.room
@@ -70,18 +56,19 @@ func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size
 		return nil
 	}
 	if e := f.GetError(); e != nil {
-		r.refusedLocked(protocol.FromWire(e), a.since)
+		r.refusedLocked(l, protocol.FromWire(e), a.since)
+		c.promoteLocked(time.Now()) // the move may have waited only for this room
 		return nil
 	}
 	m := f.GetJoined()
 	if m == nil {
 		return fmt.Errorf("join of %s answered with %T", r.name, f.GetBody())
 	}
-	r.owner, r.tries, r.members, r.role = l, 0, m.GetMembers(), m.GetRole()
-	state := RoomState{
-		Joined: true, Recovered: m.GetRecovered(), Members: m.GetMembers(), Survive: m.GetSurvive(),
-		SlowMode: milliseconds(m.GetState().GetSlowModeMs()), MaxBytes: m.GetState().GetMessageBytes(), Role: r.role,
+	if r.owner == nil || m.GetEpoch() != r.pos.Epoch { // a move misses nothing
+		r.liveAfter = m.GetHead()
 	}
+	r.owner, r.tries, r.shutOut = l, 0, 0
+	state := r.joinedStateLocked(l, m)
 	gap, lost := r.beginLocked(m, a.since)
 	if lost {
 		state.Missed = gap.Count()
@@ -144,7 +131,7 @@ func (r *Room) beginLocked(m *wire.Joined, since bool) (gap Gap, lost bool) {
 
 // refusedLocked handles a refused join: it retries, restarts at the head, or gives up on
 // the room.
-func (r *Room) refusedLocked(e *protocol.Error, since bool) {
+func (r *Room) refusedLocked(l *connection, e *protocol.Error, since bool) {
 	switch {
 	case e.Code == protocol.Future && r.tries < futureTries, e.Code.Temporary(),
 		e.Code == protocol.AlreadyJoined && r.tries < leftTries: // the leave before this join is not finished yet
@@ -155,6 +142,6 @@ func (r *Room) refusedLocked(e *protocol.Error, since bool) {
 		r.restart = true
 		r.enterLocked()
 	default:
-		r.loseLocked(e)
+		r.shutOutLocked(l, e)
 	}
 }

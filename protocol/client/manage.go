@@ -14,8 +14,6 @@ const (
 	// handoverTimeout is how long it then waits for the old connection's replies. They normally take
 	// milliseconds, but an edge that has lost core sends none, and nothing is published in the meantime.
 	handoverTimeout = time.Second
-	// renewRetry is the pause before a failed token refresh is retried.
-	renewRetry = 5 * time.Second
 	// awayMin and awayMax bound the time that a client spends in another region before it
 	// tries to return.
 	awayMin = 5 * time.Minute
@@ -140,7 +138,7 @@ func (c *Client) dialLocked(endpoint string, round bool, limit int) {
 	if c.tryingSince.IsZero() {
 		c.tryingSince = time.Now()
 	}
-	resume := c.resume
+	resume, reconnects := c.resume, c.reconnects
 	c.wg.Go(func() {
 		last, round := c.connectAny(endpoint, round, limit, resume)
 		l, err, endpoint := last.conn, last.err, last.endpoint
@@ -151,6 +149,10 @@ func (c *Client) dialLocked(endpoint string, round bool, limit int) {
 		switch {
 		case err == nil && c.err != nil:
 			l.conn.Close()
+		case err == nil && reconnects != c.reconnects: // the token is from before Reconnect
+			l.conn.Close()
+			c.routes.prefer(endpoint)
+			c.dialAt = time.Now()
 		case err == nil:
 			c.adoptLocked(l)
 		case c.err == nil:
@@ -171,8 +173,13 @@ func (c *Client) adoptLocked(l *connection) {
 		c.takeOverLocked(l, false)
 	} else {
 		c.next, c.takeOverAt = l, time.Now().Add(moveTimeout)
-		c.hedging = false // rooms that have moved cannot move back
+		c.hedging = false          // rooms that have moved cannot move back
+		if l.info.User != c.user { // two users must not be mixed, so the move ends at once
+			c.takeOverAt = time.Now()
+			c.promoteLocked(c.takeOverAt)
+		}
 	}
+	c.rejoinAllLocked()
 	for _, r := range c.rooms {
 		r.enterLocked()
 	}
@@ -181,6 +188,7 @@ func (c *Client) adoptLocked(l *connection) {
 // takeOverLocked makes l the current connection.
 func (c *Client) takeOverLocked(l *connection, moved bool) {
 	c.current, c.hedging = l, false
+	c.setUserLocked(l)
 	c.scheduleRenewLocked()
 	if l.endpoint == c.cfg.Endpoints[0] {
 		c.home = l.info.Region
@@ -256,7 +264,7 @@ func (c *Client) promoteLocked(now time.Time) {
 	}
 	if old != nil && now.Before(c.takeOverAt) {
 		for _, r := range c.rooms {
-			if r.owner != l {
+			if r.owner != l && !r.state.Rejoining {
 				return
 			}
 		}
@@ -385,40 +393,4 @@ func (c *Client) retryWait(e *protocol.Error, tries int) time.Duration {
 func (c *Client) jittered(d time.Duration) time.Duration {
 	d = max(d, minRetryAfter)
 	return d + time.Duration(c.cfg.Rand()*float64(d)/2)
-}
-
-// scheduleRenewLocked schedules the refresh of the current token after 80 % of its life.
-func (c *Client) scheduleRenewLocked() {
-	c.renewAt = time.Time{}
-	if l := c.current; l != nil && !l.info.Expires.IsZero() {
-		now := time.Now()
-		c.renewAt = now.Add(max(l.info.Expires.Sub(now)*8/10, time.Second))
-	}
-	c.wake()
-}
-
-// renew refreshes l's token. If that fails until the token expires, the server ends the
-// connection, and the next one begins with a new token.
-func (c *Client) renew(l *connection) {
-	token, err := c.token(c.ctx)
-	var f *wire.ServerFrame
-	if err == nil {
-		f, err = c.call(c.ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: token}}})
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.current != l || c.err != nil {
-		return
-	}
-	if err != nil {
-		c.log.Warn("token refresh failed; retrying", "error", err)
-		c.renewAt = time.Now().Add(renewRetry)
-		c.wake()
-		return
-	}
-	l.info.Expires = time.Time{}
-	if ms := f.GetRefreshed().GetExpiresMs(); ms != 0 {
-		l.info.Expires = time.UnixMilli(ms).Add(l.skew)
-	}
-	c.scheduleRenewLocked()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -32,9 +33,16 @@ type Moderated struct {
 
 // Sanction tells the user about a mute or ban, or that a mute has been lifted.
 type Sanction struct {
-	Action string // protocol.Mute, Unmute or Ban
-	Until  time.Time
+	Action string    // protocol.Mute, Unmute or Ban
+	Until  time.Time // zero: until it is lifted
 	Reason string
+	// ByRights: no moderator decided it. The cause is the token, the room's policy or the
+	// application's back end.
+	ByRights bool
+}
+
+func toSanction(m *wire.Sanction) Sanction {
+	return Sanction{Action: m.GetAction(), Until: until(m.GetUntilMs()), Reason: m.GetReason(), ByRights: m.GetCode() != 0}
 }
 
 // Moderate performs a moderation action in a room, joined or not. If the connection
@@ -46,7 +54,13 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 	if err := checkRoom(room); err != nil {
 		return fail(err)
 	}
-	ms := uint64(max(m.Duration, 0).Milliseconds())
+	if m.Duration < 0 {
+		return fail(protocol.Errorf(protocol.BadArgument, "the duration is %v; it must be positive, or 0 for no end", m.Duration))
+	}
+	if !utf8.ValidString(m.Reason) {
+		return fail(protocol.Errorf(protocol.BadArgument, "the reason must be UTF-8"))
+	}
+	ms := uint64(m.Duration.Milliseconds())
 	if m.Duration > 0 && ms == 0 {
 		ms = 1 // 0 would mean permanent
 	}
@@ -54,7 +68,7 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 		return fail(err)
 	}
 	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: &wire.Moderate{
-		Room: room, Action: m.Action, User: m.User, Seq: m.Seq, DurationMs: ms, Reason: valid(m.Reason), Purge: m.Purge,
+		Room: room, Action: m.Action, User: m.User, Seq: m.Seq, DurationMs: ms, Reason: m.Reason, Purge: m.Purge,
 	}}})
 	if err != nil {
 		return fail(err)
@@ -122,27 +136,36 @@ func (r *Room) Approve(ctx context.Context, seq uint64) (uint64, error) {
 	return done.Seq, err
 }
 
-// sanctionLocked notifies the application of a sanction. After a ban it also removes the
-// room.
+// sanctionLocked notifies the application of a sanction. After a ban the room is lost.
 func (c *Client) sanctionLocked(l *connection, m *wire.Sanction) {
 	r := c.pushedRoomLocked(l, m.GetRoom())
 	if r == nil {
 		return
 	}
 	if r.events.OnSanction != nil {
-		s := Sanction{Action: m.GetAction(), Until: until(m.GetUntilMs()), Reason: m.GetReason()}
+		s := toSanction(m)
 		// Do not use eventLocked: it would skip the callback, because the room is
 		// removed.
 		c.queue.push(event{call: func() { r.events.OnSanction(s) }})
 	}
-	if m.GetAction() != protocol.Ban {
-		return
+	switch m.GetAction() {
+	case protocol.Mute, protocol.Unmute:
+		r.guessMuteLocked(m)
+	case protocol.Ban:
+		r.shutOutLocked(l, banError(m, l.skew))
 	}
-	if code := protocol.Code(m.GetCode()); code != protocol.OK {
-		r.loseLocked(protocol.Errorf(code, "you no longer have access to this room%s", because(m)))
-		return
+}
+
+// banError returns the error that a join would get during a ban. skew is the connection's.
+func banError(m *wire.Sanction, skew time.Duration) *protocol.Error {
+	e := &protocol.Error{Code: protocol.Banned, Message: "you are banned from this room" + because(m), Sanction: m}
+	switch code := protocol.Code(m.GetCode()); {
+	case m.GetUntilMs() != 0:
+		e.RetryAfter = max(time.Until(until(m.GetUntilMs()).Add(skew)), minRetryAfter).Milliseconds()
+	case code != protocol.OK: // the user lacks a right, which is no sanction
+		return protocol.Errorf(code, "you no longer have access to this room%s", because(m))
 	}
-	r.loseLocked(protocol.Errorf(protocol.Banned, "you are banned from this room%s", because(m)))
+	return e
 }
 
 func because(m *wire.Sanction) (words string) {

@@ -25,6 +25,7 @@ type application struct {
 	c      *client.Client
 	wg     sync.WaitGroup
 	over   bool // the client was closed
+	rejoin bool
 
 	mu    sync.Mutex // guards the field below
 	rooms map[string]*client.Room
@@ -32,7 +33,7 @@ type application struct {
 
 func begin(t *testing.T, p *player, head line) *application {
 	t.Helper()
-	a := &application{p: p, ready: make(chan struct{}), rooms: map[string]*client.Room{}}
+	a := &application{p: p, rejoin: head.Needs != "staying_out", ready: make(chan struct{}), rooms: map[string]*client.Room{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	tokens := 0
 	cfg := client.Config{
@@ -71,7 +72,16 @@ func (a *application) do(l line) {
 	<-a.ready
 	switch l.App {
 	case "publish":
-		err := a.c.PublishAsync(l.Room, client.Message{Text: l.Text, Traceparent: l.Traceparent}, func(ack client.Ack, err error) { a.verdict(l.As, ack, err) })
+		m, done := client.Message{Text: l.Text, Traceparent: l.Traceparent}, func(ack client.Ack, err error) { a.verdict(l.As, ack, err) }
+		a.mu.Lock()
+		r := a.rooms[l.Room]
+		a.mu.Unlock()
+		var err error
+		if r != nil {
+			err = r.PublishAsync(m, done)
+		} else {
+			err = a.c.PublishAsync(l.Room, m, done)
+		}
 		if err != nil {
 			a.verdict(l.As, client.Ack{}, err)
 		}
@@ -80,6 +90,8 @@ func (a *application) do(l line) {
 		r := a.rooms[l.Room]
 		a.mu.Unlock()
 		a.wg.Go(func() { _ = r.Leave(a.ctx) })
+	case "reconnect":
+		a.c.Reconnect()
 	case "background":
 		a.c.SetBackground(l.On == true)
 	default:
@@ -99,17 +111,19 @@ func (a *application) join(l line) {
 	if a.c == nil {
 		return
 	}
-	lost := func(err error) { a.see("lost", map[string]any{"room": l.Room, "code": codeOf(err)}) }
+	lost := func(err error, s client.Sanction) {
+		a.see("lost", map[string]any{"room": l.Room, "code": codeOf(err), "sanction": sanctionOf(s)})
+	}
 	recent, _ := l.all["recent"].(float64)
 	rate, chosen := l.all["deliver_rate"].(float64)
-	r, err := a.c.Join(a.ctx, l.Room, client.JoinOptions{Recent: int(recent), Samples: !chosen, DeliverRate: uint32(rate)}, client.Events{
+	r, err := a.c.Join(a.ctx, l.Room, client.JoinOptions{Recent: int(recent), Samples: !chosen, DeliverRate: uint32(rate), Rejoin: a.rejoin}, client.Events{
 		OnMessages: func(ms []client.Message) {
 			for _, m := range ms {
 				switch {
 				case m.Retracts != 0:
 					a.see("retract", map[string]any{"seq": float64(m.Retracts)})
 				case m.Gone == "":
-					a.see("message", map[string]any{"seq": float64(m.Seq), "text": m.Text, "sender": m.Sender, "epoch": m.Epoch})
+					a.see("message", map[string]any{"seq": float64(m.Seq), "text": m.Text, "sender": m.Sender, "epoch": m.Epoch, "live": m.Live})
 				}
 			}
 		},
@@ -117,24 +131,22 @@ func (a *application) join(l line) {
 			a.see("gap", map[string]any{"first": float64(g.First), "last": float64(g.Last), "reason": g.Reason, "epoch": g.Epoch})
 		},
 		OnPresence: func(m client.Presence) { a.see("presence", map[string]any{"members": float64(m.Members)}) },
-		OnSanction: func(s client.Sanction) {
-			has := map[string]any{"action": s.Action, "reason": s.Reason}
-			if !s.Until.IsZero() {
-				has["until_ms"] = float64(s.Until.UnixMilli())
-			}
-			a.see("sanction", has)
-		},
+		OnSanction: func(s client.Sanction) { a.see("sanction", sanctionOf(s)) },
 		OnState: func(s client.RoomState) {
 			if s.Err != nil {
-				lost(s.Err)
+				lost(s.Err, s.Sanction)
 				return
 			}
-			a.see("rules", map[string]any{"slow_mode_ms": float64(s.SlowMode.Milliseconds()), "message_bytes": float64(s.MaxBytes), "role": s.Role})
+			a.see("rules", map[string]any{
+				"slow_mode_ms": float64(s.SlowMode.Milliseconds()), "message_bytes": float64(s.MaxBytes), "role": s.Role, "user": s.User,
+				"can":      map[string]any{"publish": s.Can.Publish, "react": s.Can.React, "history": s.Can.History, "members": s.Can.Members, "moderate": s.Can.Moderate},
+				"sanction": sanctionOf(s.Sanction),
+			})
 		},
 	})
 	if err != nil {
 		if a.ctx.Err() == nil {
-			lost(err)
+			lost(err, client.Sanction{})
 		}
 		return
 	}
@@ -163,7 +175,18 @@ func (a *application) verdict(as string, ack client.Ack, err error) {
 	a.see("refused", has)
 }
 
+func sanctionOf(s client.Sanction) map[string]any {
+	has := map[string]any{"action": s.Action, "reason": s.Reason, "by_rights": s.ByRights}
+	if !s.Until.IsZero() {
+		has["until_ms"] = float64(s.Until.UnixMilli())
+	}
+	return has
+}
+
 func codeOf(err error) string {
+	if errors.Is(err, client.ErrUserChanged) {
+		return "user_changed"
+	}
 	if e, ok := errors.AsType[*protocol.Error](err); ok {
 		return e.Code.Name()
 	}

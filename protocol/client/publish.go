@@ -14,11 +14,13 @@ import (
 // A publish is one message that is being published.
 type publish struct {
 	// Set at the call, never changed.
-	queue    *roomQueue
-	msg      Message
-	deadline time.Time
-	callback func(Ack, error) // nil: Publish waits for answered
-	answered chan struct{}
+	queue      *roomQueue
+	msg        Message
+	deadline   time.Time
+	storeBy    time.Time        // the earlier of deadline and that of the caller's context
+	reconnects uint64           // Client.reconnects at the call
+	callback   func(Ack, error) // nil: Publish waits for answered
+	answered   chan struct{}
 
 	// Guarded by Client.mu until done, then never changed.
 	id      uint64 // frame id of the latest attempt
@@ -34,13 +36,17 @@ type publish struct {
 // Publish sends a message to a room, joined or not, and waits for the result: an Ack, a
 // *protocol.Error, or an error that is ErrOutcomeUnknown or ErrNotSent. When ctx ends,
 // Publish stops waiting and retrying, but a message that was already sent may still be
-// accepted.
+// accepted. The server is told the deadline of ctx, so that it does not store the message later.
 func (c *Client) Publish(ctx context.Context, room string, m Message) (Ack, error) {
 	var p *publish
+	storeBy, _ := ctx.Deadline()
 	for {
+		if err := ctx.Err(); err != nil {
+			return Ack{}, fmt.Errorf("publish to %s: %w: %w", room, ErrNotSent, err)
+		}
 		var full <-chan struct{}
 		var err error
-		if p, full, err = c.enqueue(room, m, nil); err != nil {
+		if p, full, err = c.enqueue(room, m, storeBy, nil); err != nil {
 			return Ack{}, fmt.Errorf("publish to %s: %w", room, err)
 		}
 		if p != nil {
@@ -50,7 +56,6 @@ func (c *Client) Publish(ctx context.Context, room string, m Message) (Ack, erro
 		case <-full:
 		case <-c.closed:
 		case <-ctx.Done():
-			return Ack{}, fmt.Errorf("publish to %s: %w: %w", room, ErrNotSent, ctx.Err())
 		}
 	}
 	select {
@@ -75,7 +80,7 @@ func (c *Client) PublishAsync(room string, m Message, callback func(Ack, error))
 	if callback == nil {
 		callback = func(Ack, error) {}
 	}
-	p, _, err := c.enqueue(room, m, callback)
+	p, _, err := c.enqueue(room, m, time.Time{}, callback)
 	if err == nil && p == nil {
 		err = ErrFull
 	}
@@ -86,8 +91,8 @@ func (c *Client) PublishAsync(room string, m Message, callback func(Ack, error))
 }
 
 // enqueue adds a publish to its room queue. If there is no space it returns a channel
-// that is closed when there may be some.
-func (c *Client) enqueue(room string, m Message, callback func(Ack, error)) (*publish, <-chan struct{}, error) {
+// that is closed when there may be some. storeBy may be zero.
+func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback func(Ack, error)) (*publish, <-chan struct{}, error) {
 	if err := checkRoom(room); err != nil {
 		return nil, nil, err
 	}
@@ -104,6 +109,9 @@ func (c *Client) enqueue(room string, m Message, callback func(Ack, error)) (*pu
 		m.Key = randomKey()
 	}
 	p := &publish{msg: m, callback: callback, deadline: time.Now().Add(c.cfg.PublishTimeout)}
+	if p.storeBy = p.deadline; !storeBy.IsZero() && storeBy.Before(p.deadline) {
+		p.storeBy = storeBy
+	}
 	if callback == nil {
 		p.answered = make(chan struct{})
 	}
@@ -124,7 +132,7 @@ func (c *Client) enqueue(room string, m Message, callback func(Ack, error)) (*pu
 		rq = &roomQueue{room: room}
 		c.roomQueues[room] = rq
 	}
-	p.queue = rq
+	p.queue, p.reconnects = rq, c.reconnects
 	rq.queue = append(rq.queue, p)
 	c.pending++
 	c.deadlines.add(p, c.pending)

@@ -20,7 +20,7 @@ type Reaction struct {
 // edge has counted them. It never retries, so nothing is counted twice: without a connection
 // the error is protocol.Unavailable, and if the connection breaks it is protocol.Timeout.
 func (r *Room) React(ctx context.Context, kind string, count int) error {
-	cl, err := r.sendReaction(kind, count)
+	cl, err := r.sendReaction(ctx, kind, count)
 	if err == nil {
 		_, err = r.c.awaitReply(ctx, cl)
 	}
@@ -30,7 +30,7 @@ func (r *Room) React(ctx context.Context, kind string, count int) error {
 	return nil
 }
 
-func (r *Room) sendReaction(kind string, count int) (*call, error) {
+func (r *Room) sendReaction(ctx context.Context, kind string, count int) (*call, error) {
 	if err := protocol.CheckKind(kind); err != nil {
 		return nil, err
 	}
@@ -43,10 +43,12 @@ func (r *Room) sendReaction(kind string, count int) (*call, error) {
 		return nil, r.c.err
 	case r.gone:
 		return nil, protocol.Errorf(protocol.NotJoined, "this client is not in the room; join it again")
+	case r.state.Rejoining:
+		return nil, r.state.Err
 	case r.owner == nil:
 		return nil, protocol.Errorf(protocol.Unavailable, "the client is reconnecting; try again")
 	}
-	cl := &call{single: true, done: make(chan struct{})}
+	cl := &call{single: true, ended: ctx.Done(), done: make(chan struct{})}
 	react := &wire.React{Room: r.name, Kind: kind, Count: uint32(count)}
 	r.c.sendLocked(r.owner, &wire.ClientFrame{Command: &wire.ClientFrame_React{React: react}}, answer{call: cl})
 	return cl, nil

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -17,7 +19,10 @@ const defaultHistoryLimit = 100
 // A call is a command whose caller waits for the reply. If the connection breaks, it is
 // repeated on the next one, unless it is single.
 type call struct {
-	frame *wire.ClientFrame
+	frame      *wire.ClientFrame
+	ended      <-chan struct{} // closed when the caller's context ends: the frame is not sent after that
+	reconnects uint64          // Client.reconnects at the call
+
 	once  sync.Once
 	done  chan struct{}
 	reply *wire.ServerFrame
@@ -36,7 +41,11 @@ func (cl *call) finish(reply *wire.ServerFrame, err error) {
 // call sends a command and waits for its reply.
 func (c *Client) call(ctx context.Context, f *wire.ClientFrame) (*wire.ServerFrame, error) {
 	cl := &call{frame: f, done: make(chan struct{})}
+	if f.GetLeave() == nil { // a leave is sent anyway, because the room has been removed here
+		cl.ended = ctx.Done()
+	}
 	c.mu.Lock()
+	cl.reconnects = c.reconnects
 	if c.err != nil {
 		defer c.mu.Unlock()
 		return nil, c.err
@@ -65,9 +74,39 @@ func pingFrame() *wire.ClientFrame {
 	return &wire.ClientFrame{Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}}
 }
 
-// valid replaces invalid UTF-8 in a string from the application, so that it can be
-// encoded. The server checks the value.
-func valid(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
+// A queuedCall is the place of a call's frame in connection.out.
+type queuedCall struct {
+	id         uint64
+	start, end int
+	ended      <-chan struct{}
+}
+
+// takeOutLocked returns the frames to be written, without the calls whose context has ended
+// while they waited.
+func (l *connection) takeOutLocked(spare []byte) []byte {
+	frames := l.out
+	for _, q := range slices.Backward(l.queued) {
+		select {
+		case <-q.ended:
+			frames = slices.Delete(frames, q.start, q.end)
+			delete(l.answers, q.id)
+		default:
+		}
+	}
+	l.out, l.queued = spare[:0], nil
+	return frames
+}
+
+// maxOpaque bounds an epoch or a cursor, in bytes. Those of the server are much shorter.
+const maxOpaque = 1024
+
+// checkOpaque checks a string that the application got from the server and passes back.
+func checkOpaque(what, s string) error {
+	if len(s) > maxOpaque || !utf8.ValidString(s) {
+		return protocol.Errorf(protocol.BadArgument, "the %s is not from the server; pass it back unchanged", what)
+	}
+	return nil
+}
 
 func checkRoom(room string) error {
 	if room == "" || len(room) > protocol.MaxRoomName || !utf8.ValidString(room) {
@@ -76,17 +115,22 @@ func checkRoom(room string) error {
 	return nil
 }
 
-// History reads a page of a room's messages, joined or not.
+// History reads a page of a room's messages, joined or not. Reading backward from a seq that
+// the history no longer has gives an empty last page. Reading forward from there would skip
+// messages, so that fails with protocol.Trimmed.
 func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Page, error) {
-	if err := checkRoom(room); err != nil {
+	if err := cmp.Or(checkRoom(room), checkOpaque("epoch", o.Epoch)); err != nil {
 		return Page{}, fmt.Errorf("history of %q: %w", room, err)
 	}
 	if o.Limit <= 0 {
 		o.Limit = defaultHistoryLimit
 	}
 	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{
-		Room: room, From: o.From, Limit: uint32(min(o.Limit, protocol.MaxHistory)), Reverse: o.Reverse, Epoch: valid(o.Epoch),
+		Room: room, From: o.From, Limit: uint32(min(o.Limit, protocol.MaxHistory)), Reverse: o.Reverse, Epoch: o.Epoch,
 	}}})
+	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.Trimmed && o.Reverse {
+		return Page{Epoch: o.Epoch, First: e.First, Head: e.Head}, nil
+	}
 	if err != nil {
 		return Page{}, fmt.Errorf("history of %s: %w", room, err)
 	}
@@ -98,11 +142,11 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 
 // Members reads a page of a room's members. cursor is empty for the first page.
 func (c *Client) Members(ctx context.Context, room, cursor string, limit int) (MembersPage, error) {
-	if err := checkRoom(room); err != nil {
+	if err := cmp.Or(checkRoom(room), checkOpaque("cursor", cursor)); err != nil {
 		return MembersPage{}, fmt.Errorf("members of %q: %w", room, err)
 	}
 	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Members{Members: &wire.Members{
-		Room: room, Cursor: valid(cursor), Limit: uint32(max(0, min(limit, protocol.MaxMembers))),
+		Room: room, Cursor: cursor, Limit: uint32(max(0, min(limit, protocol.MaxMembers))),
 	}}})
 	if err != nil {
 		return MembersPage{}, fmt.Errorf("members of %s: %w", room, err)

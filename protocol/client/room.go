@@ -29,6 +29,7 @@ type Room struct {
 	events  Events
 	samples bool
 	rate    uint32
+	rejoin  bool
 
 	// Guarded by Client.mu.
 	gone         bool        // left, or lost permanently
@@ -41,9 +42,11 @@ type Room struct {
 	joining      *connection // a join was sent there and not answered yet
 	retryAt      time.Time
 	tries        int
-	members      uint64
-	role         string     // as the server reported it last
-	first        chan error // receives the result of the first join; nil afterwards
+	shutOut      int          // refusals since the room was lost; see JoinOptions.Rejoin
+	state        RoomState    // as it was last reported, with the newest number of members
+	guessed      *wire.Rights // nil if the edge sends rights
+	liveAfter    uint64       // messages up to this seq are older than the join
+	first        chan error   // receives the result of the first join; nil afterwards
 
 	reactions reactionTotals // guarded by Client.mu
 
@@ -58,11 +61,17 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 	if err := checkRoom(room); err != nil {
 		return nil, fmt.Errorf("join %q: %w", room, err)
 	}
+	if err := ctx.Err(); err != nil {
+		return nil, fmt.Errorf("join %s: %w", room, err)
+	}
 	first := make(chan error, 1)
 	r := &Room{c: c, name: room, recent: max(0, min(o.Recent, protocol.MaxRecent)), events: events, first: first}
-	r.samples, r.rate = o.Samples, o.DeliverRate
+	r.samples, r.rate, r.rejoin = o.Samples, o.DeliverRate, o.Rejoin
 	if o.Since != nil {
-		r.pos, r.delivered, r.known = Position{Epoch: valid(o.Since.Epoch), Seq: o.Since.Seq}, *o.Since, true
+		if err := checkOpaque("epoch", o.Since.Epoch); err != nil {
+			return nil, fmt.Errorf("join %s: %w", room, err)
+		}
+		r.pos, r.delivered, r.known = *o.Since, *o.Since, true
 	}
 	if err := c.addRoom(r); err != nil {
 		return nil, fmt.Errorf("join %s: %w", room, err)
@@ -75,8 +84,12 @@ func (c *Client) Join(ctx context.Context, room string, o JoinOptions, events Ev
 		return r, nil
 	case <-ctx.Done():
 		c.mu.Lock()
+		refusal := r.state.Err
 		c.leaveLocked(r)
 		c.mu.Unlock()
+		if refusal != nil {
+			return nil, fmt.Errorf("join %s: %w; last refused with %w", room, ctx.Err(), refusal)
+		}
 		return nil, fmt.Errorf("join %s: %w", room, ctx.Err())
 	}
 }
@@ -106,13 +119,20 @@ func (r *Room) Position() Position {
 	return r.delivered
 }
 
-// Publish is Client.Publish to this room.
+// Publish is Client.Publish to this room. While the room waits to be joined again
+// (JoinOptions.Rejoin), it returns the error of the room's state and sends nothing.
 func (r *Room) Publish(ctx context.Context, m Message) (Ack, error) {
+	if err := r.lostError(); err != nil {
+		return Ack{}, err
+	}
 	return r.c.Publish(ctx, r.name, m)
 }
 
-// PublishAsync is Client.PublishAsync to this room.
+// PublishAsync is Publish without waiting; see Client.PublishAsync.
 func (r *Room) PublishAsync(m Message, callback func(Ack, error)) error {
+	if err := r.lostError(); err != nil {
+		return err
+	}
 	return r.c.PublishAsync(r.name, m, callback)
 }
 
@@ -158,7 +178,11 @@ func (c *Client) leaveLocked(r *Room) {
 	if r.gone {
 		return
 	}
+	outside := r.state.Rejoining && r.joining == nil
 	r.removeLocked()
+	if outside {
+		return
+	}
 	for _, l := range c.connectionsLocked() {
 		c.sendLocked(l, leaveFrame(r.name), answer{room: r, leaving: true})
 	}
@@ -166,5 +190,8 @@ func (c *Client) leaveLocked(r *Room) {
 
 func (r *Room) removeLocked() {
 	r.gone = true
+	if r.state.Err == nil || r.state.Rejoining {
+		r.state = RoomState{}
+	}
 	delete(r.c.rooms, r.name)
 }

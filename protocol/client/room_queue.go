@@ -69,7 +69,7 @@ func (c *Client) sendPublishesLocked() {
 
 func (c *Client) sendPublishLocked(l *connection, p *publish, now time.Time) {
 	rq := p.queue
-	left := max(p.deadline.Sub(now).Milliseconds(), 1)
+	left := max(p.storeBy.Sub(now).Milliseconds(), 1)
 	out := l.codec.appendPublish(l.out, l.lastID+1, rq.room, &p.msg, rq.order+1, uint32(left))
 	if size := len(out) - len(l.out); size > l.frameBytes() {
 		// JSON may encode one byte as six. A server would close the connection for a

@@ -22,6 +22,10 @@ var (
 	// ErrTimeout: Config.PublishTimeout has passed. It is returned together with
 	// ErrOutcomeUnknown or ErrNotSent.
 	ErrTimeout = errors.New("client: publish timed out")
+	// ErrUserChanged: the client has connected as another user, so a publish or a call of the
+	// previous user is not sent or repeated. For a publish it is returned together with
+	// ErrOutcomeUnknown or ErrNotSent.
+	ErrUserChanged = errors.New("client: the new token is for another user")
 	// ErrFull: Config.MaxPending publishes are waiting for an answer.
 	ErrFull = errors.New("client: too many publishes pending; wait for some to complete")
 )
@@ -60,6 +64,9 @@ type Message struct {
 	// Moderator: the sender was a moderator or an owner. Samples never leave such a
 	// message out.
 	Moderator bool
+	// Live: the message arrived as it was published. It is false for the messages of
+	// JoinOptions.Recent, for those that were missed while away, and in History.
+	Live bool
 }
 
 // Ack is the acknowledgement of a committed message.
@@ -112,19 +119,6 @@ type Member struct {
 	User     string
 	Name     string
 	Sessions uint32
-}
-
-// RoomState is the state of a joined room.
-type RoomState struct {
-	Joined    bool   // false while disconnected, and if Err is set
-	Recovered bool   // this join continued where the previous one ended
-	Missed    uint64 // messages lost between the last one delivered and this join; OnGap reports them
-	Members   uint64
-	Survive   string
-	SlowMode  time.Duration // minimum time between a user's messages
-	MaxBytes  uint32        // maximum message size
-	Role      string        // the user's role in the room: see protocol.Roles
-	Err       error         // why the room was lost permanently
 }
 
 // Phase is the state of a connection.
@@ -192,7 +186,7 @@ type Limits struct {
 // JoinOptions set where a join begins. With Since it continues after that position.
 // Without Since, it begins at the head, preceded by up to Recent messages.
 type JoinOptions struct {
-	Recent int
+	Recent int // a number above protocol.MaxRecent means that many
 	Since  *Position
 	// Samples accepts a sample of a busy room, at the deliver_rate of its policy. OnGap reports
 	// what is left out, with the reason "merged". That may include the user's own messages: show
@@ -200,6 +194,12 @@ type JoinOptions struct {
 	Samples bool
 	// DeliverRate asks for a sample at one of protocol.DeliverRates, whatever the policy says.
 	DeliverRate uint32
+	// Rejoin keeps the room open when the user is banned, or is refused by its token, the
+	// room's policy or the admission check. OnState then reports Err with Rejoining, and the
+	// client joins again until it succeeds: at the ban's end, with every new token or
+	// connection, and else after 1 s, doubling to 15 s. Messages continue where they stopped.
+	// Join waits in the same way, until its context ends.
+	Rejoin bool
 }
 
 // Events are a room's callbacks; nil ones are skipped. All callbacks of a client run one
@@ -213,8 +213,9 @@ type Events struct {
 	OnGap      func(Gap)
 	OnPresence func(Presence)
 	OnState    func(RoomState)
-	// OnSanction: the user was muted, unmuted or banned. After a ban the room is lost,
-	// and OnState is called too.
+	// OnSanction: the user was muted, unmuted or banned just now. After a ban the room is
+	// lost. OnState is called too, and also has sanctions that were given while the client
+	// was away.
 	OnSanction func(Sanction)
 	// OnReactions gets the room's totals after the join, and then their changes, at most
 	// twice a second. Without it the server sends none.

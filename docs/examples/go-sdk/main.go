@@ -36,22 +36,49 @@ func run(endpoint, room string) error {
 	}
 	defer c.Close()
 
-	_, err = c.Join(ctx, room, client.JoinOptions{}, client.Events{
+	lost := make(chan error, 1)
+	_, err = c.Join(ctx, room, client.JoinOptions{Recent: 10, Rejoin: true}, client.Events{
 		OnMessages: func(messages []client.Message) {
 			for _, m := range messages {
-				log.Printf("%s: %s", m.Sender, m.Text)
-				if m.Text == "!ping" {
+				show(m)
+				if m.Live && m.Retracts == 0 && m.Text == "!ping" { // old questions get no reply
 					reply(c, room, m)
 				}
 			}
 		},
 		OnGap: func(g client.Gap) { log.Printf("missed %d messages: %s", g.Count(), g.Reason) },
+		OnState: func(s client.RoomState) {
+			switch {
+			case s.Joined:
+				log.Printf("in the room as %s; role: %s", s.User, s.Role)
+			case s.Rejoining:
+				log.Println("waiting to be let in:", s.Err)
+			case s.Err != nil: // the room's last event
+				lost <- s.Err
+			}
+		},
 	})
 	if err != nil {
-		return fmt.Errorf("join %s: %w", room, err)
+		return err
 	}
-	<-ctx.Done()
-	return nil
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-lost:
+		return fmt.Errorf("stay in %s: %w", room, err)
+	}
+}
+
+// show prints a message. A program with a list of messages would remove the retracted ones.
+func show(m client.Message) {
+	switch {
+	case m.Purge != "":
+		log.Printf("all messages of %s were removed", m.Purge)
+	case m.Retracts != 0:
+		log.Printf("message %d was removed", m.Retracts)
+	case m.Gone == "": // otherwise it has no content
+		log.Printf("%d %s: %s", m.Seq, m.Sender, m.Text)
+	}
 }
 
 // reply runs in a callback, which must not block, so it uses PublishAsync.

@@ -23,17 +23,47 @@ func moderates(role string) bool {
 // sanctionedLocked returns a refusal if one of the user's sanctions forbids the command.
 func (e *session) sanctionedLocked(name string, actions ...string) *wire.ServerFrame {
 	for _, action := range actions {
-		s := e.s.roomLocked(name).sanctions[action+"\x00"+e.user]
-		if s == nil || s.GetUntilMs() != 0 && s.GetUntilMs() <= time.Now().UnixMilli() {
+		s := e.sanctionLocked(name, action)
+		if s == nil {
 			continue
 		}
 		code := protocol.Muted
 		if action == protocol.Ban {
 			code = protocol.Banned
 		}
-		return Refusal(&protocol.Error{Code: code, Message: "you are under a sanction: " + s.GetReason()})
+		refusal := &protocol.Error{Code: code, Message: "you are under a sanction: " + s.GetReason(), Sanction: s}
+		if s.GetUntilMs() != 0 {
+			refusal.RetryAfter = s.GetUntilMs() - time.Now().UnixMilli()
+		}
+		return Refusal(refusal)
 	}
 	return nil
+}
+
+// sanctionLocked returns the user's mute or ban if it is in force, and else nil.
+func (e *session) sanctionLocked(room, action string) *wire.Sanction {
+	s := e.s.roomLocked(room).sanctions[action+"\x00"+e.user]
+	if s.GetUntilMs() != 0 && s.GetUntilMs() <= time.Now().UnixMilli() {
+		return nil
+	}
+	return s
+}
+
+// rightsLocked returns the fields role and rights of joined and of the room push.
+func (e *session) rightsLocked(room string) (string, *wire.Rights) {
+	rights := &wire.Rights{Role: e.roleLocked(room), Mute: e.sanctionLocked(room, protocol.Mute)}
+	if rights.GetRole() == protocol.RoleMuted {
+		rights.Role, rights.Mute = protocol.RoleMember, &wire.Sanction{Room: room, Action: protocol.Mute, Code: uint32(protocol.Forbidden)}
+	}
+	rights.Can = []string{protocol.CanHistory, protocol.CanMembers}
+	if moderates(rights.GetRole()) {
+		rights.Can = append(rights.Can, protocol.CanModerate)
+	}
+	if rights.GetMute() != nil {
+		return protocol.RoleMuted, rights
+	}
+	rights.Can = append(rights.Can, protocol.CanPublish, protocol.CanReact)
+	return rights.GetRole(), rights
 }
 
 func (s *Server) stateLocked(name string) *wire.RoomState {
@@ -116,6 +146,15 @@ func (s *Server) sanctionLocked(m *wire.Moderate, untilMS int64) {
 		r.sanctions[m.GetAction()+"\x00"+m.GetUser()] = told
 	}
 	s.pushLocked(m.GetRoom(), m.GetUser(), &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: told}})
+	if m.GetAction() == protocol.Mute && untilMS != 0 {
+		time.AfterFunc(time.Until(time.UnixMilli(untilMS)), func() {
+			s.Do(func() {
+				if r.sanctions[protocol.Mute+"\x00"+m.GetUser()] == told { // it was neither lifted nor replaced
+					s.sanctionLocked(&wire.Moderate{Room: m.GetRoom(), Action: protocol.Unmute, User: m.GetUser()}, 0)
+				}
+			})
+		})
+	}
 }
 
 // pushLocked sends a push to the members of a room, or only to the sessions of one user.
@@ -129,5 +168,10 @@ func (s *Server) pushLocked(room, user string, f *wire.ServerFrame) {
 			delete(e.joined, room)
 		}
 		e.sendLocked(f)
+		if action := f.GetSanction().GetAction(); action == protocol.Mute || action == protocol.Unmute {
+			state := s.stateLocked(room)
+			state.Role, state.Rights = e.rightsLocked(room)
+			e.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}})
+		}
 	}
 }

@@ -222,8 +222,9 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 	delete(e.watches, j.GetRoom())
 	m := &wire.Joined{
 		Room: j.GetRoom(), Epoch: r.epoch, Head: r.head(), First: r.first, Members: e.s.countLocked(j.GetRoom()), Survive: "zone",
-		State: e.s.stateLocked(j.GetRoom()), Role: e.roleLocked(j.GetRoom()),
+		State: e.s.stateLocked(j.GetRoom()),
 	}
+	m.Role, m.Rights = e.rightsLocked(j.GetRoom())
 	from := r.head() + 1
 	switch {
 	case j.Since == nil:
@@ -278,6 +279,9 @@ func (s *Server) historyLocked(h *wire.History) *wire.ServerFrame {
 	r := s.roomLocked(h.GetRoom())
 	if h.GetEpoch() != "" && h.GetEpoch() != r.epoch {
 		return Refusal(&protocol.Error{Code: protocol.EpochChanged, Epoch: r.epoch})
+	}
+	if h.GetReverse() && h.GetFrom() != 0 && h.GetFrom() < r.first {
+		return Refusal(&protocol.Error{Code: protocol.Trimmed, First: r.first, Head: r.head()})
 	}
 	low, high := max(h.GetFrom(), r.first), r.head()
 	if n := uint64(h.GetLimit()); h.GetReverse() {

@@ -5,6 +5,8 @@ import { Clock } from "./behaviour-clock.mjs";
 const inOrder = ["message", "gap", "retract"];
 const passing = ["presence", "rules"];
 
+const sanctionOf = ({ action, until, reason, byRights } = {}) => ({ action, until_ms: until, reason, by_rights: byRights });
+
 export class Player {
   clock = new Clock();
   base = this.clock.now; // when the line before was done
@@ -212,6 +214,7 @@ export class Player {
     const room = this.rooms.get(name);
     if (app === "join") this.join(name, { recent, deliverRate: deliver_rate });
     else if (app === "leave") room.leave();
+    else if (app === "reconnect") this.client.reconnect();
     else if (app === "background") this.client.background(on);
     else if (app === "publish") {
       room.publish({ text, traceparent }, { timeout: this.timeout }).then(
@@ -228,11 +231,12 @@ export class Player {
     room.on("gap", (gap) => this.see("gap", gap));
     room.on("retract", (seq) => this.see("retract", { seq }));
     room.on("presence", (presence) => this.see("presence", presence));
-    room.on("sanction", ({ until, ...sanction }) => this.see("sanction", { ...sanction, until_ms: until }));
+    room.on("sanction", (sanction) => this.see("sanction", sanctionOf(sanction)));
     let wasLost = false;
-    room.on("state", ({ phase, error, slowMode, messageBytes, role }) => {
-      if (phase !== "lost") this.see("rules", { slow_mode_ms: slowMode, message_bytes: messageBytes, role });
-      else if (!wasLost && !this.done) this.see("lost", { room: name, code: error?.code });
+    room.on("state", ({ phase, error, slowMode, messageBytes, user, role, can, sanction: inForce }) => {
+      const sanction = sanctionOf(inForce);
+      if (phase !== "lost") this.see("rules", { slow_mode_ms: slowMode, message_bytes: messageBytes, user, role, can, sanction });
+      else if (!wasLost && !this.done) this.see("lost", { room: name, code: error?.code, sanction });
       wasLost = phase === "lost";
     });
   }

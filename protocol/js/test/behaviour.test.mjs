@@ -39,7 +39,7 @@ for (const file of readdirSync(folder).filter((name) => name.endsWith(".jsonl") 
   describe(file, () => {
     for (const [head, ...lines] of split(read(file), "test")) {
       if (head.needs === "trials") continue; // the protocol leaves it to a client whether it opens a second connection
-      if (lines.some(({ sees }) => sees === "lost") && lines.at(-1).wait >= 5000) continue; // this SDK returns to lost rooms
+      if (head.needs === "staying_out") continue; // this SDK always returns to lost rooms
       test(head.test, async () => {
         const player = new Player(head);
         try {

@@ -305,7 +305,7 @@ func (t *talk) roomState(s client.RoomState) {
 	t.members = s.Members
 	first, back := !t.greeted, t.away
 	t.greeted, t.away, t.gapShown = true, false, !first && back && s.Missed > 0
-	t.mod = s.Role == protocol.RoleModerator || s.Role == protocol.RoleOwner
+	t.mod = s.Can.Moderate
 	name, prompt := clean(t.name), t.promptLocked()
 	t.mu.Unlock()
 	t.screen.prompt(prompt)

@@ -1,0 +1,87 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// The wait before a lost room is joined again doubles from rejoinMin to rejoinMax. The server
+// does not say when a ban is lifted or a right is given, so trying is the only way to find out.
+const (
+	rejoinMin = time.Second
+	rejoinMax = 15 * time.Second
+)
+
+// loseLocked removes a room that the client cannot stay in.
+func (r *Room) loseLocked(err error) {
+	if r.gone {
+		return
+	}
+	if r.first == nil || r.state.Rejoining {
+		r.stateLocked(r.lostStateLocked(err))
+	}
+	if r.first != nil {
+		r.first <- err
+		r.first = nil
+	}
+	r.removeLocked()
+}
+
+func (r *Room) lostStateLocked(err error) RoomState {
+	s := RoomState{User: r.c.user, Err: err}
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
+		s.Sanction = toSanction(e.Sanction)
+	}
+	return s
+}
+
+// shutOutLocked handles a permanent refusal on l, of a join or of a member. With
+// JoinOptions.Rejoin the room stays open if the cause can end.
+func (r *Room) shutOutLocked(l *connection, e *protocol.Error) {
+	if r.owner != nil && r.owner != l { // a move: the old connection is still in the room
+		r.c.sendLocked(r.owner, leaveFrame(r.name), answer{})
+	}
+	r.owner = nil
+	if !r.rejoin || e.Code != protocol.Banned && e.Code != protocol.Forbidden {
+		r.loseLocked(e)
+		return
+	}
+	was, is := r.state, r.lostStateLocked(e)
+	is.Rejoining = true
+	if !errors.Is(was.Err, e) || was.Sanction != is.Sanction || was.User != is.User { // not for every attempt
+		r.stateLocked(is)
+	}
+	// The wait is shortened at random, because one policy can shut out a whole audience.
+	longest := min(rejoinMin<<min(r.shutOut, 4), rejoinMax)
+	wait := within(longest*3/4, longest, r.c.cfg.Rand)
+	if e.RetryAfter > 0 && e.RetryAfter < wait.Milliseconds() {
+		wait = time.Duration(e.RetryAfter) * time.Millisecond
+	}
+	r.shutOut++
+	r.tries, r.retryAt = 0, time.Now().Add(wait)
+	r.c.wake()
+}
+
+// rejoinAllLocked tries the lost rooms at once, because the client has a new token.
+func (c *Client) rejoinAllLocked() {
+	for _, r := range c.rooms {
+		if r.state.Rejoining {
+			r.shutOut = 0
+			r.enterLocked()
+		}
+	}
+}
+
+// lostError returns why the room is lost while it waits to be joined again, and else nil.
+func (r *Room) lostError() error {
+	if !r.rejoin {
+		return nil
+	}
+	if s := r.State(); s.Rejoining {
+		return fmt.Errorf("publish to %s: %w", r.name, s.Err)
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package client
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// RoomState is the state of a room. While the client is disconnected it is the zero value,
+// unless the room is lost.
+type RoomState struct {
+	Joined    bool   // false while disconnected, and if Err is set
+	Recovered bool   // this join continued where the previous one ended
+	Missed    uint64 // messages lost between the last one delivered and this join; OnGap reports them
+	Members   uint64
+	Survive   string
+	SlowMode  time.Duration // minimum time between a user's messages
+	MaxBytes  uint32        // maximum message size
+	// User is who the client is. If it changes, what was shown to the previous user may not
+	// be meant for this one.
+	User     string
+	Role     string   // see protocol.Roles; protocol.RoleMuted exactly while a mute is in force
+	Can      Rights   // all false unless Joined
+	Sanction Sanction // the mute or ban in force; its Action is empty if there is none
+	// Err says why the room is lost. That is permanent, unless Rejoining is set.
+	Err       error
+	Rejoining bool // see JoinOptions.Rejoin
+}
+
+// Rights says what the server would allow now. An edge of release 0.2.0 or earlier does not
+// say that, so the client assumes everything that the user's role allows.
+type Rights struct {
+	Publish, React, History, Members, Moderate bool
+}
+
+// State returns the room's current state. OnState may not have been called with it yet.
+func (r *Room) State() RoomState {
+	r.c.mu.Lock()
+	defer r.c.mu.Unlock()
+	return r.state
+}
+
+// stateLocked stores the room's state and reports it.
+func (r *Room) stateLocked(s RoomState) {
+	r.state = s
+	if r.events.OnState == nil {
+		return
+	}
+	if s.Err != nil && !s.Rejoining { // the last event of a room; eventLocked would skip it
+		r.c.queue.push(event{call: func() { r.events.OnState(s) }})
+		return
+	}
+	r.eventLocked(func() { r.events.OnState(s) }, 0)
+}
+
+// joinedStateLocked returns the state that the reply to a join on l describes.
+func (r *Room) joinedStateLocked(l *connection, m *wire.Joined) RoomState {
+	s := RoomState{
+		Joined: true, Recovered: m.GetRecovered(), Members: m.GetMembers(), Survive: m.GetSurvive(), User: l.info.User,
+		SlowMode: milliseconds(m.GetState().GetSlowModeMs()), MaxBytes: m.GetState().GetMessageBytes(),
+	}
+	r.guessed = nil
+	r.setRightsLocked(&s, cmp.Or(m.GetRole(), protocol.RoleMember), m.GetRights())
+	return s
+}
+
+// changedStateLocked returns the state that a push begins with.
+func (r *Room) changedStateLocked() RoomState {
+	s := r.state
+	s.Recovered, s.Missed = true, 0
+	return s
+}
+
+func (c *Client) roomStateLocked(l *connection, m *wire.RoomState) {
+	r := c.pushedRoomLocked(l, m.GetRoom())
+	if r == nil {
+		return
+	}
+	s := r.changedStateLocked()
+	s.Survive, s.MaxBytes, s.SlowMode = m.GetSurvive(), m.GetMessageBytes(), milliseconds(m.GetSlowModeMs())
+	r.setRightsLocked(&s, m.GetRole(), m.GetRights())
+	r.stateLocked(s)
+}
+
+// setRightsLocked applies the fields role and rights of a frame to s.
+func (r *Room) setRightsLocked(s *RoomState, role string, rights *wire.Rights) {
+	if rights == nil && role != "" {
+		r.guessed = cmp.Or(r.guessed, &wire.Rights{Role: protocol.RoleMember})
+	}
+	if rights == nil && r.guessed != nil {
+		rights = guessRights(r.guessed, role)
+	}
+	if rights == nil {
+		return // they are as before
+	}
+	can := func(what string) bool { return slices.Contains(rights.GetCan(), what) }
+	s.Can = Rights{
+		Publish: can(protocol.CanPublish), React: can(protocol.CanReact), History: can(protocol.CanHistory),
+		Members: can(protocol.CanMembers), Moderate: can(protocol.CanModerate),
+	}
+	if s.Role, s.Sanction = rights.GetRole(), toSanction(rights.GetMute()); rights.GetMute() != nil {
+		s.Role = protocol.RoleMuted
+	}
+}
+
+// guessRights updates and returns the rights on an edge that sends only a role. An empty role
+// is unchanged.
+func guessRights(rights *wire.Rights, role string) *wire.Rights {
+	switch role {
+	case "":
+	case protocol.RoleMuted:
+		rights.Mute = cmp.Or(rights.GetMute(), &wire.Sanction{Action: protocol.Mute})
+	default:
+		rights.Role, rights.Mute = role, nil
+	}
+	rights.Can = []string{protocol.CanHistory, protocol.CanMembers}
+	if rights.GetMute() == nil {
+		rights.Can = append(rights.Can, protocol.CanPublish, protocol.CanReact)
+	}
+	if rights.GetRole() != protocol.RoleMember {
+		rights.Can = append(rights.Can, protocol.CanModerate)
+	}
+	return rights
+}
+
+// guessMuteLocked applies a mute or its end on an edge that sends no rights after it.
+func (r *Room) guessMuteLocked(m *wire.Sanction) {
+	if r.guessed == nil {
+		return
+	}
+	if r.guessed.Mute = nil; m.GetAction() == protocol.Mute {
+		r.guessed.Mute = m
+	}
+	s := r.changedStateLocked()
+	r.setRightsLocked(&s, "", nil)
+	r.stateLocked(s)
+}

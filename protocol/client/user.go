@@ -1,0 +1,106 @@
+package client
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// renewRetry is the pause before a failed token refresh is retried.
+const renewRetry = 5 * time.Second
+
+// Reconnect drops the connection, as a broken network would, and opens a new one with a new
+// token. Call it when the token has other rights or another user. Publishes and calls that
+// are made after it are sent as the user of the new token.
+func (c *Client) Reconnect() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reconnects++
+	if c.next != nil { // it has the old token too
+		c.dropLocked(c.next, errDropped)
+	}
+	if c.current != nil {
+		c.dropLocked(c.current, errDropped)
+	}
+}
+
+// setUserLocked is called before anything is sent on a new current connection. If its user is
+// another one, everything that was meant to be done by the previous user fails.
+func (c *Client) setUserLocked(l *connection) {
+	changed := c.everReady && l.info.User != c.user
+	// What was begun after the last Reconnect has a higher number, and is for the new token.
+	old := c.reconnects
+	if c.reconnects > c.userSince {
+		old--
+	}
+	c.user, c.userSince = l.info.User, c.reconnects
+	if !changed {
+		return
+	}
+	for cl := range c.calls {
+		if cl.reconnects <= old && !cl.anyUser() {
+			cl.finish(nil, ErrUserChanged)
+			delete(c.calls, cl)
+		}
+	}
+	for _, rq := range c.roomQueues {
+		for _, p := range rq.queue[rq.head:] {
+			if p.reconnects <= old {
+				c.finishLocked(p, Ack{}, p.giveUp(ErrUserChanged))
+			}
+		}
+	}
+}
+
+// anyUser reports whether the call has the same meaning for every user.
+func (cl *call) anyUser() bool { return cl.frame.GetPing() != nil || cl.frame.GetLeave() != nil }
+
+// scheduleRenewLocked schedules the refresh of the current token after 80 % of its life.
+func (c *Client) scheduleRenewLocked() {
+	c.renewAt = time.Time{}
+	if l := c.current; l != nil && !l.info.Expires.IsZero() {
+		now := time.Now()
+		c.renewAt = now.Add(max(l.info.Expires.Sub(now)*8/10, time.Second))
+	}
+	c.wake()
+}
+
+// sendRefresh sends a token on l only: a later connection has a newer one.
+func (c *Client) sendRefresh(l *connection, token string) *call {
+	cl := &call{single: true, done: make(chan struct{})}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l.err != nil {
+		cl.finish(nil, l.err)
+		return cl
+	}
+	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: token}}}, answer{call: cl})
+	return cl
+}
+
+// renew refreshes l's token. If that fails until the token expires, the server ends the
+// connection, and the next one begins with a new token.
+func (c *Client) renew(l *connection) {
+	token, err := c.token(c.ctx)
+	var f *wire.ServerFrame
+	if err == nil {
+		f, err = c.awaitReply(c.ctx, c.sendRefresh(l, token))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.current != l || c.err != nil {
+		return
+	}
+	if err != nil {
+		c.log.Warn("token refresh failed; retrying", "error", err)
+		c.renewAt = time.Now().Add(renewRetry)
+		c.wake()
+		return
+	}
+	l.info.Expires = time.Time{}
+	if ms := f.GetRefreshed().GetExpiresMs(); ms != 0 {
+		l.info.Expires = time.UnixMilli(ms).Add(l.skew)
+	}
+	c.scheduleRenewLocked()
+	c.rejoinAllLocked()
+}
