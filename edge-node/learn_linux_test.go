@@ -225,7 +225,8 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 					learnt[who] = true
 					t.Logf("%s: %v after %v, with %d connections", who, k.Proven, time.Since(began).Round(time.Second), s.Sessions)
 					// A process that stalls sends its last packet late, so the NAT sees a shorter silence than the edge.
-					if late := stall() + s.Stall; k.Proven > forgets+acknowledged+late {
+					// The allowance is bounded, or a long stall would excuse any result.
+					if late := min(stall()+s.Stall, forgets/2); k.Proven > forgets+acknowledged+late {
 						t.Errorf("%s: %v is considered safe, but the NAT drops connections after %v; the processes stalled for %v", who, k.Proven, forgets, late)
 					}
 					// A probe connection of another client has keepalives until its handshake ends.
