@@ -184,6 +184,10 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	mux.Handle(transport.WebSocketPath, l.ws)
 	mux.Handle(sdkPath, serveSDK(js.Bundle))
 	mux.Handle(sse.Pattern, sse.Handler(l.options, e.sessions.Accept))
+	mux.Handle(sse.PreflightPattern, sse.Preflight(l.options))
+	for _, path := range []string{"/v1/openapi.json", "/v1/rooms", "/v1/rooms/{room}/messages", "/v1/rooms/{room}/members"} {
+		mux.HandleFunc(path, noAPIHere)
+	}
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
 	}
@@ -213,6 +217,10 @@ func (l *listeners) serveHTTP(server *http.Server, ln net.Listener) {
 	})
 }
 
+func noAPIHere(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, "this port is for clients; the server API has its own: see listen.api", http.StatusNotFound)
+}
+
 // besidePage serves the API on the clients' port, except where clients have a path below
 // /v1/ themselves.
 func besidePage(clients, api http.Handler) http.Handler {
@@ -221,6 +229,7 @@ func besidePage(clients, api http.Handler) http.Handler {
 	mux.Handle("/v1/", api)
 	mux.Handle(transport.WebSocketPath, clients)
 	mux.Handle(sse.Pattern, clients)
+	mux.Handle(sse.PreflightPattern, clients)
 	return mux
 }
 

@@ -111,6 +111,7 @@ func TestARoomIsReadAsEvents(t *testing.T) {
 	for _, again := range []func() event{
 		events(t, e, "/v1/rooms/lobby/events", "Last-Event-ID", second.id).next,
 		events(t, e, "/v1/rooms/lobby/events?after="+second.id).next,
+		events(t, e, "/v1/rooms/lobby/events?lastEventId="+second.id).next,
 	} {
 		if j := wanted(t, again, "joined", `"recovered":true`); j.id != second.id {
 			t.Errorf("the stream continues after %s, want %s", j.id, second.id)
@@ -137,6 +138,35 @@ func TestAReaderOfEventsIsToldOfGaps(t *testing.T) {
 	epoch, _, _ := strings.Cut(third.id, ".")
 	if gap.id != epoch+".2" {
 		t.Errorf("after the gap the position is %s, and the next message is %s", gap.id, third.id)
+	}
+}
+
+func TestTheFirstEventHasTheFieldsOfJoinedAndNamesUnknownParameters(t *testing.T) {
+	e := startEdge(t, startCore(t))
+	first := wanted(t, events(t, e, "/v1/rooms/lobby/events?resent=5&_=1").next, "joined", `"ignored":["_","resent"]`)
+	for _, field := range []string{"room", "epoch", "head", "first", "members", "survive", "state", "role", "rights"} {
+		if !strings.Contains(first.data, `"`+field+`":`) {
+			t.Errorf("no %s in %s", field, first.data)
+		}
+	}
+}
+
+func TestOnlyNamedOriginsMaySendCookiesForEvents(t *testing.T) {
+	const page = "https://www.example.com"
+	for allowed, want := range map[string]string{page: "204 " + page + " true", "*": "204 " + page + " ", "https://example.org": "403  "} {
+		e := startEdge(t, startCore(t), func(c *Config) { c.Listen.Origins = []string{allowed} })
+		url := "http" + strings.TrimSuffix(strings.TrimPrefix(e.Endpoints()[0], "ws"), "/ws") + "/rooms/lobby/events"
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodOptions, url, nil)
+		r.Header.Set("Origin", page)
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close()
+		h := answer.Header
+		if got := fmt.Sprintf("%d %s %s", answer.StatusCode, h.Get("Access-Control-Allow-Origin"), h.Get("Access-Control-Allow-Credentials")); got != want {
+			t.Errorf("with %s allowed: got %q, want %q", allowed, got, want)
+		}
 	}
 }
 
@@ -174,7 +204,9 @@ func TestABannedReaderOfEventsIsToldAndLeaves(t *testing.T) {
 	next := events(t, e, "/v1/rooms/lobby/events"+token).next
 	wanted(t, next, "joined", "lobby")
 	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Ban, User: "eve", Rank: uint32(rpc.Rank_MODERATOR), Reason: "spam"})
-	wanted(t, next, "closed", `"name":"banned"`)
+	if closed := wanted(t, next, "closed", `"name":"banned"`); !strings.Contains(closed.data, `"action":"ban","reason":"spam"`) {
+		t.Errorf("the ban is not in %s", closed.data)
+	}
 	wanted(t, next, "end", "nil")
 	if r := events(t, e, "/v1/rooms/lobby/events"+token); r.status != http.StatusForbidden {
 		t.Errorf("a banned reader comes back and gets %d", r.status)

@@ -10,7 +10,9 @@ package sse
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,8 +22,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Pattern is the route of Handler in an http.ServeMux.
-const Pattern = "GET /v1/rooms/{room}/events"
+// The routes of Handler and Preflight in an http.ServeMux.
+const (
+	Pattern          = "GET /v1/rooms/{room}/events"
+	PreflightPattern = "OPTIONS /v1/rooms/{room}/events"
+)
 
 const (
 	// keepAlive is the longest time between two writes. Proxies close connections that
@@ -33,22 +38,7 @@ const (
 
 // Handler serves each request with a session from accept.
 func Handler(o transport.Options, accept transport.Accept) http.Handler {
-	allowed := o.OriginCheck()
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := w.Header()
-		h.Set("Cache-Control", "no-store")
-		h.Set("X-Content-Type-Options", "nosniff")
-		if origin := r.Header.Get("Origin"); origin != "" {
-			h.Set("Vary", "Origin")
-			if allowed(r) {
-				h.Set("Access-Control-Allow-Origin", origin)
-			}
-		}
-		if !allowed(r) {
-			o.Refused("origin")
-			refuseRequest(w, protocol.Errorf(protocol.Forbidden, "this origin may not connect; the operator can add it to the allowed origins"))
-			return
-		}
+	return forAllowedOrigins(o, func(w http.ResponseWriter, r *http.Request) {
 		join, err := joinOf(r)
 		if err != nil {
 			o.Refused("handshake")
@@ -60,7 +50,7 @@ func Handler(o transport.Options, accept transport.Accept) http.Handler {
 		}
 		// The server's limit for reading a request would end the stream after 15 s.
 		if r.Method == http.MethodHead || s.control.SetReadDeadline(time.Time{}) != nil {
-			h.Set("Content-Type", "text/event-stream")
+			w.Header().Set("Content-Type", "text/event-stream")
 			return
 		}
 		s.session = accept(s.conn)
@@ -80,14 +70,21 @@ func tokenOf(r *http.Request) string {
 // A joinRequest is what a reader has asked for.
 type joinRequest struct {
 	*wire.Join
-	reactions bool // the reader wants their totals too
+	reactions bool     // the reader wants their totals too
+	ignored   []string // parameters that are not ours
 }
+
+// parameters are those that the URL may have. Others are named in the first event rather than
+// refused, because libraries and proxies add their own. lastEventId is what EventSource
+// polyfills send in place of the header.
+var parameters = []string{"token", "recent", "reactions", "samples", "deliver_rate", "after", "lastEventId"}
 
 // joinOf reads where the stream begins: after the last event that a client has received, or
 // with recent messages.
 func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 	q := r.URL.Query()
 	join := joinRequest{Join: &wire.Join{Room: r.PathValue("room"), Recent: defaultRecent}}
+	join.ignored = slices.DeleteFunc(slices.Sorted(maps.Keys(q)), func(name string) bool { return slices.Contains(parameters, name) })
 	if text := q.Get("recent"); text != "" {
 		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil || n > protocol.MaxRecent {
@@ -107,7 +104,7 @@ func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 		return join, protocol.Errorf(protocol.BadArgument, "deliver_rate: use one of %v", protocol.DeliverRates())
 	}
 	join.DeliverRate = uint32(rate)
-	last := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("after"))
+	last := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("lastEventId"), q.Get("after"))
 	if last == "" {
 		return join, nil
 	}
@@ -133,5 +130,11 @@ func refuseRequest(w http.ResponseWriter, err *protocol.Error) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]any{"code": err.Code, "name": err.Code.Name(), "message": err.Message, "hint": hint}) // the client may have disconnected
+	_ = json.NewEncoder(w).Encode(refusal{protocol.WireError(err), hint}) // the client may have disconnected
+}
+
+// A refusal has the fields of an error frame, and says what to do.
+type refusal struct {
+	*wire.Error
+	Hint string `json:"hint"`
 }

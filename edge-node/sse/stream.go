@@ -94,18 +94,17 @@ type reply struct {
 	Connected *struct{}
 	Joined    *joined
 	Reactions json.RawMessage
+	Room      json.RawMessage
 	Heartbeat *struct{ Seq uint32 }
-	Sanction  *struct {
-		Action, Reason string
-		Code           protocol.Code
-	}
+	Sanction  *wire.Sanction
 	Reconnect *struct {
 		WaitMax int64 `json:"wait_max_ms"`
 	}
 	Error, Close *struct {
-		Code    protocol.Code
-		Message string
-		Retry   int64 `json:"retry_after_ms"`
+		Code     protocol.Code
+		Message  string
+		Retry    int64 `json:"retry_after_ms"`
+		Sanction *wire.Sanction
 	}
 }
 
@@ -117,6 +116,11 @@ type joined struct {
 	First     uint64            `json:"first"`
 	Members   uint64            `json:"members"`
 	Recovered bool              `json:"recovered,omitempty"`
+	Survive   string            `json:"survive,omitempty"`
+	State     json.RawMessage   `json:"state,omitempty"`
+	Role      string            `json:"role,omitempty"`
+	Rights    json.RawMessage   `json:"rights,omitempty"`
+	Ignored   []string          `json:"ignored,omitempty"` // see parameters
 	Gap       json.RawMessage   `json:"gap,omitempty"`
 	Messages  []json.RawMessage `json:"messages,omitempty"`
 }
@@ -134,18 +138,20 @@ func (s *stream) handle(b []byte) error {
 		s.begin(f.Joined)
 	case f.Reactions != nil:
 		s.write(transport.Event{Name: "reactions", Data: f.Reactions}.Append(nil))
+	case f.Room != nil:
+		s.write(transport.Event{Name: "room", Data: f.Room}.Append(nil))
 	case f.Heartbeat != nil:
 		s.write(comment)
 		if err := s.flush(); err != nil {
 			return err
 		}
 		s.send(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: f.Heartbeat.Seq}}})
-	case f.Sanction != nil && f.Sanction.Action == protocol.Ban: // the session has left the room
-		s.refuse(&protocol.Error{Code: cmp.Or(f.Sanction.Code, protocol.Banned), Message: f.Sanction.Reason})
+	case f.Sanction != nil && f.Sanction.GetAction() == protocol.Ban: // the session has left the room
+		s.refuse(&protocol.Error{Code: cmp.Or(protocol.Code(f.Sanction.GetCode()), protocol.Banned), Message: f.Sanction.GetReason(), Sanction: f.Sanction})
 	case f.Reconnect != nil: // the stream ends, and the client comes back with its last id
 		s.end(f.Reconnect.WaitMax)
 	case f.Error != nil:
-		s.refuse(&protocol.Error{Code: f.Error.Code, Message: f.Error.Message, RetryAfter: f.Error.Retry})
+		s.refuse(&protocol.Error{Code: f.Error.Code, Message: f.Error.Message, RetryAfter: f.Error.Retry, Sanction: f.Error.Sanction})
 	case f.Close != nil:
 		s.refuse(&protocol.Error{Code: f.Close.Code, Message: f.Close.Message, RetryAfter: f.Close.Retry})
 	}
@@ -160,7 +166,7 @@ func (s *stream) begin(j *joined) {
 		_ = json.Unmarshal(raw, &m) // it is part of a frame that has been parsed
 		messages[i] = transport.MessageEvent(j.Epoch, m.Seq, m.Retracts, raw)
 	}
-	j.Messages, j.Gap = nil, nil
+	j.Messages, j.Gap, j.Ignored = nil, nil, s.join.ignored
 	position := j.Head
 	switch {
 	case j.Recovered && s.join.Since != nil:
@@ -191,7 +197,7 @@ func (s *stream) refuse(err *protocol.Error) {
 		refuseRequest(s.w, err)
 		return
 	}
-	s.event(transport.Event{Name: "closed"}, map[string]any{"code": err.Code, "name": err.Code.Name(), "message": err.Message})
+	s.event(transport.Event{Name: "closed"}, protocol.WireError(err))
 	s.end(max(err.RetryAfter, 1000))
 }
 
