@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -22,15 +24,16 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 	all := token.Grant{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()}
 	wrongTypes := map[string]struct{ query, body, says string }{
 		"post /v1/rooms/{room}/messages":         {"", `{"text":5}`, "body: text must be a string"},
-		"post /v1/messages":                      {"", `{"messages":[{"text":5}]}`, "body: messages.text must be a string"},
+		"post /v1/messages":                      {"", `{"messages":[{"text":5}]}`, "body: messages[0].text must be a string"},
 		"get /v1/rooms/{room}/messages":          {"?reverse=maybe", "", "true or false"},
 		"get /v1/rooms/{room}/members":           {"?limit=many", "", "whole number"},
 		"get /v1/rooms":                          {"?name=%ff", "", "name is not UTF-8"},
+		"post /v1/rooms/query":                   {"", `{"names":"lobby"}`, "names must be a list"},
 		"post /v1/rooms/{room}/moderation":       {"", `{"action":"retract","seq":"1"}`, "seq must be a whole number"},
 		"delete /v1/rooms/{room}/members/{user}": {"?reason=%ff", "", "reason is not UTF-8"},
 		"post /v1/users/{user}/disconnect":       {"", `{"revoke":"yes"}`, "revoke must be true or false"},
 	}
-	bodies := map[string]string{"/v1/messages": `{"messages":[]}`, "/v1/rooms/{room}/moderation": `{"action":"slow"}`}
+	bodies := map[string]string{"/v1/messages": `{"messages":[]}`, "/v1/rooms/query": `{"names":["lobby"]}`, "/v1/rooms/{room}/moderation": `{"action":"slow"}`}
 	for pattern, operations := range b.call(http.MethodGet, "/v1/openapi.json", "").body["paths"].(map[string]any) {
 		for method := range operations.(map[string]any) {
 			t.Run(method+" "+pattern, func(t *testing.T) {
@@ -141,5 +144,43 @@ func TestTextStaysTextInHistoryAndEvents(t *testing.T) {
 	b.post("/v1/rooms/lobby/moderation", `{"action":"purge","user":"eve"}`)
 	if m := message(1); m["purge"] != "eve" {
 		t.Errorf("history does not say whose messages are gone: %v", m)
+	}
+}
+
+func TestABatchTakesTheLongestKey(t *testing.T) {
+	b, _ := startAPI(t, startCore(t))
+	for _, duplicate := range []any{nil, true} {
+		a := b.call(http.MethodPost, "/v1/messages", `{"messages":[{"room":"a","text":"1"},{"room":"a","text":"2"}]}`, "Idempotency-Key", strings.Repeat("f", protocol.MaxKey))
+		for i, r := range a.body["results"].([]any) {
+			if r := r.(map[string]any); r["seq"] != float64(i+1) || r["duplicate"] != duplicate {
+				t.Errorf("message %d: %v; want duplicate %v", i, r, duplicate)
+			}
+		}
+	}
+}
+
+func TestThePortsOfAnEdgeSayWhatTheyAreFor(t *testing.T) {
+	b, _ := startAPI(t, startCore(t))
+	clients := "http" + strings.TrimSuffix(strings.TrimPrefix(b.edge.Endpoints()[0], "ws"), "/v1/ws")
+	ready := "http://" + b.edge.listeners.api.Addr().String() + "/readyz"
+	ask := func(method, url, body string) string {
+		r, _ := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			return err.Error()
+		}
+		defer answer.Body.Close()
+		text, _ := io.ReadAll(answer.Body)
+		return answer.Status + " " + string(text)
+	}
+	for method, body := range map[string]string{http.MethodPost: `{"text":"hi"}`, http.MethodGet: ""} {
+		if got := ask(method, clients+"/v1/rooms/lobby/messages", body); !strings.Contains(got, "listen.api") {
+			t.Errorf("%s to the clients' port: %s", method, got)
+		}
+	}
+	await.True(t, "the API to be ready", func() bool { return ask(http.MethodGet, ready, "") == "200 OK ok\n" })
+	b.edge.Drain(t.Context())
+	if got := ask(http.MethodGet, ready, ""); strings.HasPrefix(got, "200") {
+		t.Errorf("after a drain: %s", got)
 	}
 }

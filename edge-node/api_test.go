@@ -58,7 +58,31 @@ func (b *backend) call(method, path, body string, header ...string) answered {
 	if err := json.Unmarshal(text, &a.body); err != nil {
 		b.t.Fatalf("%s %s: %v in %q", method, path, err, text)
 	}
+	if name, refused := a.body["name"].(string); refused {
+		b.checkDescribed(r, a.status, name)
+	}
 	return a
+}
+
+// checkDescribed fails unless the OpenAPI document lists a refusal for the request's operation.
+func (b *backend) checkDescribed(r *http.Request, status int, name string) {
+	b.t.Helper()
+	operations := http.NewServeMux()
+	document := b.call(http.MethodGet, "/v1/openapi.json", "").body["paths"].(map[string]any)
+	for path, methods := range document {
+		for method := range methods.(map[string]any) {
+			operations.Handle(strings.ToUpper(method)+" "+path, http.NotFoundHandler())
+		}
+	}
+	_, pattern := operations.Handler(r)
+	method, path, known := strings.Cut(pattern, " ")
+	if !known {
+		return
+	}
+	responses := document[path].(map[string]any)[strings.ToLower(method)].(map[string]any)["responses"].(map[string]any)
+	if response, _ := responses[fmt.Sprint(status)].(map[string]any); !strings.Contains(fmt.Sprint(response["description"]), name) {
+		b.t.Errorf("the document of %s does not list %d %s", pattern, status, name)
+	}
 }
 
 func (b *backend) post(path, body string) answered {

@@ -68,6 +68,7 @@ type Edge struct {
 	router     *routing.Router
 	sessions   *session.Server
 	api        *api.API
+	draining   atomic.Bool
 	secure     *pki.Credentials // for core; nil for plaintext
 	verifier   *auth.Verifier
 	listeners  *listeners
@@ -290,7 +291,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	}); err != nil {
 		return err
 	}
-	e.api, err = api.New(e.rooms.Backend(), e.verifier, revoked, opts.Registry)
+	e.api, err = api.New(e.rooms.Backend(), e.verifier, revoked, e.readyForRequests, opts.Registry)
 	return err
 }
 
@@ -341,6 +342,14 @@ func (e *Edge) Ready() error {
 	return s.Problem
 }
 
+// readyForRequests is Ready for applications' servers, which must also leave an edge that drains.
+func (e *Edge) readyForRequests() error {
+	if e.draining.Load() {
+		return ops.ErrDraining
+	}
+	return e.Ready()
+}
+
 // errLost makes an edge that has lost core count as draining: for session.LostGrace, so
 // that it can still ask its clients to move, and while no other edge would serve them
 // better, so that they can still read.
@@ -361,6 +370,7 @@ func (e *Edge) RedirectsClients() error {
 // for unanswered publishes and closes the remaining connections. It stops waiting when
 // ctx ends.
 func (e *Edge) Drain(ctx context.Context) {
+	e.draining.Store(true)
 	e.core.Drain()
 	e.listeners.shut()
 	e.sessions.Drain(ctx, e.cfg.Drain)

@@ -5,7 +5,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"log"
@@ -18,7 +17,6 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -49,8 +47,8 @@ type API struct {
 	requests *prometheus.CounterVec
 }
 
-// New makes the API.
-func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, reg prometheus.Registerer) (*API, error) {
+// New makes the API. ready returns why the edge should get no requests, or nil.
+func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, ready func() error, reg prometheus.Registerer) (*API, error) {
 	a := &API{
 		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), turns: make(chan struct{}, maxRequests),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -60,19 +58,15 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, re
 	if err := reg.Register(a.requests); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	var documented []rest.Route
-	for _, r := range a.table() {
-		documented = append(documented, r.Route)
+	routes := a.table()
+	for _, r := range routes {
 		a.mux.HandleFunc(r.Pattern, func(w http.ResponseWriter, req *http.Request) { a.serve(w, req, &r) })
 	}
 	var err error
-	if a.document, err = json.Marshal(rest.Describe(rest.API{
-		Title: "Barrage server API", Version: ops.Version().Version,
-		Description: "For applications' servers: publishes messages, reads rooms and moderates them. Every operation names the verb that the token must allow in the room.",
-		Token:       "A token with grants for rooms, signed by the application's server.", Failure: Refusal{},
-	}, documented)); err != nil {
+	if a.document, err = describe(routes); err != nil {
 		return nil, fmt.Errorf("describe the API: %w", err)
 	}
+	a.mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { serveReady(w, ready()) })
 	a.mux.HandleFunc("GET /v1/openapi.json", a.serveDocument)
 	a.mux.HandleFunc("/", a.serveUnknown)
 	return a, nil
@@ -186,4 +180,14 @@ func (a *API) serveUnknown(w http.ResponseWriter, r *http.Request) {
 func (a *API) serveDocument(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(a.document) // the caller may have disconnected
+}
+
+// serveReady answers the health check of a load balancer that knows only this port. The caller
+// has no token, so the reason is left to /readyz on the ops port.
+func serveReady(w http.ResponseWriter, problem error) {
+	if problem != nil {
+		http.Error(w, "not ready", http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = io.WriteString(w, "ok\n") // the caller may have disconnected
 }

@@ -9,18 +9,18 @@ import (
 )
 
 type moderateIn struct {
-	Room       string `path:"room"`
-	Action     string `json:"action" doc:"retract, purge, mute, unmute, ban, unban or slow"`
-	User       string `json:"user,omitempty" doc:"user to mute or ban, or whose messages to purge"`
+	Room       string `path:"room" max:"room"`
+	Action     string `json:"action" enum:"action" doc:"retract, purge, mute, unmute, ban, unban or slow"`
+	User       string `json:"user,omitempty" max:"user" doc:"user to mute or ban, or whose messages to purge"`
 	Purge      bool   `json:"purge,omitempty" doc:"ban: also retract everything that the user has written in the room, as purge does"`
 	Seq        uint64 `json:"seq,omitempty" doc:"seq of the message to retract"`
-	DurationMS uint64 `json:"duration_ms,omitempty" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`
-	Reason     string `json:"reason,omitempty" doc:"shown to users"`
+	DurationMS uint64 `json:"duration_ms,omitempty" max:"duration" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`
+	Reason     string `json:"reason,omitempty" max:"reason" doc:"shown to users"`
 }
 
 type moderated struct {
 	Room    string `json:"room"`
-	Action  string `json:"action"`
+	Action  string `json:"action" enum:"action"`
 	Seq     uint64 `json:"seq,omitempty" doc:"seq of the retraction"`
 	UntilMS int64  `json:"until_ms,omitempty" doc:"when a mute or ban ends"`
 }
@@ -36,9 +36,9 @@ func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) 
 }
 
 type takeOutIn struct {
-	Room   string `path:"room"`
-	User   string `path:"user"`
-	Reason string `query:"reason" doc:"shown to the user"`
+	Room   string `path:"room" max:"room"`
+	User   string `path:"user" max:"user"`
+	Reason string `query:"reason" max:"reason" doc:"shown to the user"`
 }
 
 type takenOut struct {
@@ -56,8 +56,8 @@ func (a *API) takeOut(ctx context.Context, in *takeOutIn) (*takenOut, error) {
 }
 
 type disconnectIn struct {
-	User     string `path:"user"`
-	Reason   string `json:"reason,omitempty" doc:"shown to the user"`
+	User     string `path:"user" max:"user"`
+	Reason   string `json:"reason,omitempty" max:"reason" doc:"shown to the user"`
 	Revoke   bool   `json:"revoke,omitempty" doc:"refuse the user's existing tokens for 24 hours"`
 	BeforeMS int64  `json:"before_ms,omitempty" doc:"with revoke: refuse tokens issued before this time, in Unix milliseconds by the issuer's clock; default: now minus the edge's auth.leeway"`
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"strings"
 	"time"
@@ -14,17 +16,17 @@ import (
 
 // content has the fields of a message that its author sets.
 type content struct {
-	Text   string `json:"text,omitempty"`
-	Kind   string `json:"kind,omitempty" doc:"for your clients, such as gift"`
+	Text   string `json:"text,omitempty" max:"text" doc:"the room's policy limits the bytes of text and data together"`
+	Kind   string `json:"kind,omitempty" max:"kind" doc:"for your clients, such as gift"`
 	Data   []byte `json:"data,omitempty" doc:"bytes for your clients, in base64"`
-	Key    string `json:"key,omitempty" doc:"identifies the message when you retry; without a key, a retry is a new message"`
-	As     string `json:"as,omitempty" doc:"the author, if it is not the token's user; needs the verb speak"`
+	Key    string `json:"key,omitempty" max:"key" doc:"identifies the message when you retry; without a key, a retry is a new message"`
+	As     string `json:"as,omitempty" max:"user" doc:"the author, if it is not the token's user; needs the verb speak"`
 	Name   string `json:"name,omitempty" doc:"display name of the user in as"`
 	SentMS int64  `json:"sent_ms,omitempty" doc:"when the message was created, in Unix milliseconds; with it, the key prevents duplicates for as long as the room's history lasts"`
 }
 
 type publishIn struct {
-	Room        string `path:"room"`
+	Room        string `path:"room" max:"room"`
 	Idempotency string `header:"Idempotency-Key" doc:"alternative to the field key"`
 	Traceparent string `header:"Traceparent" doc:"trace to which the message belongs; needs the verb trace"`
 	content
@@ -32,15 +34,20 @@ type publishIn struct {
 
 // published is the answer to a message that is stored.
 type published struct {
-	Room      string `json:"room"`
-	Seq       uint64 `json:"seq,omitempty"`
-	TimeMS    int64  `json:"time_ms,omitempty"`
-	Epoch     string `json:"epoch,omitempty"`
-	Survive   string `json:"survive,omitempty" doc:"the largest failure that the message survives"`
+	Room string `json:"room"`
+	stored
+	Key string `json:"key,omitempty" doc:"the key that the edge generated, if you sent none"`
+}
+
+// stored says where and how a message is stored.
+type stored struct {
+	Seq       uint64 `json:"seq"`
+	TimeMS    int64  `json:"time_ms"`
+	Epoch     string `json:"epoch"`
+	Survive   string `json:"survive,omitempty" enum:"survive" doc:"the largest failure that the message survives"`
 	Duplicate bool   `json:"duplicate,omitempty" doc:"the message was stored before, under this key"`
-	Verdict   string `json:"verdict,omitempty" doc:"mask: the filter has changed the text"`
+	Verdict   string `json:"verdict,omitempty" enum:"verdict" doc:"mask: the filter has changed the text"`
 	Text      string `json:"text,omitempty" doc:"the text as it is stored, if the filter has changed it"`
-	Key       string `json:"key,omitempty" doc:"the key that the edge generated, if you sent none"`
 }
 
 func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
@@ -61,8 +68,7 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 		r.Key = made
 		return nil, r
 	}
-	out := outcome(in.Room, &p, made)
-	return &out, nil
+	return &published{in.Room, *storedOf(&p), made}, nil
 }
 
 // complete makes a key for a message without one, and returns it.
@@ -88,10 +94,8 @@ func (c *content) post(room string) rooms.Post {
 	return p
 }
 
-func outcome(room string, p *rooms.Outcome, key string) published {
-	out := published{
-		Room: room, Seq: p.Seq, TimeMS: p.TimeMS, Epoch: protocol.FormatEpoch(p.Epoch), Survive: p.Survive, Duplicate: p.Duplicate, Text: p.Masked, Key: key,
-	}
+func storedOf(p *rooms.Outcome) *stored {
+	out := &stored{Seq: p.Seq, TimeMS: p.TimeMS, Epoch: protocol.FormatEpoch(p.Epoch), Survive: p.Survive, Duplicate: p.Duplicate, Text: p.Masked}
 	if p.Masked != "" {
 		out.Verdict = protocol.VerdictMask
 	}
@@ -100,13 +104,13 @@ func outcome(room string, p *rooms.Outcome, key string) published {
 
 type batchIn struct {
 	Idempotency string  `header:"Idempotency-Key" doc:"base for the keys of messages that have none"`
-	Messages    []entry `json:"messages"`
+	Messages    []entry `json:"messages" max:"messages"`
 }
 
 // An entry is a message to one room or to several.
 type entry struct {
-	Room  string   `json:"room,omitempty" doc:"this, or rooms"`
-	Rooms []string `json:"rooms,omitempty"`
+	Room  string   `json:"room,omitempty" max:"room" doc:"this, or rooms"`
+	Rooms []string `json:"rooms,omitempty" max:"messages"`
 	content
 }
 
@@ -115,7 +119,9 @@ type batchOut struct {
 }
 
 type result struct {
-	published
+	Room string `json:"room"`
+	*stored
+	Key   string   `json:"key,omitempty" doc:"the key that the edge generated, if you sent none"`
 	Error *Refusal `json:"error,omitempty" doc:"why the message is not stored; the others are not affected"`
 }
 
@@ -127,7 +133,7 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 	for i := range in.Messages {
 		e := &in.Messages[i]
 		if e.Key == "" && base != "" {
-			e.Key = fmt.Sprintf("%s.%d", base, i)
+			e.Key = keyInBatch(base, i)
 		}
 		made, err := e.complete()
 		names := e.Rooms
@@ -145,7 +151,7 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 			if err == nil {
 				posts, at = append(posts, e.post(room)), append(at, len(out.Results))
 			}
-			r := result{published: published{Room: room, Key: made}}
+			r := result{Room: room, Key: made}
 			if err != nil {
 				r.Error = asRefusal(err)
 			}
@@ -158,7 +164,18 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 			r.Error = refusalOf(p.Err)
 			continue
 		}
-		r.published = outcome(r.Room, &p, r.Key)
+		r.stored = storedOf(&p)
 	}
 	return out, nil
+}
+
+// keyInBatch returns the key of message i of a batch whose key is base. A base that is too long
+// itself gives a key that is refused, as it is for a single message.
+func keyInBatch(base string, i int) string {
+	key := fmt.Sprintf("%s.%d", base, i)
+	if len(key) > protocol.MaxKey && len(base) <= protocol.MaxKey {
+		sum := sha256.Sum256([]byte(key))
+		return base64.RawURLEncoding.EncodeToString(sum[:])
+	}
+	return key
 }

@@ -13,7 +13,7 @@ import (
 // A Refusal is the body of every error: what a client gets in an error frame, and what to do.
 type Refusal struct {
 	Code         protocol.Code `json:"code" doc:"as in error frames"`
-	Name         string        `json:"name" doc:"the code's name, such as forbidden"`
+	Name         string        `json:"name" enum:"error" doc:"the code's name, such as forbidden"`
 	Message      string        `json:"message" doc:"what is wrong"`
 	Hint         string        `json:"hint" doc:"what to do"`
 	Temporary    bool          `json:"temporary,omitempty" doc:"the same request may succeed later"`
@@ -23,6 +23,16 @@ type Refusal struct {
 	Head         uint64        `json:"head,omitempty" doc:"trimmed, future: the newest"`
 	Epoch        string        `json:"epoch,omitempty" doc:"epoch_changed: the room's epoch now"`
 	Key          string        `json:"key,omitempty" doc:"the key that the edge generated for a message without one; retry with it"`
+	Sanction     *sanction     `json:"sanction,omitempty"`
+}
+
+// A sanction is the mute or ban behind a refusal.
+type sanction struct {
+	Room    string `json:"room,omitempty"`
+	Action  string `json:"action" enum:"sanction"`
+	UntilMS int64  `json:"until_ms,omitempty" doc:"when it ends; absent: when it is lifted"`
+	Reason  string `json:"reason,omitempty"`
+	Code    uint32 `json:"code,omitempty" doc:"that of forbidden, if no moderator decided it"`
 }
 
 // An answer says how a code is reported over HTTP.
@@ -74,10 +84,14 @@ func refusalOf(e *protocol.Error) *Refusal {
 	if !known {
 		a = answers[protocol.BadArgument]
 	}
-	return &Refusal{
+	r := &Refusal{
 		Code: e.Code, Name: e.Code.Name(), Message: e.Message, Hint: a.hint, Temporary: e.Code.Temporary(),
 		RetryAfterMS: e.RetryAfter, Seq: e.Seq, First: e.First, Head: e.Head, Epoch: e.Epoch,
 	}
+	if s := e.Sanction; s != nil {
+		r.Sanction = &sanction{s.GetRoom(), s.GetAction(), s.GetUntilMs(), s.GetReason(), s.GetCode()}
+	}
+	return r
 }
 
 // codes are the codes of problems that package rest finds.

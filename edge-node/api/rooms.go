@@ -8,7 +8,7 @@ import (
 )
 
 type historyIn struct {
-	Room    string `path:"room"`
+	Room    string `path:"room" max:"room"`
 	From    uint64 `query:"from" doc:"seq of the first message; absent: the oldest or, with reverse, the newest"`
 	Limit   uint32 `query:"limit" doc:"default and maximum: 1000"`
 	Reverse bool   `query:"reverse" doc:"read backward, starting at from; the messages in the response are still in ascending order"`
@@ -25,17 +25,18 @@ type historyOut struct {
 }
 
 type message struct {
-	Seq      uint64 `json:"seq"`
-	TimeMS   int64  `json:"time_ms"`
-	Sender   string `json:"sender,omitempty"`
-	Name     string `json:"name,omitempty"`
-	Kind     string `json:"kind,omitempty"`
-	Text     string `json:"text,omitempty"`
-	Data     []byte `json:"data,omitempty"`
-	Retracts uint64 `json:"retracts,omitempty" doc:"retracts the message with this seq"`
-	Purge    string `json:"purge,omitempty" doc:"retracts all earlier messages of this user"`
-	Gone     string `json:"gone,omitempty" doc:"why there is no content: retracted or withheld"`
-	Shadow   bool   `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
+	Seq       uint64 `json:"seq"`
+	TimeMS    int64  `json:"time_ms"`
+	Sender    string `json:"sender,omitempty"`
+	Name      string `json:"name,omitempty"`
+	Kind      string `json:"kind,omitempty"`
+	Text      string `json:"text,omitempty"`
+	Data      []byte `json:"data,omitempty"`
+	Retracts  uint64 `json:"retracts,omitempty" doc:"retracts the message with this seq"`
+	Purge     string `json:"purge,omitempty" doc:"retracts all earlier messages of this user"`
+	Gone      string `json:"gone,omitempty" enum:"gone" doc:"why there is no content: retracted or withheld"`
+	Shadow    bool   `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
+	Moderator bool   `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
 }
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
@@ -46,14 +47,14 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
 	out := &historyOut{Room: page.GetRoom(), Epoch: page.GetEpoch(), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(), Messages: []message{}}
 	for _, m := range page.GetMessages() {
 		out.Messages = append(out.Messages, message{
-			m.GetSeq(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(), m.GetRetracts(), m.GetPurge(), m.GetGone(), m.GetShadow(),
+			m.GetSeq(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(), m.GetRetracts(), m.GetPurge(), m.GetGone(), m.GetShadow(), m.GetModerator(),
 		})
 	}
 	return out, nil
 }
 
 type membersIn struct {
-	Room   string `path:"room"`
+	Room   string `path:"room" max:"room"`
 	Cursor string `query:"cursor" doc:"cursor of the previous page"`
 	Limit  uint32 `query:"limit" doc:"default and maximum: 1000"`
 }
@@ -85,7 +86,11 @@ func (a *API) members(ctx context.Context, in *membersIn) (*membersOut, error) {
 }
 
 type roomsIn struct {
-	Names []string `query:"name" doc:"name of a room; may be repeated, up to 500 times"`
+	Names []string `query:"name" max:"rooms" doc:"name of a room; may be repeated, up to 500 times"`
+}
+
+type roomsQuery struct {
+	Names []string `json:"names" max:"rooms"`
 }
 
 type roomsOut struct {
@@ -98,12 +103,16 @@ type roomState struct {
 	First   uint64 `json:"first,omitempty"`
 	Head    uint64 `json:"head" doc:"seq of the newest message"`
 	Members uint64 `json:"members" doc:"sessions in the room"`
-	Error   string `json:"error,omitempty" doc:"not_found: nobody has used the room for a while; forbidden, bad_room"`
+	Error   string `json:"error,omitempty" enum:"error" doc:"not_found: nobody has used the room for a while; forbidden, bad_room"`
+}
+
+func (a *API) queryRooms(ctx context.Context, in *roomsQuery) (*roomsOut, error) {
+	return a.rooms(ctx, &roomsIn{in.Names})
 }
 
 func (a *API) rooms(ctx context.Context, in *roomsIn) (*roomsOut, error) {
 	if n := len(in.Names); n == 0 || n > maxRooms {
-		return nil, protocol.Errorf(protocol.BadArgument, "name 1 to %d rooms, as in ?name=a&name=b, not %d", maxRooms, n)
+		return nil, protocol.Errorf(protocol.BadArgument, `name 1 to %d rooms, not %d: as in ?name=a&name=b, or as {"names": ["a", "b"]} in POST /v1/rooms/query`, maxRooms, n)
 	}
 	list, err := a.backend.LookAtRooms(ctx, claimsOf(ctx), in.Names)
 	if err != nil {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -10,11 +11,18 @@ import (
 // A route is one operation, and the verb that it needs.
 type route struct {
 	rest.Route
-	verb string
+	verb     string
+	refusals []protocol.Code // that it has besides anyRequest
 }
 
-func op[In, Out any](verb, pattern, summary string, do func(context.Context, *In) (Out, error)) route {
-	r := route{rest.StrictOp(pattern, summary, do), verb}
+// anyRequest are the refusals that every operation has.
+var anyRequest = []protocol.Code{
+	protocol.Malformed, protocol.BadArgument, protocol.BadRoom, protocol.TokenInvalid, protocol.Forbidden, protocol.TooLarge, protocol.RateLimited, protocol.Overloaded,
+	protocol.Unavailable, protocol.Draining, protocol.DiskFull, protocol.Corrupt, protocol.Unchecked, protocol.Timeout,
+}
+
+func op[In, Out any](verb, pattern, summary string, do func(context.Context, *In) (Out, error), refusals ...protocol.Code) route {
+	r := route{rest.StrictOp(pattern, summary, do), verb, refusals}
 	r.Access = "Verb: " + verb + "."
 	return r
 }
@@ -22,15 +30,19 @@ func op[In, Out any](verb, pattern, summary string, do func(context.Context, *In
 // table has all operations of the API.
 func (a *API) table() []route {
 	return []route{
-		op(token.Publish, "POST /v1/rooms/{room}/messages", "Publish a message. With the verb speak, also as another user.", a.publish),
+		op(token.Publish, "POST /v1/rooms/{room}/messages", "Publish a message. With the verb speak, also as another user.", a.publish,
+			protocol.Held, protocol.BadKey, protocol.Muted, protocol.Banned, protocol.KeyConflict, protocol.Expired, protocol.Blocked, protocol.SlowMode, protocol.KeysFull),
 		op(token.Publish, "POST /v1/messages", "Publish up to 1000 messages, each to one or several rooms. Each has its own result, in order.", a.publishAll),
 
-		op(token.History, "GET /v1/rooms/{room}/messages", "Read a room's history.", a.history),
-		op(token.Members, "GET /v1/rooms/{room}/members", "List the members of a room, in pages.", a.members),
+		op(token.History, "GET /v1/rooms/{room}/messages", "Read a room's history.", a.history,
+			protocol.Banned, protocol.NotFound, protocol.Future, protocol.EpochChanged, protocol.Trimmed),
+		op(token.Members, "GET /v1/rooms/{room}/members", "List the members of a room, in pages.", a.members, protocol.Banned, protocol.NotFound),
 		op(token.Members, "GET /v1/rooms", "The newest message and the number of members of up to 500 rooms.", a.rooms),
+		op(token.Members, "POST /v1/rooms/query", "The same as GET /v1/rooms, for more names than proxies allow in a URL.", a.queryRooms),
 
-		op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract a message, mute or ban a user, or set slow mode.", a.moderate),
-		op(token.Manage, "DELETE /v1/rooms/{room}/members/{user}", "Remove a user from a room, on all edges, for at least ten seconds.", a.takeOut),
+		op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract a message, mute or ban a user, or set slow mode.", a.moderate,
+			protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed),
+		op(token.Manage, "DELETE /v1/rooms/{room}/members/{user}", "Remove a user from a room, on all edges, for at least ten seconds.", a.takeOut, protocol.NotFound),
 		op(token.Manage, "POST /v1/users/{user}/disconnect", "End the user's connections to all edges and, with revoke, refuse the user's existing tokens.", a.disconnect),
 	}
 }

@@ -104,7 +104,8 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request) {
 	if !a.rates.allow(address(r, a.proxied), time.Now()) {
 		a.refused.WithLabelValues("rate").Inc()
 		w.Header().Set("Retry-After", "1")
-		rest.Answer(w, http.StatusTooManyRequests, &Problem{Code: "rate_limited", Message: "too many requests from your address", Hint: "wait a second"})
+		p := Problem{Status: http.StatusTooManyRequests, Code: "rate_limited", Message: "too many requests from your address", Hint: "wait a second"}
+		p.Write(w)
 		return
 	}
 	a.mux.ServeHTTP(w, r)
@@ -120,8 +121,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 	out, caller, err := a.call(ctx, w, r, to)
 	code := http.StatusOK
 	if err != nil {
-		p := problemOf(err)
-		code, out = p.Status, p
+		code = problemOf(err).Status
 	}
 	a.requests.WithLabelValues(to.Pattern, fmt.Sprint(code)).Inc()
 	if to.Method() != http.MethodGet && caller != nil {
@@ -132,6 +132,10 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 		if err == nil {
 			w.Header().Set("Cache-Control", discoveryCache)
 		}
+	}
+	if err != nil {
+		problemOf(err).Write(w)
+		return
 	}
 	rest.Answer(w, code, out)
 }
@@ -190,8 +194,7 @@ func (a *API) tokenProblem(err error) *Problem {
 
 // serveUnknown answers requests that no route matches.
 func (a *API) serveUnknown(w http.ResponseWriter, r *http.Request) {
-	p := rest.Unknown(w, r, a.mux, "/v1/")
-	rest.Answer(w, p.Status, p)
+	rest.Unknown(w, r, a.mux, "/v1/").Write(w)
 }
 
 func (a *API) serveDocument(w http.ResponseWriter, _ *http.Request) {

@@ -138,7 +138,7 @@ func (a *API) moderation(ctx context.Context, in *roomIn) (*view.Moderation, err
 
 type moderateIn struct {
 	Room       string `path:"room" doc:"with mute, unmute, ban and unban also a pattern, such as live:*, for all rooms that match it"`
-	Action     string `json:"action" doc:"mute, unmute, ban, unban, retract, purge or slow"`
+	Action     string `json:"action" enum:"action" doc:"mute, unmute, ban, unban, retract, purge or slow"`
 	User       string `json:"user,omitempty" doc:"user to mute, ban or purge"`
 	Purge      bool   `json:"purge,omitempty" doc:"ban: also retract everything that the user has written in the room, as purge does"`
 	Seq        uint64 `json:"seq,omitempty" doc:"seq of the message to retract"`

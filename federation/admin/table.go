@@ -6,6 +6,8 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 )
 
+const putWebhookPattern = "PUT /v1/webhooks/{webhook}"
+
 // table has all operations of the API and the roles that they need. A viewer sees
 // machines and numbers. A moderator also sees users and their messages.
 func (a *API) table() []route {
@@ -40,7 +42,7 @@ func (a *API) table() []route {
 
 		op(access.Operator, "GET /v1/webhooks", "All webhooks, without their secrets.", a.listWebhooks),
 		op(access.Admin, "GET /v1/webhooks/{webhook}", "One webhook, with the keys that verify its signatures.", a.showWebhook),
-		op(access.Admin, "PUT /v1/webhooks/{webhook}", "Add a webhook, or replace it.", a.putWebhook),
+		op(access.Admin, putWebhookPattern, "Add a webhook, or replace it.", a.putWebhook),
 		op(access.Admin, "DELETE /v1/webhooks/{webhook}", "Remove a webhook. What was not delivered is lost.", a.removeWebhook),
 		op(access.Operator, "POST /v1/webhooks/{webhook}/test", "Send one event of type webhook.test now. If the receiver takes it, waiting events follow at once.", a.testWebhook),
 		op(access.Operator, "POST /v1/webhooks/{webhook}/replay", "Send recent events again, with the same ids. The answer says how far back they are still kept.", a.replayWebhook),

@@ -9,7 +9,7 @@ import (
 
 // Obstacle is a reason not to drain a region.
 type Obstacle struct {
-	Kind    string `json:"kind" doc:"last_active, no_edge, no_leader or no_majority"`
+	Kind    string `json:"kind" enum:"obstacle" doc:"last_active, no_edge, no_leader or no_majority"`
 	Message string `json:"message"`
 }
 

@@ -20,7 +20,7 @@ type View struct {
 // Region is a region with its nodes and edges.
 type Region struct {
 	Name      string     `json:"name"`
-	State     string     `json:"state" doc:"active, draining, drained or lost"`
+	State     string     `json:"state" enum:"state" doc:"active, draining, drained or lost"`
 	Since     *time.Time `json:"since,omitempty" doc:"when it entered this state; absent: it was never in another one"`
 	Reason    string     `json:"reason,omitempty"`
 	Endpoints []string   `json:"endpoints" doc:"client URLs: those of the region's load balancers or, if there are none, those of its edges"`

@@ -25,7 +25,7 @@ type Message struct {
 	Data   []byte    `json:"data,omitempty"`
 
 	Retracts uint64 `json:"retracts,omitempty" doc:"seq of the message that this one retracts"`
-	Gone     string `json:"gone,omitempty" doc:"why the message no longer has content"`
+	Gone     string `json:"gone,omitempty" enum:"gone" doc:"why the message no longer has content"`
 	Shadow   bool   `json:"shadow,omitempty" doc:"shown to its sender and to moderators only"`
 	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them"`
 

@@ -53,7 +53,7 @@ type Moderation struct {
 // Sanction is a mute or a ban of a user in a room.
 type Sanction struct {
 	User   string     `json:"user"`
-	Action string     `json:"action" doc:"mute or ban"`
+	Action string     `json:"action" enum:"sanction" doc:"mute or ban"`
 	Until  *time.Time `json:"until,omitempty" doc:"absent: until it is lifted"`
 	By     string     `json:"by"`
 	Rank   string     `json:"rank" doc:"rank of the user who imposed it"`

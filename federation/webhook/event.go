@@ -31,7 +31,7 @@ type Batch struct {
 // Event is an event as receivers see it. Its type decides which of the optional fields it has.
 type Event struct {
 	ID        string          `json:"id" doc:"the same in every delivery: use it to skip duplicates"`
-	Type      string          `json:"type" doc:"ignore types that you do not know"`
+	Type      string          `json:"type" enum:"event" doc:"ignore types that you do not know"`
 	Time      time.Time       `json:"time"`
 	Room      string          `json:"room,omitempty"`
 	Epoch     string          `json:"epoch,omitempty" doc:"changes when the room is created again, and seq restarts at 1"`
@@ -43,13 +43,13 @@ type Event struct {
 	User      string          `json:"user,omitempty" doc:"user whom the event is about"`
 	Name      string          `json:"name,omitempty" doc:"display name of that user"`
 	Members   *uint64         `json:"members,omitempty" doc:"number of sessions in the room"`
-	Message   json.RawMessage `json:"message,omitempty" doc:"the message, as clients receive it in JSON"`
-	Action    string          `json:"action,omitempty" doc:"of a sanction: mute or ban"`
+	Message   json.RawMessage `json:"message,omitempty" holds:"message" doc:"the message, as clients receive it in JSON"`
+	Action    string          `json:"action,omitempty" enum:"sanction" doc:"of a sanction: mute or ban"`
 	Until     *time.Time      `json:"until,omitempty" doc:"end of a sanction; absent: until it is lifted"`
 	By        string          `json:"by,omitempty" doc:"moderator who did it"`
 	Region    string          `json:"region,omitempty"`
-	State     string          `json:"state,omitempty" doc:"new state of the region"`
-	Previous  string          `json:"previous,omitempty" doc:"previous state of the region"`
+	State     string          `json:"state,omitempty" enum:"state" doc:"new state of the region"`
+	Previous  string          `json:"previous,omitempty" enum:"state" doc:"previous state of the region"`
 	Reason    string          `json:"reason,omitempty" doc:"text of a moderator or an operator; of events.lost: behind, filter, off, too_large or refused"`
 }
 

@@ -41,7 +41,7 @@ func withoutBody(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if hasBody(r) {
 			rw.Header().Set("Connection", "close")
-			http.Error(rw, "requests to this server must not have a body", http.StatusBadRequest)
+			http.Error(rw, "requests to this server must not have a body; the server API has its own port: see listen.api", http.StatusBadRequest)
 			return
 		}
 		if seen, ok := r.Context().Value(requestSeenKey{}).(*atomic.Bool); ok {

@@ -20,7 +20,8 @@ func (o *office) conforms(t *testing.T, request string, code int, answer any) {
 		responses := operation["responses"].(map[string]any)
 		response, ok := responses[fmt.Sprint(code)]
 		if !ok {
-			response = responses["default"]
+			t.Errorf("%s: status %d is not described", request, code)
+			return
 		}
 		schema := response.(map[string]any)["content"].(map[string]any)["application/json"].(map[string]any)["schema"]
 		for _, fault := range o.faults(schema.(map[string]any), answer, "answer") {
@@ -42,6 +43,9 @@ func (o *office) faults(schema map[string]any, v any, at string) (list []string)
 	if ref, ok := schema["$ref"].(string); ok {
 		name := strings.TrimPrefix(ref, "#/components/schemas/")
 		schema = o.schema["components"].(map[string]any)["schemas"].(map[string]any)[name].(map[string]any)
+	}
+	if values, closed := schema["enum"].([]any); closed && !slices.Contains(values, v) {
+		return []string{fmt.Sprintf("%s is %v, and should be one of %v", at, v, values)}
 	}
 	ok := false
 	switch schema["type"] {

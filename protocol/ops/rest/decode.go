@@ -1,13 +1,6 @@
 package rest
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/base64"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -95,8 +88,7 @@ func (f *fields) decode(r *http.Request, in any) error {
 		case inHeader:
 			values = r.Header.Values(p.name)
 		case inQuery:
-			values = query[p.name]
-			delete(query, p.name)
+			values = p.take(query)
 		}
 		field := v.FieldByIndex(p.field.Index)
 		inBody := reflect.New(field.Type()).Elem()
@@ -115,96 +107,23 @@ func (f *fields) decode(r *http.Request, in any) error {
 	return nil
 }
 
-func (f *fields) decodeBody(r *http.Request, in any) error {
-	text, err := io.ReadAll(r.Body)
-	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return &Problem{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body has more than %d bytes", tooLarge.Limit)}
+// take removes a parameter from a query, and returns its values. PHP and axios write a list as
+// name[]=a&name[]=b, or as name[0]=a&name[1]=b.
+func (p *parameter) take(query url.Values) (values []string) {
+	found := func(key string) bool {
+		more := query[key]
+		values = append(values, more...)
+		delete(query, key)
+		return more != nil
 	}
-	if err != nil {
-		return Invalid("the body did not arrive")
-	}
-	if f.strict && !utf8.Valid(text) {
-		return Invalid("the body is not UTF-8; convert the text to UTF-8 before you send it")
-	}
-	if len(bytes.TrimSpace(text)) == 0 {
-		text = []byte("{}")
-	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(in); err != nil {
-		return Invalid("body: %s", mistake(err, reflect.TypeOf(in)))
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return Invalid("body: there is more after the JSON object")
-	}
-	if len(f.required) == 0 {
-		return nil
-	}
-	given := map[string]json.RawMessage{}
-	_ = json.Unmarshal(text, &given) // cannot fail: it was decoded above
-	for _, name := range f.required {
-		// Programs write null for a list that they have not set. It must not mean an
-		// empty list.
-		if given[name] == nil || string(given[name]) == "null" {
-			return Invalid("body: %s is missing", name)
+	found(p.name)
+	if p.field.Type.Kind() == reflect.Slice {
+		found(p.name + "[]")
+		for i := 0; found(p.name + "[" + strconv.Itoa(i) + "]"); {
+			i++
 		}
 	}
-	return nil
-}
-
-// mistake says what is wrong with JSON, for people who do not know the types of this program.
-func mistake(err error, in reflect.Type) string {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := cmp.Or(memberPath(in, wrong.Field), "it")
-		return fmt.Sprintf("%s must be %s, not %s", field, typeName(wrong.Type), strings.NewReplacer("a array", "a list", "a object", "an object").Replace("a "+wrong.Value))
-	}
-	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
-		return "data must be bytes in base64"
-	}
-	if _, ok := errors.AsType[*json.SyntaxError](err); ok || errors.Is(err, io.ErrUnexpectedEOF) {
-		return "it is not JSON: " + err.Error()
-	}
-	return strings.TrimPrefix(err.Error(), "json: ")
-}
-
-// memberPath removes the names of embedded structs from a path that encoding/json reports.
-// The caller's JSON does not have them.
-func memberPath(t reflect.Type, path string) string {
-	var members []string
-	for name := range strings.SplitSeq(path, ".") {
-		for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
-			t = t.Elem()
-		}
-		if t.Kind() == reflect.Struct {
-			if f, ok := t.FieldByName(name); ok && f.Anonymous {
-				continue
-			}
-			for _, f := range reflect.VisibleFields(t) {
-				if member, _ := jsonName(f); member == name {
-					t = f.Type
-				}
-			}
-		}
-		members = append(members, name)
-	}
-	return strings.Join(members, ".")
-}
-
-func typeName(t reflect.Type) string {
-	switch t.Kind() { //nolint:exhaustive // requests have no other kinds
-	case reflect.String:
-		return "a string"
-	case reflect.Bool:
-		return "true or false"
-	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 {
-			return "a string of bytes in base64"
-		}
-		return "a list"
-	case reflect.Struct, reflect.Map, reflect.Pointer:
-		return "an object"
-	}
-	return "a whole number"
+	return values
 }
 
 // set parses a parameter. An empty one counts as absent.

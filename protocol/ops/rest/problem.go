@@ -10,6 +10,7 @@ import (
 // Problem says what is wrong with a request. It can be the body of an answer.
 type Problem struct {
 	Code    string `json:"code" doc:"for programs, such as forbidden"`
+	Name    string `json:"name" doc:"the same as code; the server API has it under this name too"`
 	Message string `json:"message" doc:"what is wrong"`
 	Hint    string `json:"hint,omitempty" doc:"what to do"`
 
@@ -17,6 +18,13 @@ type Problem struct {
 }
 
 func (p *Problem) Error() string { return p.Code + ": " + p.Message }
+
+// Write sends the problem as the answer to a request.
+func (p *Problem) Write(w http.ResponseWriter) {
+	named := *p
+	named.Name = p.Code
+	Answer(w, p.Status, named)
+}
 
 // Invalid returns the Problem for a request that no route can accept.
 func Invalid(format string, args ...any) *Problem {

@@ -22,6 +22,11 @@ type order struct {
 	Text  string   `json:"text"`
 	Data  []byte   `json:"data,omitempty"`
 	List  []uint64 `json:"list,omitempty"`
+	Parts []part   `json:"parts,omitempty"`
+}
+
+type part struct {
+	Text string `json:"text"`
 }
 
 // ask sends a request to a route that returns what it was given.
@@ -47,6 +52,19 @@ func TestARequestFillsItsFields(t *testing.T) {
 	}
 }
 
+func TestRequestsAreTakenAsProgramsWriteThem(t *testing.T) {
+	want := &order{Room: "a", Names: []string{"x", "y"}, Key: "k", Text: "hi", List: []uint64{600000, 1<<63 + 1}}
+	for _, c := range []struct{ query, body string }{
+		{"name[]=x&name[]=y", "\ufeff" + `{"text":"hi","list":[600000,9223372036854775809]}`},
+		{"name%5B1%5D=y&name%5B0%5D=x", `{"text":"hi","list":[600000.0,9223372036854775809]}`},
+		{"name=x&name=y", `{"text":"hi","list":[6e5,9223372036854775809],"parts":null}`},
+	} {
+		if got, err := ask(t, "/rooms/a?"+c.query, c.body); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s %s: got %+v, %v", c.query, c.body, got, err)
+		}
+	}
+}
+
 func TestMistakesAreNamed(t *testing.T) {
 	for _, c := range []struct{ target, body, want string }{
 		{"/rooms/a", `{"text":"hi","room":"b"}`, "room belongs in the path"},
@@ -55,7 +73,17 @@ func TestMistakesAreNamed(t *testing.T) {
 		{"/rooms/a", `{"text":null}`, "text is missing"},
 		{"/rooms/a", `{"text":["hi"]}`, "text must be a string, not a list"},
 		{"/rooms/a", `{"text":"hi","list":"1"}`, "list must be a list, not a string"},
-		{"/rooms/a", `{"text":"hi","list":[-1]}`, "list must be a whole number, not a number -1"},
+		{"/rooms/a", `{"text":"hi","list":[-1]}`, "list[0] must be a whole number, not -1"},
+		{"/rooms/a", `{"text":"hi","list":[1.0,2,2.5]}`, "list[2] must be a whole number, not 2.5"},
+		{"/rooms/a", `{"text":"hi","list":[1e999]}`, "list[0] must be a whole number, not 1e999"},
+		{"/rooms/a", `{"text":"hi","parts":[{},{"text":5}]}`, "parts[1].text must be a string, not a number"},
+		{"/rooms/a", `{"text":"hi","parts":[{},{"txt":""}]}`, `unknown field "txt" in parts[1]`},
+		{"/rooms/a", `text=hi&key=1`, "a form, not JSON"},
+		{"/rooms/a", "--x\r\nContent-Disposition: form-data", "a form, not JSON"},
+		{"/rooms/a", "\x1f\x8b\x08\x00", "compressed"},
+		{"/rooms/a", "\xff\xfe{\x00}\x00", "UTF-16"},
+		{"/rooms/a?limit[]=1", `{"text":"hi"}`, `unknown parameter "limit[]"`},
+		{"/rooms/a?name[0]=a&name[2]=c", `{"text":"hi"}`, `unknown parameter "name[2]"`},
 		{"/rooms/a", `[]`, "it must be an object, not a list"},
 		{"/rooms/a", `{"text":"hi","data":"?"}`, "base64"},
 		{"/rooms/a", `{"text":"hi"} {}`, "more after the JSON object"},

@@ -16,6 +16,9 @@ type Route struct {
 	Summary string
 	Access  string // who may call it, for the document
 	Public  bool   // anybody may call it, without a token
+	// Statuses are the statuses other than 200 that it may answer with, and what they mean.
+	Statuses map[int]string
+	Callback *Callback // nil: it causes no requests
 	// Serve decodes a request and carries it out.
 	Serve func(ctx context.Context, r *http.Request) (any, error)
 

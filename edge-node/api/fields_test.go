@@ -1,0 +1,40 @@
+package api
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+func TestAnswersHaveAllFieldsOfTheFrames(t *testing.T) {
+	for _, c := range []struct {
+		answer any
+		frame  proto.Message
+	}{
+		{message{}, &wire.Message{}},
+		{published{}, &wire.Published{}},
+		{result{}, &wire.Published{}},
+		{historyOut{}, &wire.Messages{}},
+		{membersOut{}, &wire.MembersPage{}},
+		{member{}, &wire.Member{}},
+		{moderated{}, &wire.Moderated{}},
+		{Refusal{}, &wire.Error{}},
+		{sanction{}, &wire.Sanction{}},
+	} {
+		has := map[string]bool{}
+		for _, f := range reflect.VisibleFields(reflect.TypeOf(c.answer)) {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			has[name] = true
+		}
+		fields := c.frame.ProtoReflect().Descriptor().Fields()
+		for i := range fields.Len() {
+			if name := string(fields.Get(i).Name()); !has[name] {
+				t.Errorf("%T lacks %s, which %T has", c.answer, name, c.frame)
+			}
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/barrage-im/barrage/federation/access"
+	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/webhook"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// describe makes the OpenAPI document of the routes.
+func describe(routes []route) ([]byte, error) {
+	list := make([]rest.Route, len(routes))
+	for i, r := range routes {
+		list[i] = r.Route
+		list[i].Statuses = r.statuses()
+		if r.Pattern == putWebhookPattern {
+			list[i].Callback = &rest.Callback{
+				Name: "events", Description: "Events of rooms and regions, at least once.", URL: "url", Headers: signedBy{}, Body: webhook.Payload{},
+			}
+		}
+	}
+	return json.Marshal(rest.Describe(rest.API{
+		Title: "Barrage admin API", Version: ops.Version().Version,
+		Description: "Shows and runs the regions, rooms and policies of a cluster. Every operation names the role that it needs: viewer, moderator, operator or admin, each of which may do all that those before it may. " +
+			"Later versions may add values to the enums of answers.",
+		Token: "A token with the claim admin.", Failure: Problem{},
+		Enums: map[string][]string{
+			"action":   {protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Retract, protocol.Purge, protocol.Slow},
+			"sanction": {protocol.Mute, protocol.Ban},
+			"gone":     {protocol.GoneRetracted, protocol.GoneWithheld},
+			"state":    {rpc.RegionActive, rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost},
+			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoMajority},
+			"event":    webhook.EventTypes(),
+		},
+		Types: map[string]any{"message": (*eventMessage)(nil)},
+	}, list))
+}
+
+// An eventMessage is a message in a webhook's event.
+type eventMessage wire.Message
+
+// signedBy has the headers of a webhook's request.
+type signedBy struct {
+	ID        string `header:"Webhook-Id" doc:"the same when the request is repeated"`
+	Time      string `header:"Webhook-Timestamp" doc:"when it was sent, in Unix seconds"`
+	Signature string `header:"Webhook-Signature" doc:"as in Standard Webhooks"`
+}
+
+// statuses returns what an operation may answer besides 200.
+func (r *route) statuses() map[int]string {
+	all := map[int]string{
+		http.StatusBadRequest:         "The request is not valid.",
+		http.StatusTooManyRequests:    "Too many requests.",
+		http.StatusServiceUnavailable: "It cannot be done now; try again.",
+		http.StatusGatewayTimeout:     "Core did not answer in time; a change may have been made.",
+	}
+	if r.role != access.Public {
+		all[http.StatusUnauthorized] = "The token is missing or not valid."
+		all[http.StatusForbidden] = "The token's role is too low."
+	}
+	changes, named := r.Method() != http.MethodGet, strings.Contains(r.Path(), "{")
+	if changes {
+		all[http.StatusRequestEntityTooLarge] = "The request is too large."
+	}
+	if named {
+		all[http.StatusNotFound] = "It does not exist, or no longer."
+	}
+	if changes || named {
+		all[http.StatusConflict] = "The cluster's state does not allow it, or has changed."
+	}
+	return all
+}
