@@ -7,7 +7,9 @@ async function call(method, path, body) {
     body: body && JSON.stringify(body),
   });
   const answer = await response.json();
-  if (!response.ok) throw new Error(`${answer.name}: ${answer.message}; ${answer.hint}`);
+  // A batch has status 200 even if some of its messages were refused.
+  const error = response.status === 200 ? answer.results?.find((r) => r.error)?.error : answer;
+  if (error) throw new Error(`${error.name}: ${error.message}; ${error.hint}`);
   return answer;
 }
 
@@ -18,5 +20,5 @@ const { total } = await call("GET", "/rooms/live:42/members");
 await call("POST", "/rooms/live:42/moderation", { action: "mute", user: "bob", duration_ms: 600_000 });
 console.log(
   total,
-  messages.map((m) => m.text),
+  messages.filter((m) => !m.gone && !m.retracts).map((m) => m.text),
 );

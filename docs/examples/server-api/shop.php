@@ -11,8 +11,10 @@ function call(string $method, string $path, ?array $body = null): array
         'timeout' => 30,
     ]]);
     $answer = json_decode(file_get_contents(getenv('API') . $path, false, $context), true);
-    if (isset($answer['hint'])) {
-        throw new RuntimeException("{$answer['name']}: {$answer['message']}; {$answer['hint']}");
+    // A batch has status 200 even if some of its messages were refused.
+    $error = isset($answer['hint']) ? $answer : array_column($answer['results'] ?? [], 'error')[0] ?? null;
+    if ($error) {
+        throw new RuntimeException("{$error['name']}: {$error['message']}; {$error['hint']}");
     }
     return $answer;
 }
@@ -22,4 +24,5 @@ call('POST', '/messages', ['messages' => [['rooms' => ['live:42', 'live:43'], 't
 $messages = call('GET', '/rooms/live:42/messages?reverse=true&limit=10')['messages'];
 $total = call('GET', '/rooms/live:42/members')['total'];
 call('POST', '/rooms/live:42/moderation', ['action' => 'mute', 'user' => 'bob', 'duration_ms' => 600000]);
-echo $total, ' ', json_encode(array_column($messages, 'text')), "\n";
+$shown = array_filter($messages, fn ($m) => !isset($m['gone']) && !isset($m['retracts']));
+echo $total, ' ', json_encode(array_column($shown, 'text')), "\n";

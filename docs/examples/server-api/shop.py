@@ -15,10 +15,14 @@ def call(method, path, body=None):
     )
     try:
         with urllib.request.urlopen(request, timeout=30) as response:
-            return json.load(response)
+            answer = json.load(response)
     except urllib.error.HTTPError as error:
         answer = json.load(error)
-        raise RuntimeError(f"{answer['name']}: {answer['message']}; {answer['hint']}") from error
+    # A batch has status 200 even if some of its messages were refused.
+    for part in [answer] + [result.get("error", {}) for result in answer.get("results", [])]:
+        if "hint" in part:
+            raise RuntimeError(f"{part['name']}: {part['message']}; {part['hint']}")
+    return answer
 
 
 call("POST", "/rooms/live:42/messages", {"text": "Sold out!", "key": "order-1042"})
@@ -26,4 +30,4 @@ call("POST", "/messages", {"messages": [{"rooms": ["live:42", "live:43"], "text"
 messages = call("GET", "/rooms/live:42/messages?reverse=true&limit=10")["messages"]
 total = call("GET", "/rooms/live:42/members")["total"]
 call("POST", "/rooms/live:42/moderation", {"action": "mute", "user": "bob", "duration_ms": 600_000})
-print(total, [m["text"] for m in messages])
+print(total, [m.get("text") for m in messages if "gone" not in m and "retracts" not in m])

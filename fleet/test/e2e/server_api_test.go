@@ -13,6 +13,32 @@ import (
 
 var devToken = regexp.MustCompile(`export TOKEN=(\S+)`)
 
+func (d *dev) backEndToken(t *testing.T) string {
+	t.Helper()
+	granted := devToken.FindStringSubmatch(d.said(t))
+	if granted == nil {
+		t.Fatalf("the greeting has no token for back ends:\n%s", d.said(t))
+	}
+	return granted[1]
+}
+
+func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
+	t.Parallel()
+	node := need.Program(t, "node")
+	installed(t, webDir)
+	d := startDev(t)
+	console := d.console(t)
+	tokens := []string{"TOKEN=" + d.backEndToken(t), "ADMIN_TOKEN=" + strings.TrimPrefix(console.Fragment, "token=")}
+	script(t, "env", append(tokens, node, "generated/run.mjs", "http://"+d.pages[0], "http://"+console.Host)...)
+}
+
+func TestTheGuidesWallSurvivesAProxysErrors(t *testing.T) {
+	node := browser(t)
+	d, relay := startDev(t), freeAddress(t)
+	sample := file(t, "wall.js", guideFile(t, "guide/edges.md", "wall.js"))
+	script(t, "env", "TOKEN="+d.backEndToken(t), node, "wall.mjs", sample, d.pages[0], startNginx(t, relay), relay)
+}
+
 // TestServerAPIGuide runs the programs in docs/examples/server-api unchanged, each against its
 // own dev server, with the token that the server prints.
 func TestServerAPIGuide(t *testing.T) {
@@ -32,19 +58,16 @@ func TestServerAPIGuide(t *testing.T) {
 	} {
 		t.Run(c.file, func(t *testing.T) {
 			d := startDev(t)
-			granted := devToken.FindStringSubmatch(d.said(t))
-			if granted == nil {
-				t.Fatalf("the greeting has no token for back ends:\n%s", d.said(t))
-			}
+			token := d.backEndToken(t)
 			api := "http://" + d.pages[0] + "/v1"
 			path := exampleProgram(t, "server-api", c.file)
 			cmd := exec.CommandContext(t.Context(), c.run[0], append(c.run[1:], path)...)
-			cmd.Env = append(os.Environ(), "API="+api, "TOKEN="+granted[1])
+			cmd.Env = append(os.Environ(), "API="+api, "TOKEN="+token)
 			if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "Sold out!") {
 				t.Fatalf("%v\n%s", err, out)
 			}
 			for room, want := range map[string]string{"live:42": "Sold out! Back at 8", "live:43": "Back at 8"} {
-				if got := strings.Join(textsOf(t, api+"/rooms/"+room+"/messages", granted[1]), " "); got != want {
+				if got := strings.Join(textsOf(t, api+"/rooms/"+room+"/messages", token), " "); got != want {
 					t.Errorf("%s has %q; want %q", room, got, want)
 				}
 			}

@@ -36,14 +36,22 @@ func startHookSite(t *testing.T) *hookSite {
 	s.express.start(t)
 	s.dev = startDev(t)
 	s.operator.atLevel(t, rpc.LevelWebhookHeaders)
-	link, err := os.ReadFile(filepath.Join(s.operator.dir, "console.url"))
-	if err == nil {
-		s.api, err = url.Parse(strings.TrimSpace(string(link)))
-	}
+	s.api = s.console(t)
+	return s
+}
+
+// console returns the link to the console, whose fragment has a token for the admin API.
+func (d *dev) console(t *testing.T) *url.URL {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(d.operator.dir, "console.url"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s
+	link, err := url.Parse(strings.TrimSpace(string(text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return link
 }
 
 // webhook repeats "barrage webhook" until it succeeds.

@@ -10,6 +10,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"slices"
 )
 
 func call(method, path string, body, answer any) {
@@ -41,14 +42,25 @@ func call(method, path string, body, answer any) {
 
 type object = map[string]any
 
+type message struct {
+	Text, Gone string
+	Retracts   uint64
+}
+
 func main() {
 	var ignored object
 	call("POST", "/rooms/live:42/messages", object{"text": "Sold out!", "key": "order-1042"}, &ignored)
-	call("POST", "/messages", object{"messages": []object{{"rooms": []string{"live:42", "live:43"}, "text": "Back at 8", "key": "break-7"}}}, &ignored)
-	var page struct{ Messages []struct{ Text string } }
+	var batch struct{ Results []struct{ Error object } }
+	call("POST", "/messages", object{"messages": []object{{"rooms": []string{"live:42", "live:43"}, "text": "Back at 8", "key": "break-7"}}}, &batch)
+	for _, result := range batch.Results { // a batch has status 200 even if some of its messages were refused
+		if result.Error != nil {
+			log.Fatal(result.Error)
+		}
+	}
+	var page struct{ Messages []message }
 	call("GET", "/rooms/live:42/messages?reverse=true&limit=10", nil, &page)
 	var members struct{ Total int }
 	call("GET", "/rooms/live:42/members", nil, &members)
 	call("POST", "/rooms/live:42/moderation", object{"action": "mute", "user": "bob", "duration_ms": 600_000}, &ignored)
-	fmt.Fprintln(os.Stdout, members.Total, page.Messages)
+	fmt.Fprintln(os.Stdout, members.Total, slices.DeleteFunc(page.Messages, func(m message) bool { return m.Gone != "" || m.Retracts != 0 }))
 }
