@@ -95,6 +95,7 @@ type spectator struct {
 	at     uint64
 	got    map[uint64]*wire.Message
 	images []*byte // of batches
+	state  *wire.RoomState
 }
 
 // join adds a member that has chosen a rate. With 0 it has the policy's, with -1 no samples.
@@ -132,6 +133,9 @@ func (s *spectator) Send(image []byte) error {
 	f, err := protocol.DecodeServer(protocol.Proto, raw)
 	if tooLarge != nil || err != nil {
 		t.Error(tooLarge, err)
+	}
+	if state := f.GetRoom(); state != nil {
+		s.state = state
 	}
 	if g := f.GetGap(); g != nil {
 		if g.GetFirst() != s.at+1 {

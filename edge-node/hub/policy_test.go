@@ -1,0 +1,24 @@
+package hub
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+func TestAMemberEndsWithTheNewestState(t *testing.T) {
+	inArena(t, 0, func(t *testing.T, a *arena) {
+		ann := a.join("ann", -1, JoinRequest{})
+		room := ann.member.Room()
+		old := room.State()
+		a.feed.Update(&rpc.RoomUpdate{Epoch: 1, Survive: "region"})
+		synctest.Wait()
+		room.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: old}}, staleState) // as by a worker that was overtaken
+		synctest.Wait()
+		if ann.state.GetSurvive() != "region" {
+			t.Errorf("ann has %v", ann.state)
+		}
+	})
+}
