@@ -1034,6 +1034,7 @@ type Moderation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sanctions     []*Sanction            `protobuf:"bytes,1,rep,name=sanctions,proto3" json:"sanctions,omitempty"`                        // by user, then action
 	SlowModeMs    uint32                 `protobuf:"varint,2,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"` // overrides the policy's when not 0
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`                              // of a page for operators: there are more sanctions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1080,6 +1081,13 @@ func (x *Moderation) GetSlowModeMs() uint32 {
 		return x.SlowModeMs
 	}
 	return 0
+}
+
+func (x *Moderation) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
 }
 
 // Presence states, absolutely, who is in some rooms on this edge. The last
@@ -2585,12 +2593,13 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05rooms\x18\b \x01(\tR\x05rooms\"d\n" +
 	"\x10PatternSanctions\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x126\n" +
-	"\tsanctions\x18\x02 \x03(\v2\x18.barrage.rpc.v1.SanctionR\tsanctions\"f\n" +
+	"\tsanctions\x18\x02 \x03(\v2\x18.barrage.rpc.v1.SanctionR\tsanctions\"~\n" +
 	"\n" +
 	"Moderation\x126\n" +
 	"\tsanctions\x18\x01 \x03(\v2\x18.barrage.rpc.v1.SanctionR\tsanctions\x12 \n" +
 	"\fslow_mode_ms\x18\x02 \x01(\rR\n" +
-	"slowModeMs\">\n" +
+	"slowModeMs\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\">\n" +
 	"\bPresence\x122\n" +
 	"\x05rooms\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.RoomPresenceR\x05rooms\"\x8c\x01\n" +
 	"\fRoomPresence\x12\x12\n" +

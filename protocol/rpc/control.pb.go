@@ -2309,6 +2309,99 @@ func (x *ControlState) GetSanctions() *PatternSanctions {
 	return nil
 }
 
+// StateChange is the difference between two control states.
+type StateChange struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Fields           []uint32               `protobuf:"varint,1,rep,packed,name=fields,proto3" json:"fields,omitempty"`                                      // numbers of the fields of ControlState that are replaced
+	Values           *ControlState          `protobuf:"bytes,2,opt,name=values,proto3" json:"values,omitempty"`                                              // of those fields
+	Edges            []*Edge                `protobuf:"bytes,3,rep,name=edges,proto3" json:"edges,omitempty"`                                                // new or changed
+	EdgesGone        []*Edge                `protobuf:"bytes,4,rep,name=edges_gone,json=edgesGone,proto3" json:"edges_gone,omitempty"`                       // only incarnation
+	SanctionsVersion uint64                 `protobuf:"varint,5,opt,name=sanctions_version,json=sanctionsVersion,proto3" json:"sanctions_version,omitempty"` // of PatternSanctions; 0: the two lists below do not apply
+	Sanctions        []*Sanction            `protobuf:"bytes,6,rep,name=sanctions,proto3" json:"sanctions,omitempty"`                                        // new or changed
+	SanctionsGone    []*Sanction            `protobuf:"bytes,7,rep,name=sanctions_gone,json=sanctionsGone,proto3" json:"sanctions_gone,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *StateChange) Reset() {
+	*x = StateChange{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateChange) ProtoMessage() {}
+
+func (x *StateChange) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateChange.ProtoReflect.Descriptor instead.
+func (*StateChange) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *StateChange) GetFields() []uint32 {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+func (x *StateChange) GetValues() *ControlState {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *StateChange) GetEdges() []*Edge {
+	if x != nil {
+		return x.Edges
+	}
+	return nil
+}
+
+func (x *StateChange) GetEdgesGone() []*Edge {
+	if x != nil {
+		return x.EdgesGone
+	}
+	return nil
+}
+
+func (x *StateChange) GetSanctionsVersion() uint64 {
+	if x != nil {
+		return x.SanctionsVersion
+	}
+	return 0
+}
+
+func (x *StateChange) GetSanctions() []*Sanction {
+	if x != nil {
+		return x.Sanctions
+	}
+	return nil
+}
+
+func (x *StateChange) GetSanctionsGone() []*Sanction {
+	if x != nil {
+		return x.SanctionsGone
+	}
+	return nil
+}
+
 type AuditRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -2323,7 +2416,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2428,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2441,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AuditRecord) GetIndex() uint64 {
@@ -2573,7 +2666,16 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	" \x01(\rR\x05level\x124\n" +
 	"\bwebhooks\x18\v \x01(\v2\x18.barrage.rpc.v1.WebhooksR\bwebhooks\x12!\n" +
 	"\frenewed_from\x18\f \x03(\tR\vrenewedFrom\x12>\n" +
-	"\tsanctions\x18\x14 \x01(\v2 .barrage.rpc.v1.PatternSanctionsR\tsanctions\"\x98\x01\n" +
+	"\tsanctions\x18\x14 \x01(\v2 .barrage.rpc.v1.PatternSanctionsR\tsanctions\"\xe2\x02\n" +
+	"\vStateChange\x12\x16\n" +
+	"\x06fields\x18\x01 \x03(\rR\x06fields\x124\n" +
+	"\x06values\x18\x02 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x06values\x12*\n" +
+	"\x05edges\x18\x03 \x03(\v2\x14.barrage.rpc.v1.EdgeR\x05edges\x123\n" +
+	"\n" +
+	"edges_gone\x18\x04 \x03(\v2\x14.barrage.rpc.v1.EdgeR\tedgesGone\x12+\n" +
+	"\x11sanctions_version\x18\x05 \x01(\x04R\x10sanctionsVersion\x126\n" +
+	"\tsanctions\x18\x06 \x03(\v2\x18.barrage.rpc.v1.SanctionR\tsanctions\x12?\n" +
+	"\x0esanctions_gone\x18\a \x03(\v2\x18.barrage.rpc.v1.SanctionR\rsanctionsGone\"\x98\x01\n" +
 	"\vAuditRecord\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x14\n" +
@@ -2594,7 +2696,7 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_control_proto_rawDescData
 }
 
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_protocol_rpc_control_proto_goTypes = []any{
 	(*ControlEntry)(nil),     // 0: barrage.rpc.v1.ControlEntry
 	(*ControlCommand)(nil),   // 1: barrage.rpc.v1.ControlCommand
@@ -2626,14 +2728,16 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*ControlTick)(nil),      // 27: barrage.rpc.v1.ControlTick
 	(*ControlResult)(nil),    // 28: barrage.rpc.v1.ControlResult
 	(*ControlState)(nil),     // 29: barrage.rpc.v1.ControlState
-	(*AuditRecord)(nil),      // 30: barrage.rpc.v1.AuditRecord
-	(*RaiseLevel)(nil),       // 31: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),         // 32: barrage.rpc.v1.Moderate
-	(*Policy)(nil),           // 33: barrage.rpc.v1.Policy
-	(*Webhook)(nil),          // 34: barrage.rpc.v1.Webhook
-	(*Policies)(nil),         // 35: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),         // 36: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil), // 37: barrage.rpc.v1.PatternSanctions
+	(*StateChange)(nil),      // 30: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),      // 31: barrage.rpc.v1.AuditRecord
+	(*RaiseLevel)(nil),       // 32: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),         // 33: barrage.rpc.v1.Moderate
+	(*Policy)(nil),           // 34: barrage.rpc.v1.Policy
+	(*Webhook)(nil),          // 35: barrage.rpc.v1.Webhook
+	(*Policies)(nil),         // 36: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),         // 37: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil), // 38: barrage.rpc.v1.PatternSanctions
+	(*Sanction)(nil),         // 39: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	1,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
@@ -2649,37 +2753,42 @@ var file_protocol_rpc_control_proto_depIdxs = []int32{
 	16, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
 	19, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
 	21, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	31, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	32, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
 	22, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
 	23, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
 	24, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	32, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	33, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
 	3,  // 18: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
 	5,  // 19: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
 	4,  // 20: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	33, // 21: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	34, // 21: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
 	17, // 22: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
 	9,  // 23: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
 	14, // 24: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
 	14, // 25: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
 	18, // 26: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
 	20, // 27: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	34, // 28: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	35, // 28: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
 	25, // 29: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
 	3,  // 30: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
 	4,  // 31: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	35, // 32: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	36, // 32: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
 	9,  // 33: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
 	13, // 34: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
 	18, // 35: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
 	20, // 36: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	36, // 37: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	37, // 38: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	37, // 37: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	38, // 38: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	29, // 39: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	9,  // 40: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	9,  // 41: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	39, // 42: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	39, // 43: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -2713,7 +2822,7 @@ func file_protocol_rpc_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

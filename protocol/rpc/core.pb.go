@@ -897,6 +897,7 @@ type AttachRequest struct {
 	// With the first hello: the node refuses the edge if it has problems with more shards
 	// than this. Unset: any number.
 	MostProblems  *uint32 `protobuf:"varint,4,opt,name=most_problems,json=mostProblems,proto3,oneof" json:"most_problems,omitempty"`
+	StateChanges  bool    `protobuf:"varint,5,opt,name=state_changes,json=stateChanges,proto3" json:"state_changes,omitempty"` // with the first hello: the edge reads AttachResponse.changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -972,6 +973,13 @@ func (x *AttachRequest) GetMostProblems() uint32 {
 	return 0
 }
 
+func (x *AttachRequest) GetStateChanges() bool {
+	if x != nil {
+		return x.StateChanges
+	}
+	return false
+}
+
 type isAttachRequest_Frame interface {
 	isAttachRequest_Frame()
 }
@@ -1043,6 +1051,7 @@ type AttachResponse struct {
 	//	*AttachResponse_State
 	//	*AttachResponse_Disconnects
 	//	*AttachResponse_Health
+	//	*AttachResponse_Changes
 	Frame         isAttachResponse_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1139,6 +1148,15 @@ func (x *AttachResponse) GetHealth() *Health {
 	return nil
 }
 
+func (x *AttachResponse) GetChanges() *StateChanges {
+	if x != nil {
+		if x, ok := x.Frame.(*AttachResponse_Changes); ok {
+			return x.Changes
+		}
+	}
+	return nil
+}
+
 type isAttachResponse_Frame interface {
 	isAttachResponse_Frame()
 }
@@ -1156,7 +1174,7 @@ type AttachResponse_Reset_ struct {
 }
 
 type AttachResponse_State struct {
-	State *ControlState `protobuf:"bytes,4,opt,name=state,proto3,oneof"` // after every change
+	State *ControlState `protobuf:"bytes,4,opt,name=state,proto3,oneof"` // after a change, if the edge does not read changes or has missed too many
 }
 
 type AttachResponse_Disconnects struct {
@@ -1165,6 +1183,10 @@ type AttachResponse_Disconnects struct {
 
 type AttachResponse_Health struct {
 	Health *Health `protobuf:"bytes,6,opt,name=health,proto3,oneof"` // after every change
+}
+
+type AttachResponse_Changes struct {
+	Changes *StateChanges `protobuf:"bytes,7,opt,name=changes,proto3,oneof"`
 }
 
 func (*AttachResponse_Welcome) isAttachResponse_Frame() {}
@@ -1179,6 +1201,53 @@ func (*AttachResponse_Disconnects) isAttachResponse_Frame() {}
 
 func (*AttachResponse_Health) isAttachResponse_Frame() {}
 
+func (*AttachResponse_Changes) isAttachResponse_Frame() {}
+
+// StateChanges lead from the last state of this stream to a newer one.
+type StateChanges struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       [][]byte               `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"` // each a StateChange, encoded once for all edges; in order
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StateChanges) Reset() {
+	*x = StateChanges{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StateChanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StateChanges) ProtoMessage() {}
+
+func (x *StateChanges) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StateChanges.ProtoReflect.Descriptor instead.
+func (*StateChanges) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *StateChanges) GetChanges() [][]byte {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
 // Health lists the shards that a core node cannot serve well.
 type Health struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1189,7 +1258,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1270,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1283,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Health) GetProblems() []*ShardProblem {
@@ -1234,7 +1303,7 @@ type ShardProblem struct {
 
 func (x *ShardProblem) Reset() {
 	*x = ShardProblem{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1315,7 @@ func (x *ShardProblem) String() string {
 func (*ShardProblem) ProtoMessage() {}
 
 func (x *ShardProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1328,7 @@ func (x *ShardProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardProblem.ProtoReflect.Descriptor instead.
 func (*ShardProblem) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShardProblem) GetShard() uint32 {
@@ -1293,7 +1362,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1374,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1387,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Proposal) GetShard() uint32 {
@@ -1377,7 +1446,7 @@ type ProposalResults struct {
 
 func (x *ProposalResults) Reset() {
 	*x = ProposalResults{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1458,7 @@ func (x *ProposalResults) String() string {
 func (*ProposalResults) ProtoMessage() {}
 
 func (x *ProposalResults) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1471,7 @@ func (x *ProposalResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResults.ProtoReflect.Descriptor instead.
 func (*ProposalResults) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ProposalResults) GetShard() uint32 {
@@ -1455,7 +1524,7 @@ type LaneReset struct {
 
 func (x *LaneReset) Reset() {
 	*x = LaneReset{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1536,7 @@ func (x *LaneReset) String() string {
 func (*LaneReset) ProtoMessage() {}
 
 func (x *LaneReset) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1549,7 @@ func (x *LaneReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneReset.ProtoReflect.Descriptor instead.
 func (*LaneReset) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LaneReset) GetShard() uint32 {
@@ -1528,7 +1597,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1609,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1622,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Welcome) GetNode() string {
@@ -1617,7 +1686,7 @@ type ShardTime struct {
 
 func (x *ShardTime) Reset() {
 	*x = ShardTime{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1698,7 @@ func (x *ShardTime) String() string {
 func (*ShardTime) ProtoMessage() {}
 
 func (x *ShardTime) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1711,7 @@ func (x *ShardTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTime.ProtoReflect.Descriptor instead.
 func (*ShardTime) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ShardTime) GetShard() uint32 {
@@ -1673,7 +1742,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1754,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1767,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FeedRequest) GetFrame() isFeedRequest_Frame {
@@ -1758,16 +1827,17 @@ func (*FeedRequest_Subscribe) isFeedRequest_Frame() {}
 func (*FeedRequest_Unsubscribe) isFeedRequest_Frame() {}
 
 type FeedHello struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Incarnation   uint64                 `protobuf:"fixed64,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Packs         bool                   `protobuf:"varint,15,opt,name=packs,proto3" json:"packs,omitempty"` // the edge reads FeedResponse.pack
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation       uint64                 `protobuf:"fixed64,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Packs             bool                   `protobuf:"varint,15,opt,name=packs,proto3" json:"packs,omitempty"`                                                 // the edge reads FeedResponse.pack
+	ModerationChanges bool                   `protobuf:"varint,2,opt,name=moderation_changes,json=moderationChanges,proto3" json:"moderation_changes,omitempty"` // the edge reads ModerationChanges, and gets no Moderation
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *FeedHello) Reset() {
 	*x = FeedHello{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1849,7 @@ func (x *FeedHello) String() string {
 func (*FeedHello) ProtoMessage() {}
 
 func (x *FeedHello) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +1862,7 @@ func (x *FeedHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedHello.ProtoReflect.Descriptor instead.
 func (*FeedHello) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FeedHello) GetIncarnation() uint64 {
@@ -1809,23 +1879,34 @@ func (x *FeedHello) GetPacks() bool {
 	return false
 }
 
+func (x *FeedHello) GetModerationChanges() bool {
+	if x != nil {
+		return x.ModerationChanges
+	}
+	return false
+}
+
 // Subscribe: after is the last seq the edge has of this epoch. With epoch 0 the
 // feed starts at the head, less up to recent messages. A room that does not
 // exist yet is answered when it does (a Presence or Publish in flight creates
 // it).
 type Subscribe struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
-	Recent        uint32                 `protobuf:"varint,4,opt,name=recent,proto3" json:"recent,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Room   string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Epoch  uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	After  uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
+	Recent uint32                 `protobuf:"varint,4,opt,name=recent,proto3" json:"recent,omitempty"`
+	// With epoch 0: a client wants the messages after this position, so the feed starts
+	// there if that is earlier, but at most protocol.MaxRecent messages before the head.
+	Resume        *Resume `protobuf:"bytes,5,opt,name=resume,proto3" json:"resume,omitempty"`
+	Sanctions     uint64  `protobuf:"fixed64,6,opt,name=sanctions,proto3" json:"sanctions,omitempty"` // digest of the sanctions that the edge has; if they are current, they are not sent again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1918,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1931,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Subscribe) GetRoom() string {
@@ -1881,6 +1962,72 @@ func (x *Subscribe) GetRecent() uint32 {
 	return 0
 }
 
+func (x *Subscribe) GetResume() *Resume {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
+func (x *Subscribe) GetSanctions() uint64 {
+	if x != nil {
+		return x.Sanctions
+	}
+	return 0
+}
+
+type Resume struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // 0: whatever it is
+	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Resume) Reset() {
+	*x = Resume{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Resume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Resume) ProtoMessage() {}
+
+func (x *Resume) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Resume.ProtoReflect.Descriptor instead.
+func (*Resume) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Resume) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Resume) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
 type Unsubscribe struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -1890,7 +2037,7 @@ type Unsubscribe struct {
 
 func (x *Unsubscribe) Reset() {
 	*x = Unsubscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +2049,7 @@ func (x *Unsubscribe) String() string {
 func (*Unsubscribe) ProtoMessage() {}
 
 func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2062,7 @@ func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unsubscribe.ProtoReflect.Descriptor instead.
 func (*Unsubscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Unsubscribe) GetRoom() string {
@@ -1942,7 +2089,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2101,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2114,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FeedResponse) GetPack() []*FeedResponse {
@@ -2064,24 +2211,25 @@ func (*FeedResponse_Update) isFeedResponse_Frame() {}
 func (*FeedResponse_Gone) isFeedResponse_Frame() {}
 
 type Subscribed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"` // oldest seq in history
-	Head          uint64                 `protobuf:"varint,4,opt,name=head,proto3" json:"head,omitempty"`   // newest seq applied here
-	Members       uint64                 `protobuf:"varint,5,opt,name=members,proto3" json:"members,omitempty"`
-	Policy        *Policy                `protobuf:"bytes,6,opt,name=policy,proto3" json:"policy,omitempty"` // effective, defaults filled in
-	Survive       string                 `protobuf:"bytes,7,opt,name=survive,proto3" json:"survive,omitempty"`
-	Start         uint64                 `protobuf:"varint,8,opt,name=start,proto3" json:"start,omitempty"`          // the feed's first block begins after this seq
-	Moderation    *Moderation            `protobuf:"bytes,9,opt,name=moderation,proto3" json:"moderation,omitempty"` // all of it; unset: none
-	Reactions     []*ReactionCount       `protobuf:"bytes,10,rep,name=reactions,proto3" json:"reactions,omitempty"`  // the totals
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Room              string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Epoch             uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	First             uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"` // oldest seq in history
+	Head              uint64                 `protobuf:"varint,4,opt,name=head,proto3" json:"head,omitempty"`   // newest seq applied here
+	Members           uint64                 `protobuf:"varint,5,opt,name=members,proto3" json:"members,omitempty"`
+	Policy            *Policy                `protobuf:"bytes,6,opt,name=policy,proto3" json:"policy,omitempty"` // effective, defaults filled in
+	Survive           string                 `protobuf:"bytes,7,opt,name=survive,proto3" json:"survive,omitempty"`
+	Start             uint64                 `protobuf:"varint,8,opt,name=start,proto3" json:"start,omitempty"`                                                  // the feed's first block begins after this seq
+	Moderation        *Moderation            `protobuf:"bytes,9,opt,name=moderation,proto3" json:"moderation,omitempty"`                                         // all of it; unset: none
+	Reactions         []*ReactionCount       `protobuf:"bytes,10,rep,name=reactions,proto3" json:"reactions,omitempty"`                                          // the totals
+	ModerationChanges *ModerationChanges     `protobuf:"bytes,11,opt,name=moderation_changes,json=moderationChanges,proto3" json:"moderation_changes,omitempty"` // in place of moderation: the first page; unset: there is no moderation
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2241,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2254,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Subscribed) GetRoom() string {
@@ -2179,6 +2327,99 @@ func (x *Subscribed) GetReactions() []*ReactionCount {
 	return nil
 }
 
+func (x *Subscribed) GetModerationChanges() *ModerationChanges {
+	if x != nil {
+		return x.ModerationChanges
+	}
+	return nil
+}
+
+// ModerationChanges is one page of the changes of a room's moderation. The edge applies
+// them together when the last page has come.
+type ModerationChanges struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replace       bool                   `protobuf:"varint,1,opt,name=replace,proto3" json:"replace,omitempty"`                           // of the first page: begin with no sanctions
+	Given         []*Sanction            `protobuf:"bytes,2,rep,name=given,proto3" json:"given,omitempty"`                                // new or changed; by user, then action, also across pages
+	Ended         []*Sanction            `protobuf:"bytes,3,rep,name=ended,proto3" json:"ended,omitempty"`                                // only user and action
+	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`                                 // further pages follow in updates
+	SlowModeMs    uint32                 `protobuf:"varint,5,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"` // as in Moderation
+	Digest        uint64                 `protobuf:"fixed64,6,opt,name=digest,proto3" json:"digest,omitempty"`                            // of all sanctions after the last page: see ModerationState.Digest
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModerationChanges) Reset() {
+	*x = ModerationChanges{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModerationChanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModerationChanges) ProtoMessage() {}
+
+func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModerationChanges.ProtoReflect.Descriptor instead.
+func (*ModerationChanges) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ModerationChanges) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+func (x *ModerationChanges) GetGiven() []*Sanction {
+	if x != nil {
+		return x.Given
+	}
+	return nil
+}
+
+func (x *ModerationChanges) GetEnded() []*Sanction {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+func (x *ModerationChanges) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *ModerationChanges) GetSlowModeMs() uint32 {
+	if x != nil {
+		return x.SlowModeMs
+	}
+	return 0
+}
+
+func (x *ModerationChanges) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
 // Block is consecutive messages as they lie in the log: records is
 // field 15 of barrage.v1.Batch, repeated, ready to be sent to clients.
 type Block struct {
@@ -2196,7 +2437,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +2449,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +2462,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Block) GetRoom() string {
@@ -2283,7 +2524,7 @@ type TracedMessage struct {
 
 func (x *TracedMessage) Reset() {
 	*x = TracedMessage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2295,7 +2536,7 @@ func (x *TracedMessage) String() string {
 func (*TracedMessage) ProtoMessage() {}
 
 func (x *TracedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2308,7 +2549,7 @@ func (x *TracedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TracedMessage.ProtoReflect.Descriptor instead.
 func (*TracedMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TracedMessage) GetSeq() uint64 {
@@ -2338,7 +2579,7 @@ type FeedGap struct {
 
 func (x *FeedGap) Reset() {
 	*x = FeedGap{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2591,7 @@ func (x *FeedGap) String() string {
 func (*FeedGap) ProtoMessage() {}
 
 func (x *FeedGap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2604,7 @@ func (x *FeedGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGap.ProtoReflect.Descriptor instead.
 func (*FeedGap) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FeedGap) GetRoom() string {
@@ -2404,23 +2645,24 @@ func (x *FeedGap) GetReason() string {
 // RoomUpdate: counts and policy, rate-limited; who came and went only where the
 // policy asks for it.
 type RoomUpdate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Members       uint64                 `protobuf:"varint,3,opt,name=members,proto3" json:"members,omitempty"`
-	Joined        []*UserPresence        `protobuf:"bytes,4,rep,name=joined,proto3" json:"joined,omitempty"`
-	Left          []*UserPresence        `protobuf:"bytes,5,rep,name=left,proto3" json:"left,omitempty"`
-	Policy        *Policy                `protobuf:"bytes,6,opt,name=policy,proto3" json:"policy,omitempty"` // set when it changed
-	Survive       string                 `protobuf:"bytes,7,opt,name=survive,proto3" json:"survive,omitempty"`
-	Moderation    *Moderation            `protobuf:"bytes,8,opt,name=moderation,proto3" json:"moderation,omitempty"` // all of it, set when it changed
-	Reactions     []*ReactionCount       `protobuf:"bytes,9,rep,name=reactions,proto3" json:"reactions,omitempty"`   // all totals, set when one changed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Room              string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Epoch             uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Members           uint64                 `protobuf:"varint,3,opt,name=members,proto3" json:"members,omitempty"`
+	Joined            []*UserPresence        `protobuf:"bytes,4,rep,name=joined,proto3" json:"joined,omitempty"`
+	Left              []*UserPresence        `protobuf:"bytes,5,rep,name=left,proto3" json:"left,omitempty"`
+	Policy            *Policy                `protobuf:"bytes,6,opt,name=policy,proto3" json:"policy,omitempty"` // set when it changed
+	Survive           string                 `protobuf:"bytes,7,opt,name=survive,proto3" json:"survive,omitempty"`
+	Moderation        *Moderation            `protobuf:"bytes,8,opt,name=moderation,proto3" json:"moderation,omitempty"`                                         // all of it, set when it changed
+	Reactions         []*ReactionCount       `protobuf:"bytes,9,rep,name=reactions,proto3" json:"reactions,omitempty"`                                           // all totals, set when one changed
+	ModerationChanges *ModerationChanges     `protobuf:"bytes,10,opt,name=moderation_changes,json=moderationChanges,proto3" json:"moderation_changes,omitempty"` // in place of moderation
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RoomUpdate) Reset() {
 	*x = RoomUpdate{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2674,7 @@ func (x *RoomUpdate) String() string {
 func (*RoomUpdate) ProtoMessage() {}
 
 func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2687,7 @@ func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUpdate.ProtoReflect.Descriptor instead.
 func (*RoomUpdate) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RoomUpdate) GetRoom() string {
@@ -2511,6 +2753,13 @@ func (x *RoomUpdate) GetReactions() []*ReactionCount {
 	return nil
 }
 
+func (x *RoomUpdate) GetModerationChanges() *ModerationChanges {
+	if x != nil {
+		return x.ModerationChanges
+	}
+	return nil
+}
+
 type RoomGone struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -2521,7 +2770,7 @@ type RoomGone struct {
 
 func (x *RoomGone) Reset() {
 	*x = RoomGone{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2782,7 @@ func (x *RoomGone) String() string {
 func (*RoomGone) ProtoMessage() {}
 
 func (x *RoomGone) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2795,7 @@ func (x *RoomGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGone.ProtoReflect.Descriptor instead.
 func (*RoomGone) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RoomGone) GetRoom() string {
@@ -2579,7 +2828,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2840,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +2853,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HistoryRequest) GetRoom() string {
@@ -2681,7 +2930,7 @@ type HistoryPage struct {
 
 func (x *HistoryPage) Reset() {
 	*x = HistoryPage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +2942,7 @@ func (x *HistoryPage) String() string {
 func (*HistoryPage) ProtoMessage() {}
 
 func (x *HistoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +2955,7 @@ func (x *HistoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryPage.ProtoReflect.Descriptor instead.
 func (*HistoryPage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *HistoryPage) GetCode() uint32 {
@@ -2791,7 +3040,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +3052,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +3065,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *EraseUserRequest) GetUser() string {
@@ -2857,7 +3106,7 @@ type EraseNameRequest struct {
 
 func (x *EraseNameRequest) Reset() {
 	*x = EraseNameRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +3118,7 @@ func (x *EraseNameRequest) String() string {
 func (*EraseNameRequest) ProtoMessage() {}
 
 func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +3131,7 @@ func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseNameRequest.ProtoReflect.Descriptor instead.
 func (*EraseNameRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EraseNameRequest) GetShard() uint32 {
@@ -2912,7 +3161,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3173,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3186,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EraseUserResponse) GetCode() uint32 {
@@ -2988,7 +3237,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3249,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3262,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MembersRequest) GetRoom() string {
@@ -3066,7 +3315,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3327,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3340,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MembersResponse) GetCode() uint32 {
@@ -3146,14 +3395,16 @@ func (x *MembersResponse) GetBan() *Sanction {
 type HeadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
-	Shard         uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"` // between core nodes, in place of a room: the answer has only the index that the leader has applied
+	Shard         uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`  // between core nodes, in place of a room: the answer has only the index that the leader has applied
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"` // RoomModeration: of the previous page
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`  // RoomModeration: sanctions on a page, roughly; 0: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HeadRequest) Reset() {
 	*x = HeadRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3165,7 +3416,7 @@ func (x *HeadRequest) String() string {
 func (*HeadRequest) ProtoMessage() {}
 
 func (x *HeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3178,7 +3429,7 @@ func (x *HeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRequest.ProtoReflect.Descriptor instead.
 func (*HeadRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HeadRequest) GetRoom() string {
@@ -3191,6 +3442,20 @@ func (x *HeadRequest) GetRoom() string {
 func (x *HeadRequest) GetShard() uint32 {
 	if x != nil {
 		return x.Shard
+	}
+	return 0
+}
+
+func (x *HeadRequest) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *HeadRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
 	}
 	return 0
 }
@@ -3210,7 +3475,7 @@ type HeadResponse struct {
 
 func (x *HeadResponse) Reset() {
 	*x = HeadResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3222,7 +3487,7 @@ func (x *HeadResponse) String() string {
 func (*HeadResponse) ProtoMessage() {}
 
 func (x *HeadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3235,7 +3500,7 @@ func (x *HeadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadResponse.ProtoReflect.Descriptor instead.
 func (*HeadResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *HeadResponse) GetCode() uint32 {
@@ -3282,7 +3547,7 @@ type BeginChecksumRequest struct {
 
 func (x *BeginChecksumRequest) Reset() {
 	*x = BeginChecksumRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3559,7 @@ func (x *BeginChecksumRequest) String() string {
 func (*BeginChecksumRequest) ProtoMessage() {}
 
 func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3572,7 @@ func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumRequest.ProtoReflect.Descriptor instead.
 func (*BeginChecksumRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BeginChecksumRequest) GetShard() uint32 {
@@ -3328,7 +3593,7 @@ type BeginChecksumResponse struct {
 
 func (x *BeginChecksumResponse) Reset() {
 	*x = BeginChecksumResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3605,7 @@ func (x *BeginChecksumResponse) String() string {
 func (*BeginChecksumResponse) ProtoMessage() {}
 
 func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3618,7 @@ func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumResponse.ProtoReflect.Descriptor instead.
 func (*BeginChecksumResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BeginChecksumResponse) GetCode() uint32 {
@@ -3385,7 +3650,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3662,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3675,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
 }
 
 type ClockResponse struct {
@@ -3423,7 +3688,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3700,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3713,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ClockResponse) GetDayUs() int64 {
@@ -3475,7 +3740,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3487,7 +3752,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3500,7 +3765,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RelayRequest) GetEdge() uint64 {
@@ -3531,7 +3796,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3808,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3821,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RelayResponse) GetEdge() uint64 {
@@ -3616,7 +3881,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3628,7 +3893,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3641,7 +3906,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -3663,7 +3928,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3675,7 +3940,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3688,7 +3953,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -3729,7 +3994,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +4006,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +4019,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -3784,7 +4049,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +4061,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +4074,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -3861,7 +4126,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3873,7 +4138,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3886,7 +4151,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
 }
 
 type ShardStatus struct {
@@ -3914,7 +4179,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3926,7 +4191,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3939,7 +4204,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -4087,7 +4352,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4099,7 +4364,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4112,7 +4377,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -4238,7 +4503,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4250,7 +4515,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4263,7 +4528,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -4297,7 +4562,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4574,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4587,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -4350,7 +4615,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4627,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4640,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -4422,7 +4687,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4434,7 +4699,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4447,7 +4712,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -4565,7 +4830,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4577,7 +4842,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4590,7 +4855,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -4618,7 +4883,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4630,7 +4895,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4643,7 +4908,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -4676,7 +4941,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4688,7 +4953,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4701,7 +4966,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -4770,24 +5035,28 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x12FetchFilterRequest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\"!\n" +
 	"\vFilterChunk\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xf3\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\x98\x02\n" +
 	"\rAttachRequest\x12,\n" +
 	"\x05hello\x18\x01 \x01(\v2\x14.barrage.rpc.v1.EdgeH\x00R\x05hello\x126\n" +
 	"\bproposal\x18\x02 \x01(\v2\x18.barrage.rpc.v1.ProposalH\x00R\bproposal\x127\n" +
 	"\thand_over\x18\x03 \x01(\v2\x18.barrage.rpc.v1.HandOverH\x00R\bhandOver\x12(\n" +
-	"\rmost_problems\x18\x04 \x01(\rH\x01R\fmostProblems\x88\x01\x01B\a\n" +
+	"\rmost_problems\x18\x04 \x01(\rH\x01R\fmostProblems\x88\x01\x01\x12#\n" +
+	"\rstate_changes\x18\x05 \x01(\bR\fstateChangesB\a\n" +
 	"\x05frameB\x10\n" +
 	"\x0e_most_problems\"\n" +
 	"\n" +
-	"\bHandOver\"\xe7\x02\n" +
+	"\bHandOver\"\xa1\x03\n" +
 	"\x0eAttachResponse\x123\n" +
 	"\awelcome\x18\x01 \x01(\v2\x17.barrage.rpc.v1.WelcomeH\x00R\awelcome\x12;\n" +
 	"\aresults\x18\x02 \x01(\v2\x1f.barrage.rpc.v1.ProposalResultsH\x00R\aresults\x121\n" +
 	"\x05reset\x18\x03 \x01(\v2\x19.barrage.rpc.v1.LaneResetH\x00R\x05reset\x124\n" +
 	"\x05state\x18\x04 \x01(\v2\x1c.barrage.rpc.v1.ControlStateH\x00R\x05state\x12?\n" +
 	"\vdisconnects\x18\x05 \x01(\v2\x1b.barrage.rpc.v1.DisconnectsH\x00R\vdisconnects\x120\n" +
-	"\x06health\x18\x06 \x01(\v2\x16.barrage.rpc.v1.HealthH\x00R\x06healthB\a\n" +
-	"\x05frame\"B\n" +
+	"\x06health\x18\x06 \x01(\v2\x16.barrage.rpc.v1.HealthH\x00R\x06health\x128\n" +
+	"\achanges\x18\a \x01(\v2\x1c.barrage.rpc.v1.StateChangesH\x00R\achangesB\a\n" +
+	"\x05frame\"(\n" +
+	"\fStateChanges\x12\x18\n" +
+	"\achanges\x18\x01 \x03(\fR\achanges\"B\n" +
 	"\x06Health\x128\n" +
 	"\bproblems\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.ShardProblemR\bproblems\">\n" +
 	"\fShardProblem\x12\x14\n" +
@@ -4833,15 +5102,21 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05hello\x18\x01 \x01(\v2\x19.barrage.rpc.v1.FeedHelloH\x00R\x05hello\x129\n" +
 	"\tsubscribe\x18\x02 \x01(\v2\x19.barrage.rpc.v1.SubscribeH\x00R\tsubscribe\x12?\n" +
 	"\vunsubscribe\x18\x03 \x01(\v2\x1b.barrage.rpc.v1.UnsubscribeH\x00R\vunsubscribeB\a\n" +
-	"\x05frame\"C\n" +
+	"\x05frame\"r\n" +
 	"\tFeedHello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x14\n" +
-	"\x05packs\x18\x0f \x01(\bR\x05packs\"c\n" +
+	"\x05packs\x18\x0f \x01(\bR\x05packs\x12-\n" +
+	"\x12moderation_changes\x18\x02 \x01(\bR\x11moderationChanges\"\xb1\x01\n" +
 	"\tSubscribe\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x16\n" +
-	"\x06recent\x18\x04 \x01(\rR\x06recent\"!\n" +
+	"\x06recent\x18\x04 \x01(\rR\x06recent\x12.\n" +
+	"\x06resume\x18\x05 \x01(\v2\x16.barrage.rpc.v1.ResumeR\x06resume\x12\x1c\n" +
+	"\tsanctions\x18\x06 \x01(\x06R\tsanctions\"4\n" +
+	"\x06Resume\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\"!\n" +
 	"\vUnsubscribe\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\"\xc9\x02\n" +
 	"\fFeedResponse\x120\n" +
@@ -4853,7 +5128,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03gap\x18\x03 \x01(\v2\x17.barrage.rpc.v1.FeedGapH\x00R\x03gap\x124\n" +
 	"\x06update\x18\x04 \x01(\v2\x1a.barrage.rpc.v1.RoomUpdateH\x00R\x06update\x12.\n" +
 	"\x04gone\x18\x05 \x01(\v2\x18.barrage.rpc.v1.RoomGoneH\x00R\x04goneB\a\n" +
-	"\x05frame\"\xd3\x02\n" +
+	"\x05frame\"\xa5\x03\n" +
 	"\n" +
 	"Subscribed\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -4868,7 +5143,16 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"moderation\x18\t \x01(\v2\x1a.barrage.rpc.v1.ModerationR\n" +
 	"moderation\x12;\n" +
 	"\treactions\x18\n" +
-	" \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\"\xc0\x01\n" +
+	" \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\x12P\n" +
+	"\x12moderation_changes\x18\v \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\"\xdb\x01\n" +
+	"\x11ModerationChanges\x12\x18\n" +
+	"\areplace\x18\x01 \x01(\bR\areplace\x12.\n" +
+	"\x05given\x18\x02 \x03(\v2\x18.barrage.rpc.v1.SanctionR\x05given\x12.\n" +
+	"\x05ended\x18\x03 \x03(\v2\x18.barrage.rpc.v1.SanctionR\x05ended\x12\x12\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x12 \n" +
+	"\fslow_mode_ms\x18\x05 \x01(\rR\n" +
+	"slowModeMs\x12\x16\n" +
+	"\x06digest\x18\x06 \x01(\x06R\x06digest\"\xc0\x01\n" +
 	"\x05Block\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
@@ -4885,7 +5169,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xfb\x02\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xcd\x03\n" +
 	"\n" +
 	"RoomUpdate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -4898,7 +5182,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
 	"moderation\x18\b \x01(\v2\x1a.barrage.rpc.v1.ModerationR\n" +
 	"moderation\x12;\n" +
-	"\treactions\x18\t \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\"4\n" +
+	"\treactions\x18\t \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\x12P\n" +
+	"\x12moderation_changes\x18\n" +
+	" \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\"4\n" +
 	"\bRoomGone\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xc3\x01\n" +
@@ -4951,10 +5237,12 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05total\x18\x05 \x01(\x04R\x05total\x12\x1f\n" +
 	"\vcounts_only\x18\x06 \x01(\bR\n" +
 	"countsOnly\x12*\n" +
-	"\x03ban\x18\a \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\"7\n" +
+	"\x03ban\x18\a \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\"e\n" +
 	"\vHeadRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
-	"\x05shard\x18\x02 \x01(\rR\x05shard\"x\n" +
+	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"x\n" +
 	"\fHeadResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5146,7 +5434,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*FindKeysRequest)(nil),       // 0: barrage.rpc.v1.FindKeysRequest
 	(*SoughtKey)(nil),             // 1: barrage.rpc.v1.SoughtKey
@@ -5166,80 +5454,83 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*AttachRequest)(nil),         // 15: barrage.rpc.v1.AttachRequest
 	(*HandOver)(nil),              // 16: barrage.rpc.v1.HandOver
 	(*AttachResponse)(nil),        // 17: barrage.rpc.v1.AttachResponse
-	(*Health)(nil),                // 18: barrage.rpc.v1.Health
-	(*ShardProblem)(nil),          // 19: barrage.rpc.v1.ShardProblem
-	(*Proposal)(nil),              // 20: barrage.rpc.v1.Proposal
-	(*ProposalResults)(nil),       // 21: barrage.rpc.v1.ProposalResults
-	(*LaneReset)(nil),             // 22: barrage.rpc.v1.LaneReset
-	(*Welcome)(nil),               // 23: barrage.rpc.v1.Welcome
-	(*ShardTime)(nil),             // 24: barrage.rpc.v1.ShardTime
-	(*FeedRequest)(nil),           // 25: barrage.rpc.v1.FeedRequest
-	(*FeedHello)(nil),             // 26: barrage.rpc.v1.FeedHello
-	(*Subscribe)(nil),             // 27: barrage.rpc.v1.Subscribe
-	(*Unsubscribe)(nil),           // 28: barrage.rpc.v1.Unsubscribe
-	(*FeedResponse)(nil),          // 29: barrage.rpc.v1.FeedResponse
-	(*Subscribed)(nil),            // 30: barrage.rpc.v1.Subscribed
-	(*Block)(nil),                 // 31: barrage.rpc.v1.Block
-	(*TracedMessage)(nil),         // 32: barrage.rpc.v1.TracedMessage
-	(*FeedGap)(nil),               // 33: barrage.rpc.v1.FeedGap
-	(*RoomUpdate)(nil),            // 34: barrage.rpc.v1.RoomUpdate
-	(*RoomGone)(nil),              // 35: barrage.rpc.v1.RoomGone
-	(*HistoryRequest)(nil),        // 36: barrage.rpc.v1.HistoryRequest
-	(*HistoryPage)(nil),           // 37: barrage.rpc.v1.HistoryPage
-	(*EraseUserRequest)(nil),      // 38: barrage.rpc.v1.EraseUserRequest
-	(*EraseNameRequest)(nil),      // 39: barrage.rpc.v1.EraseNameRequest
-	(*EraseUserResponse)(nil),     // 40: barrage.rpc.v1.EraseUserResponse
-	(*MembersRequest)(nil),        // 41: barrage.rpc.v1.MembersRequest
-	(*MembersResponse)(nil),       // 42: barrage.rpc.v1.MembersResponse
-	(*HeadRequest)(nil),           // 43: barrage.rpc.v1.HeadRequest
-	(*HeadResponse)(nil),          // 44: barrage.rpc.v1.HeadResponse
-	(*BeginChecksumRequest)(nil),  // 45: barrage.rpc.v1.BeginChecksumRequest
-	(*BeginChecksumResponse)(nil), // 46: barrage.rpc.v1.BeginChecksumResponse
-	(*ClockRequest)(nil),          // 47: barrage.rpc.v1.ClockRequest
-	(*ClockResponse)(nil),         // 48: barrage.rpc.v1.ClockResponse
-	(*RelayRequest)(nil),          // 49: barrage.rpc.v1.RelayRequest
-	(*RelayResponse)(nil),         // 50: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 51: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 52: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 53: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 54: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 55: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 56: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 57: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 58: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 59: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 60: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 61: barrage.rpc.v1.RoomDetail
-	(*ListRoomsResponse)(nil),     // 62: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 63: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 64: barrage.rpc.v1.AuditResponse
-	(*Edge)(nil),                  // 65: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 66: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 67: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 68: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 69: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 70: barrage.rpc.v1.Policy
-	(*Moderation)(nil),            // 71: barrage.rpc.v1.Moderation
-	(*ReactionCount)(nil),         // 72: barrage.rpc.v1.ReactionCount
-	(*UserPresence)(nil),          // 73: barrage.rpc.v1.UserPresence
-	(*Sanction)(nil),              // 74: barrage.rpc.v1.Sanction
-	(*EraseName)(nil),             // 75: barrage.rpc.v1.EraseName
-	(*Node)(nil),                  // 76: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 77: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 78: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 79: barrage.rpc.v1.DisconnectUser
-	(*ControlCommand)(nil),        // 80: barrage.rpc.v1.ControlCommand
-	(*Moderate)(nil),              // 81: barrage.rpc.v1.Moderate
-	(*RemoveNode)(nil),            // 82: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 83: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 84: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 85: barrage.rpc.v1.RemoveWebhook
-	(*RemoveFilter)(nil),          // 86: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 87: barrage.rpc.v1.PutRegion
-	(*PutDrill)(nil),              // 88: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 89: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 90: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 91: barrage.rpc.v1.Policies
+	(*StateChanges)(nil),          // 18: barrage.rpc.v1.StateChanges
+	(*Health)(nil),                // 19: barrage.rpc.v1.Health
+	(*ShardProblem)(nil),          // 20: barrage.rpc.v1.ShardProblem
+	(*Proposal)(nil),              // 21: barrage.rpc.v1.Proposal
+	(*ProposalResults)(nil),       // 22: barrage.rpc.v1.ProposalResults
+	(*LaneReset)(nil),             // 23: barrage.rpc.v1.LaneReset
+	(*Welcome)(nil),               // 24: barrage.rpc.v1.Welcome
+	(*ShardTime)(nil),             // 25: barrage.rpc.v1.ShardTime
+	(*FeedRequest)(nil),           // 26: barrage.rpc.v1.FeedRequest
+	(*FeedHello)(nil),             // 27: barrage.rpc.v1.FeedHello
+	(*Subscribe)(nil),             // 28: barrage.rpc.v1.Subscribe
+	(*Resume)(nil),                // 29: barrage.rpc.v1.Resume
+	(*Unsubscribe)(nil),           // 30: barrage.rpc.v1.Unsubscribe
+	(*FeedResponse)(nil),          // 31: barrage.rpc.v1.FeedResponse
+	(*Subscribed)(nil),            // 32: barrage.rpc.v1.Subscribed
+	(*ModerationChanges)(nil),     // 33: barrage.rpc.v1.ModerationChanges
+	(*Block)(nil),                 // 34: barrage.rpc.v1.Block
+	(*TracedMessage)(nil),         // 35: barrage.rpc.v1.TracedMessage
+	(*FeedGap)(nil),               // 36: barrage.rpc.v1.FeedGap
+	(*RoomUpdate)(nil),            // 37: barrage.rpc.v1.RoomUpdate
+	(*RoomGone)(nil),              // 38: barrage.rpc.v1.RoomGone
+	(*HistoryRequest)(nil),        // 39: barrage.rpc.v1.HistoryRequest
+	(*HistoryPage)(nil),           // 40: barrage.rpc.v1.HistoryPage
+	(*EraseUserRequest)(nil),      // 41: barrage.rpc.v1.EraseUserRequest
+	(*EraseNameRequest)(nil),      // 42: barrage.rpc.v1.EraseNameRequest
+	(*EraseUserResponse)(nil),     // 43: barrage.rpc.v1.EraseUserResponse
+	(*MembersRequest)(nil),        // 44: barrage.rpc.v1.MembersRequest
+	(*MembersResponse)(nil),       // 45: barrage.rpc.v1.MembersResponse
+	(*HeadRequest)(nil),           // 46: barrage.rpc.v1.HeadRequest
+	(*HeadResponse)(nil),          // 47: barrage.rpc.v1.HeadResponse
+	(*BeginChecksumRequest)(nil),  // 48: barrage.rpc.v1.BeginChecksumRequest
+	(*BeginChecksumResponse)(nil), // 49: barrage.rpc.v1.BeginChecksumResponse
+	(*ClockRequest)(nil),          // 50: barrage.rpc.v1.ClockRequest
+	(*ClockResponse)(nil),         // 51: barrage.rpc.v1.ClockResponse
+	(*RelayRequest)(nil),          // 52: barrage.rpc.v1.RelayRequest
+	(*RelayResponse)(nil),         // 53: barrage.rpc.v1.RelayResponse
+	(*JoinRequest)(nil),           // 54: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 55: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 56: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 57: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 58: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 59: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 60: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 61: barrage.rpc.v1.ClusterStatusResponse
+	(*TransferLeaderRequest)(nil), // 62: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 63: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 64: barrage.rpc.v1.RoomDetail
+	(*ListRoomsResponse)(nil),     // 65: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 66: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 67: barrage.rpc.v1.AuditResponse
+	(*Edge)(nil),                  // 68: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 69: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 70: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 71: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 72: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 73: barrage.rpc.v1.Policy
+	(*Moderation)(nil),            // 74: barrage.rpc.v1.Moderation
+	(*ReactionCount)(nil),         // 75: barrage.rpc.v1.ReactionCount
+	(*Sanction)(nil),              // 76: barrage.rpc.v1.Sanction
+	(*UserPresence)(nil),          // 77: barrage.rpc.v1.UserPresence
+	(*EraseName)(nil),             // 78: barrage.rpc.v1.EraseName
+	(*Node)(nil),                  // 79: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 80: barrage.rpc.v1.PutFilter
+	(*AuditRecord)(nil),           // 81: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 82: barrage.rpc.v1.DisconnectUser
+	(*ControlCommand)(nil),        // 83: barrage.rpc.v1.ControlCommand
+	(*Moderate)(nil),              // 84: barrage.rpc.v1.Moderate
+	(*RemoveNode)(nil),            // 85: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 86: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 87: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 88: barrage.rpc.v1.RemoveWebhook
+	(*RemoveFilter)(nil),          // 89: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 90: barrage.rpc.v1.PutRegion
+	(*PutDrill)(nil),              // 91: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 92: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 93: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 94: barrage.rpc.v1.Policies
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	1,   // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
@@ -5247,159 +5538,165 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	6,   // 2: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
 	8,   // 3: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	10,  // 4: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	65,  // 5: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
-	20,  // 6: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	68,  // 5: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	21,  // 6: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	16,  // 7: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
-	23,  // 8: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
-	21,  // 9: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	22,  // 10: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	66,  // 11: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	67,  // 12: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
-	18,  // 13: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
-	19,  // 14: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	68,  // 15: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	69,  // 16: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	66,  // 17: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
-	24,  // 18: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
-	18,  // 19: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
-	26,  // 20: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
-	27,  // 21: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
-	28,  // 22: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
-	29,  // 23: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
-	30,  // 24: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
-	31,  // 25: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
-	33,  // 26: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
-	34,  // 27: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
-	35,  // 28: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	70,  // 29: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	71,  // 30: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	72,  // 31: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	32,  // 32: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	73,  // 33: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	73,  // 34: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	70,  // 35: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	71,  // 36: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	72,  // 37: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	74,  // 38: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
-	75,  // 39: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	73,  // 40: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	74,  // 41: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
-	24,  // 42: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	20,  // 43: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	21,  // 44: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	22,  // 45: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	76,  // 46: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	66,  // 47: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	69,  // 48: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	77,  // 49: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	76,  // 50: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	56,  // 51: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	66,  // 52: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	57,  // 53: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	70,  // 54: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	61,  // 55: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	78,  // 56: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	15,  // 57: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	25,  // 58: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	36,  // 59: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	41,  // 60: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	43,  // 61: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	13,  // 62: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	7,   // 63: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 64: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	0,   // 65: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	4,   // 66: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	79,  // 67: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	49,  // 68: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	43,  // 69: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	80,  // 70: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	51,  // 71: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	55,  // 72: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	47,  // 73: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	81,  // 74: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	39,  // 75: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	7,   // 76: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	12,  // 77: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	0,   // 78: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	45,  // 79: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	55,  // 80: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	55,  // 81: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	82,  // 82: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	59,  // 83: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	60,  // 84: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	43,  // 85: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	36,  // 86: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	41,  // 87: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	55,  // 88: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	83,  // 89: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	84,  // 90: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	85,  // 91: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	63,  // 92: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	81,  // 93: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	43,  // 94: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	79,  // 95: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	38,  // 96: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	54,  // 97: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	86,  // 98: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	87,  // 99: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	88,  // 100: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	89,  // 101: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	55,  // 102: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12,  // 103: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	45,  // 104: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	17,  // 105: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	29,  // 106: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	37,  // 107: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	42,  // 108: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	44,  // 109: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14,  // 110: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,   // 111: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11,  // 112: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,   // 113: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,   // 114: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	90,  // 115: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	50,  // 116: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	44,  // 117: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	90,  // 118: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	52,  // 119: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	57,  // 120: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	48,  // 121: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	69,  // 122: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	69,  // 123: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	7,   // 124: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 125: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,   // 126: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	46,  // 127: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	58,  // 128: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	57,  // 129: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	90,  // 130: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 131: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	62,  // 132: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	61,  // 133: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	37,  // 134: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	42,  // 135: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	91,  // 136: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	90,  // 137: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 138: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 139: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	64,  // 140: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	53,  // 141: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	71,  // 142: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	90,  // 143: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	40,  // 144: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	90,  // 145: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 146: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 147: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 148: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	90,  // 149: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,   // 150: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 151: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	46,  // 152: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	105, // [105:153] is the sub-list for method output_type
-	57,  // [57:105] is the sub-list for method input_type
-	57,  // [57:57] is the sub-list for extension type_name
-	57,  // [57:57] is the sub-list for extension extendee
-	0,   // [0:57] is the sub-list for field type_name
+	24,  // 8: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
+	22,  // 9: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	23,  // 10: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	69,  // 11: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	70,  // 12: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	19,  // 13: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
+	18,  // 14: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
+	20,  // 15: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
+	71,  // 16: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	72,  // 17: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	69,  // 18: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	25,  // 19: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
+	19,  // 20: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
+	27,  // 21: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
+	28,  // 22: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
+	30,  // 23: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
+	29,  // 24: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
+	31,  // 25: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
+	32,  // 26: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
+	34,  // 27: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
+	36,  // 28: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
+	37,  // 29: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
+	38,  // 30: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
+	73,  // 31: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	74,  // 32: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	75,  // 33: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	33,  // 34: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	76,  // 35: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	76,  // 36: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	35,  // 37: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	77,  // 38: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	77,  // 39: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	73,  // 40: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	74,  // 41: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	75,  // 42: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	33,  // 43: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	76,  // 44: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	78,  // 45: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	77,  // 46: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	76,  // 47: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	25,  // 48: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	21,  // 49: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	22,  // 50: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	23,  // 51: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	79,  // 52: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	69,  // 53: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	72,  // 54: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	80,  // 55: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	79,  // 56: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	59,  // 57: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	69,  // 58: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	60,  // 59: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	73,  // 60: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	64,  // 61: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	81,  // 62: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	15,  // 63: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	26,  // 64: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	39,  // 65: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	44,  // 66: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	46,  // 67: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	13,  // 68: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	7,   // 69: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 70: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	0,   // 71: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	4,   // 72: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	82,  // 73: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	52,  // 74: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	46,  // 75: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	83,  // 76: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	54,  // 77: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	58,  // 78: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	50,  // 79: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	84,  // 80: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	42,  // 81: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	7,   // 82: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	12,  // 83: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	0,   // 84: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	48,  // 85: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	58,  // 86: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	58,  // 87: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	85,  // 88: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	62,  // 89: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	63,  // 90: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	46,  // 91: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	39,  // 92: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	44,  // 93: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	58,  // 94: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	86,  // 95: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	87,  // 96: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	88,  // 97: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	66,  // 98: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	84,  // 99: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	46,  // 100: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	82,  // 101: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	41,  // 102: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	57,  // 103: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	89,  // 104: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	90,  // 105: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	91,  // 106: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	92,  // 107: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	58,  // 108: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	12,  // 109: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	48,  // 110: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	17,  // 111: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	31,  // 112: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	40,  // 113: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	45,  // 114: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	47,  // 115: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	14,  // 116: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	7,   // 117: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	11,  // 118: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	2,   // 119: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	5,   // 120: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	93,  // 121: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	53,  // 122: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	47,  // 123: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	93,  // 124: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	55,  // 125: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	60,  // 126: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	51,  // 127: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	72,  // 128: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	72,  // 129: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	7,   // 130: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 131: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	2,   // 132: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	49,  // 133: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	61,  // 134: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	60,  // 135: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	93,  // 136: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 137: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	65,  // 138: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	64,  // 139: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	40,  // 140: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	45,  // 141: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	94,  // 142: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	93,  // 143: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 144: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 145: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	67,  // 146: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	56,  // 147: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	74,  // 148: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	93,  // 149: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	43,  // 150: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	93,  // 151: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 152: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 153: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 154: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	93,  // 155: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	7,   // 156: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 157: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	49,  // 158: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	111, // [111:159] is the sub-list for method output_type
+	63,  // [63:111] is the sub-list for method input_type
+	63,  // [63:63] is the sub-list for extension type_name
+	63,  // [63:63] is the sub-list for extension extendee
+	0,   // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -5421,35 +5718,36 @@ func file_protocol_rpc_core_proto_init() {
 		(*AttachResponse_State)(nil),
 		(*AttachResponse_Disconnects)(nil),
 		(*AttachResponse_Health)(nil),
+		(*AttachResponse_Changes)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[25].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[26].OneofWrappers = []any{
 		(*FeedRequest_Hello)(nil),
 		(*FeedRequest_Subscribe)(nil),
 		(*FeedRequest_Unsubscribe)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[29].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[31].OneofWrappers = []any{
 		(*FeedResponse_Subscribed)(nil),
 		(*FeedResponse_Block)(nil),
 		(*FeedResponse_Gap)(nil),
 		(*FeedResponse_Update)(nil),
 		(*FeedResponse_Gone)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[50].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[53].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[54].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[57].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[57].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[60].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   65,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
