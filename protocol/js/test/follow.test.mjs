@@ -10,7 +10,7 @@ const second = 1000;
 const minute = 60 * second;
 
 /** A viewer of a room whose player is `delay` behind. Nothing here waits for real time. */
-async function watch(t, { delay = 20 * second, log = [], options, recent = 200, skew = 0 } = {}) {
+async function watch(t, { delay = 20 * second, log = [], options, recent = 200, skew = 0, gone = false } = {}) {
   t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now: start });
   const server = createServer();
   const far = server.room("live");
@@ -21,7 +21,7 @@ async function watch(t, { delay = 20 * second, log = [], options, recent = 200, 
   t.mock.timers.setTime(Math.max(start, Date.now()));
   const client = createClient({ endpoints: "ws://test/v1/ws", token: "ada", WebSocket: server.WebSocket, storage: false });
   const room = client.room("live", { recent });
-  const player = { delay, paused: undefined, gone: false };
+  const player = { delay, paused: undefined, gone };
   const clock = () => (player.gone ? null : new Date(player.paused ?? Date.now() - player.delay - skew));
   const events = [];
   room.on("message", (m) => events.push(m.text));
@@ -78,13 +78,13 @@ test("the user's own messages and retractions are not delayed", async (t) => {
   assert.deepEqual(
     [shown(), events],
     [
-      ["from the other tab", "mine"],
+      ["gone", "from the other tab", "mine"],
       ["from the other tab", "mine"],
     ],
   );
   far.retract(2);
   await pass(200);
-  assert.deepEqual(shown(), ["gone", "mine"]);
+  assert.deepEqual(shown(), ["gone", "gone", "mine"]);
 });
 
 test("room order is kept when timestamps go backwards", async (t) => {
@@ -318,4 +318,65 @@ test("history that cannot be read at the moment is read later", async (t) => {
   assert.deepEqual(shown(), []);
   await pass(11 * second);
   assert.equal(shown().at(-1), "181");
+});
+
+test("nothing is shown before the player has its first date", async (t) => {
+  const log = [
+    [start - 40 * second, "kick-off"],
+    [start - second, "GOAL"],
+  ];
+  const { room, player, pass, shown, events } = await watch(t, { log, gone: true });
+  const live = [];
+  room.on("message", (m) => live.push(m.live));
+  await pass(2 * second);
+  assert.deepEqual([shown(), events], [[], []]);
+  player.gone = false;
+  await pass(second);
+  assert.deepEqual(shown(), ["kick-off"]);
+  await pass(20 * second, second);
+  assert.deepEqual(
+    [events, live],
+    [
+      ["kick-off", "GOAL"],
+      [false, true],
+    ],
+  );
+});
+
+test("a date that comes late takes early messages off the list, and they are not delivered twice", async (t) => {
+  const { player, pass, shown, events } = await watch(t, { log: [[start - second, "GOAL"]], gone: true });
+  await pass(6 * second);
+  assert.deepEqual(shown(), ["GOAL"]);
+  player.gone = false;
+  await pass(200);
+  assert.deepEqual(shown(), []);
+  await pass(20 * second, second);
+  assert.deepEqual([shown(), events], [["GOAL"], ["GOAL"]]);
+});
+
+test("a seek back replaces the list, and replays only what is played again", async (t) => {
+  const { room, far, player, pass, events } = await watch(t, { delay: second });
+  const told = [];
+  room.on("reset", ({ reason }) => told.at(-1) === reason || told.push(reason));
+  room.on("replay", ({ text }) => told.push(text));
+  for (let i = 0; i < 10; i++) {
+    far.publish(`${i}`);
+    await pass(second);
+  }
+  player.delay += 2500;
+  await pass(5 * second);
+  assert.deepEqual(told, ["seek", "7", "8", "9"]);
+  assert.deepEqual(events, [..."0123456789"]);
+});
+
+test("older() shows nothing early", async (t) => {
+  const log = [30, 15, 10, 5].map((ago) => [start - ago * second, `${ago} s ago`]);
+  const { room, pass, shown } = await watch(t, { log, recent: 1 });
+  assert.equal(await room.older(), false);
+  assert.deepEqual(shown(), ["30 s ago"]);
+  await pass(20 * second, second);
+  assert.deepEqual(
+    shown(),
+    log.map(([, text]) => text),
+  );
 });

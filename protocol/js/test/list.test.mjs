@@ -237,7 +237,9 @@ test("the list is bounded, and grows temporarily when scrolling back", () => {
   for (let seq = 10501; seq <= 11500; seq++) l.arrive(batch(seq));
   assert.deepEqual([l.entries.length, l.oldest], [1200, 10301]);
   l.arrive(batch(11501));
-  assert.deepEqual([l.entries.length, l.oldest], [100, 11402]);
+  assert.deepEqual([l.entries.length, l.oldest], [1199, 10303]);
+  for (let seq = 11502; seq <= 13000; seq++) l.arrive(batch(seq));
+  assert.deepEqual([l.entries.length, l.oldest], [100, 12901]);
 
   let pages = 0;
   while (l.addOlder(page(l.oldest - 700, l.oldest - 1))) pages++;

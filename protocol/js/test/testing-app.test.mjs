@@ -135,7 +135,7 @@ test("a purge retracts both visible messages and those that follow is delaying",
   lobby.publish("sorry", "eve");
   room.publish("fine");
   await pass(100);
-  assert.deepEqual(shown(), ["gone ", "sent of bob", "gone ", "sent sorry", "sent fine"]);
+  assert.deepEqual(shown(), ["gone ", "sent of bob", "gone ", "gone ", "sent sorry", "sent fine"]);
   assert.deepEqual(retracted, [1, 3]);
 });
 

@@ -1,6 +1,7 @@
 // Holds a room's messages in a queue until the player reaches their time. Near the live edge, the queue is fed by what the room
 // receives. After a seek, and while the queue is behind the room, it is fed from history.
 import type { Delayer, Delivery, Screen } from "../delay.js";
+import { afterRetraction } from "../room/message.js";
 import { maxLiveDelay } from "../times.js";
 import type { BarrageError, Message, Page, Room } from "../types.js";
 import { noDate, notStarted, type Player } from "./player.js";
@@ -97,9 +98,9 @@ export class Follower<T> implements Delayer<T> {
     if (isNext || isNewEpoch) this.queuedUpTo = seq;
 
     if (message?.retracts) {
-      const isRetracted = ({ seq, sender }: Message<T>) =>
-        seq === message.retracts || (sender === message.purge && seq < message.seq);
-      this.queue = this.queue.filter((waiting) => !waiting.message || !isRetracted(waiting.message));
+      this.queue = this.queue.map((waiting) =>
+        waiting.message ? { ...waiting, message: afterRetraction(waiting.message, message) } : waiting,
+      );
       this.screen.showEarly(delivery);
     } else if (message && message.sender === this.screen.user()) {
       this.screen.showEarly(delivery);
@@ -113,11 +114,16 @@ export class Follower<T> implements Delayer<T> {
     this.readPlayer();
     const isBehind = this.queuedUpTo < this.head;
     if (!isBehind && !this.seekWanted && this.moment > this.liveEdge()) this.recorded = false;
-    if (!this.loading && this.room.state.phase === "joined" && this.screen.now() >= this.loadAt) {
+    if (this.canLoad()) {
       if (this.seekWanted) this.load(true);
       else if (isBehind && this.queue.length <= lowWater) this.load(false);
     }
     if (!(this.seekWanted && this.loading)) this.showDue();
+  }
+
+  private canLoad(): boolean {
+    if (this.loading || this.moment === notStarted) return false;
+    return this.room.state.phase === "joined" && this.screen.now() >= this.loadAt;
   }
 
   /** Takes the player's time, and reacts if it has jumped. */

@@ -42,7 +42,7 @@ export class Lines<T> {
   private pause?: Pause;
 
   constructor(
-    private readonly keep: number,
+    readonly keep: number,
     private readonly changed: () => void,
   ) {
     this.limit = keep;
@@ -122,6 +122,11 @@ export class Lines<T> {
     if (!this.full) this.limit = Math.max(this.keep, this.lines.length + older + maxNewer);
   }
 
+  /** Lets the list start to shrink with the next message. */
+  stopGrowing(): void {
+    this.limit = Math.max(this.keep, Math.min(this.limit, this.lines.length));
+  }
+
   startPause(): void {
     // The user's own messages may be ahead of the others, so they do not say how far the list has come.
     const others = this.lines.filter(({ entry, place }) => !entry.own && place.era === this.era);
@@ -146,8 +151,9 @@ export class Lines<T> {
   private trim(): void {
     if (this.pause) return this.dropOldest(this.linesBeyond(maxEntries + maxNewer + this.keep));
     if (this.lines.length <= this.limit) return;
-    this.limit = this.keep;
-    this.dropOldest(this.linesBeyond(this.keep));
+    // A list that has grown returns to its size line by line.
+    this.limit = Math.max(this.keep, this.limit - 1);
+    this.dropOldest(this.linesBeyond(this.limit));
   }
 
   private linesBeyond(limit: number): number {

@@ -30,21 +30,20 @@ export function messageOf<T>(received: Read<wire.Message>, epoch: string, decode
 
 /**
  * The message without its content. It keeps the display name, but a user id does not stand in for a missing one: a purge removes
- * the name, and the id would show instead.
+ * the name, and the id would show instead. A retraction stays in force when its own text is removed.
  */
-export function tombstone<T>({ epoch, seq, time, sender, name }: Message<unknown>, gone = "retracted"): Message<T> {
-  return {
-    epoch,
-    seq,
-    time,
-    sender,
-    name: name === sender ? "" : name,
-    kind: "",
-    text: "",
-    data: undefined,
-    value: noValue,
-    gone,
-  };
+export function tombstone<T>(message: Message<unknown>, gone = "retracted"): Message<T> {
+  const { epoch, seq, time, sender, name, shadow, retracts, purge } = message;
+  const marks = { ...(shadow && { shadow }), ...(retracts && { retracts }), ...(purge && { purge }) };
+  const empty = { kind: "", text: "", data: undefined, value: noValue };
+  return { ...marks, ...empty, epoch, seq, time, sender, name: name === sender ? "" : name, gone };
+}
+
+/** Returns the message as it is after a retraction or a purge. That is the same object if it is not affected. */
+export function afterRetraction<T>(message: Message<T>, { seq, retracts, purge }: Message<unknown>): Message<T> {
+  if (message.gone === "withheld") return message;
+  if (message.sender === purge && message.seq < seq) return tombstone({ ...message, name: "" });
+  return message.seq === retracts ? tombstone(message) : message;
 }
 
 /** Whether the message has something to read. */

@@ -23,6 +23,7 @@ export class Pager<T> {
   /** The list may be out of date, and a check is due as soon as the room is joined. */
   private doubtful = false;
   private failures = 0;
+  private scrolledBack = false;
 
   constructor(
     private readonly link: Link,
@@ -32,10 +33,47 @@ export class Pager<T> {
     private readonly received: () => number | undefined,
   ) {}
 
+  /** Serves `room.older()`. */
+  older(limit: number, deadline: Deadline): Promise<boolean> {
+    this.scrolledBack = true;
+    return this.readOlder(limit, 1, deadline);
+  }
+
+  /** Loads older messages if most of those that a list starts with have no content. */
+  async fill(start: readonly Message<T>[], recent: number): Promise<void> {
+    const { lines } = this.view.list;
+    const wanted = Math.min(recent, lines.keep);
+    const missing = wanted - start.filter(hasContent).length;
+    if (missing <= wanted / 2) return;
+    try {
+      await this.readOlder(missing, missing, deadlineOf());
+    } catch (error) {
+      this.link.log?.(`could not fill the list: ${(error as BarrageError).message}`);
+    }
+    if (!this.scrolledBack) lines.stopGrowing();
+  }
+
+  /** Reads the list's messages again, after a random delay or at once. */
+  recheck(delay = between(0, maxRecheckDelay)): void {
+    this.doubtful = true;
+    if (delay === 0) this.stop();
+    this.recheckTimer ??= setTimeout(() => this.runRecheck(), delay);
+  }
+
+  /** The room is joined again, or the user's rights have changed. */
+  resume(): void {
+    if (this.doubtful) this.recheck();
+  }
+
+  stop(): void {
+    clearTimeout(this.recheckTimer);
+    this.recheckTimer = undefined;
+  }
+
   /**
    * Adds up to `limit` older messages, and reads on until at least `atLeast` of them have content. Returns whether there are more.
    */
-  async older(limit: number, deadline: Deadline, atLeast = 1): Promise<boolean> {
+  private async readOlder(limit: number, atLeast: number, deadline: Deadline): Promise<boolean> {
     const { view } = this;
     const { lines } = view.list;
     let found = 0;
@@ -56,30 +94,6 @@ export class Pager<T> {
       found += messages.filter(hasContent).length;
     }
     return true;
-  }
-
-  /** Loads older messages if most of those that a list starts with have no content. */
-  fill(start: readonly Message<T>[], wanted: number): void {
-    const missing = wanted - start.filter(hasContent).length;
-    if (missing <= wanted / 2) return;
-    this.older(missing, deadlineOf(), missing).catch((error) => this.link.log?.(`could not fill the list: ${error.message}`));
-  }
-
-  /** Reads the list's messages again, after a random delay or at once. */
-  recheck(delay = between(0, maxRecheckDelay)): void {
-    this.doubtful = true;
-    if (delay === 0) this.stop();
-    this.recheckTimer ??= setTimeout(() => this.runRecheck(), delay);
-  }
-
-  /** The room is joined again, or the user's rights have changed. */
-  resume(): void {
-    if (this.doubtful) this.recheck();
-  }
-
-  stop(): void {
-    clearTimeout(this.recheckTimer);
-    this.recheckTimer = undefined;
   }
 
   private async runRecheck(): Promise<void> {

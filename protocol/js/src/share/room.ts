@@ -56,10 +56,10 @@ export class JoinedRoom {
   /** A tab that opens later gets tombstones, as it would from the edge. */
   private erase({ seq: retraction = 0, retracts, purge }: wire.Message): void {
     this.log = this.log.map((message) => {
-      const { seq = 0, time_ms, sender, name } = message;
+      const { seq = 0, time_ms, sender, name, shadow } = message;
       if (message.retracts || message.gone === "withheld") return message;
-      if (purge && sender === purge && seq < retraction) return { seq, time_ms, sender, gone: "retracted" };
-      return seq === retracts ? { seq, time_ms, sender, name, gone: "retracted" } : message;
+      if (purge && sender === purge && seq < retraction) return { seq, time_ms, sender, shadow, gone: "retracted" };
+      return seq === retracts ? { seq, time_ms, sender, name, shadow, gone: "retracted" } : message;
     });
   }
 

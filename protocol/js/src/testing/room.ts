@@ -126,9 +126,9 @@ export class Room {
     const at = seq - this.first;
     const was = this.log[at];
     if (!was) return false;
-    if (was.retracts) return true;
-    const { time_ms, sender, name } = was;
-    this.log[at] = { seq, time_ms, sender, ...(named && { name }), gone: "retracted" } as Message;
+    const { time_ms, sender, name, shadow, retracts, purge } = was;
+    const marks = { ...(shadow && { shadow }), ...(retracts && { retracts }), ...(purge && { purge }) };
+    this.log[at] = { seq, time_ms, sender, ...(named && { name }), ...marks, gone: "retracted" } as Message;
     return true;
   }
 
