@@ -188,3 +188,36 @@ test("server-side rendering does not connect, and hydrates without a mismatch", 
   await until(() => text() === "online joined 1");
   assert.deepEqual(problems, []);
 });
+
+test("an undefined name joins nothing", async (t) => {
+  const { server, client, joins } = setup(t);
+  let view;
+  const Page = ({ name }) => {
+    view = useRoom(client, name);
+    return view.state.phase;
+  };
+  const root = await mount(t, h(Page));
+  await assert.rejects(view.publish("too early"), { code: "not_joined" });
+  assert.deepEqual([text(), server.dials], ["joining", []]);
+  await act(() => root.render(h(Page, { name: "lobby" })));
+  await until(() => text() === "joined");
+  assert.deepEqual(joins(), ["lobby"]);
+});
+
+test("a lost room comes back, and changed options are obeyed", async (t) => {
+  const { server, client } = setup(t);
+  const paid = server.room("paid");
+  for (const text of ["one", "two"]) paid.publish(text);
+  paid.revoke("ada");
+  const Page = ({ recent }) => {
+    const { state, messages } = useRoom(client, "paid", { recent });
+    return `${state.phase} ${state.can.publish} ${messages.length}`;
+  };
+  const root = await mount(t, h(Page, { recent: 1 }));
+  await until(() => text() === "lost false 0");
+  paid.admit("ada");
+  await act(() => client.reconnect());
+  await until(() => text() === "joined true 1");
+  await act(() => root.render(h(Page, { recent: 2 })));
+  await until(() => text() === "joined true 2");
+});

@@ -119,3 +119,40 @@ test("a tab that comes later gets the sample that the others have", async () => 
   await until(() => late.got.length === 6, "the same sample");
   assert.deepEqual([late.got, late.gaps, phases.includes("waiting")], [early.got, early.gaps, false]);
 });
+
+test("a tab that opens later has the rights and the lines of now", async () => {
+  const server = createServer({ filter: () => "shadow" });
+  const lobby = server.room("lobby");
+  lobby.role("ada", "moderator");
+  const eve = createClient({ endpoints: "ws://test/v1/ws", token: "eve", WebSocket: server.WebSocket, storage: false });
+  clients.push(eve);
+  await eve.room("lobby").publish("shadowed");
+  lobby.publish("public");
+  const one = browser(server);
+  const first = open(one.tab());
+  await until(() => first.got.length === 2);
+  lobby.retract(lobby.publish("secret"));
+  const second = open(one.tab());
+  await second.room.join();
+  assert.deepEqual(second.got, ["shadowed", "public"]);
+
+  lobby.role("ada", "member");
+  lobby.sanction("mute", "ada", { reason: "spam" });
+  await until(() => first.room.state.role === "muted");
+  const third = open(one.tab());
+  await until(() => third.room.messages.length === 2);
+  assert.deepEqual(third.room.state, first.room.state);
+  assert.deepEqual(third.room.messages, first.room.messages);
+});
+
+test("all tabs come back after a ban", async () => {
+  const server = createServer();
+  const one = browser(server);
+  const pages = [open(one.tab()), open(one.tab())];
+  await Promise.all(pages.map(({ room }) => room.join()));
+  server.room("lobby").sanction("ban", "ada", { for: 300 });
+  await until(() => pages.every(({ room }) => room.state.phase === "lost"));
+  server.room("lobby").publish("meanwhile");
+  await until(() => pages.every(({ got }) => `${got}` === "meanwhile"));
+  assert.equal(server.connections.length, 1);
+});

@@ -1,0 +1,139 @@
+// Every call has a deadline, takes a signal, and checks its arguments.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { react } from "@barrage-im/client/reactions";
+import { outcome, settle, setup, url } from "./core-help.mjs";
+
+const commands = (server, ...kinds) => server.sent.filter(({ command }) => kinds.includes(command));
+
+const calls = {
+  history: (room, options) => room.history(options),
+  older: (room, options) => room.older(10, options),
+  members: (room, options) => room.members(options).next(),
+  moderate: (room, options) => room.moderate({ action: "ban", user: "eve" }, options),
+  join: (room, options) => room.join(options),
+  publish: (room, options) => room.publish("hello", options),
+};
+
+for (const [name, call] of Object.entries(calls)) {
+  test(`${name} ends with its timeout or its signal, and is not sent later`, async (t) => {
+    const { server, client, pass } = setup(t);
+    for (const text of ["one", "two"]) server.room("lobby").publish(text);
+    const room = client().room("lobby", { recent: 1 });
+    await settle();
+    server.down(url);
+    await settle();
+    const controller = new AbortController();
+    const ends = [];
+    const start = (options) => call(room, options).catch(({ code, message }) => ends.push(`${code}: ${message}`));
+    for (const options of [undefined, { timeout: 1000 }, { signal: controller.signal }, { signal: AbortSignal.abort() }])
+      start(options);
+    await settle();
+    assert.equal(ends.length, 1);
+    controller.abort();
+    await settle();
+    assert.match(ends[1], /^aborted/);
+    await pass(1100);
+    assert.match(ends[2], /timeout: .*There is no connection: .*ws:/);
+    await pass(29_000);
+    assert.equal(ends.length, 4);
+    server.up(url);
+    await pass(40_000);
+    assert.equal(room.state.phase, "joined");
+    assert.deepEqual(commands(server, "history", "members", "moderate", "publish"), []);
+  });
+}
+
+test("a call without a reply has an unknown outcome", async (t) => {
+  const { server, client, pass } = setup(t);
+  const room = client().room("lobby");
+  await settle();
+  for (const command of ["moderate", "react"]) server.hold(command);
+  const errors = [calls.moderate(room, { timeout: 500 }), react(room, "heart", 1, { timeout: 500 })].map(outcome);
+  await pass(600);
+  for (const error of await Promise.all(errors)) assert.deepEqual([error.code, error.outcome], ["timeout", "unknown"]);
+});
+
+test("only a few pages are requested at once, and an overloaded edge is asked again", async (t) => {
+  const { server, client, pass } = setup(t);
+  const ada = client();
+  const rooms = Array.from({ length: 12 }, (_, i) => ada.room(`room${i}`));
+  await settle();
+  const release = server.hold("history");
+  const pages = Promise.all(rooms.map((room) => room.history()));
+  await settle();
+  assert.equal(commands(server, "history").length, 4);
+  server.refuse("history", "overloaded", { times: 5 });
+  release();
+  await pass(2000);
+  assert.equal((await pages).length, 12);
+});
+
+test("what would be stored or done as something else is refused by name", async (t) => {
+  const { server, client } = setup(t);
+  const room = client().room("lobby");
+  const mistakes = [
+    [room.publish({ text: { a: 1 } }), /text must be a string/],
+    [room.publish({ text: "hi", colour: "red" }), /"colour"/],
+    [room.publish({ data: Uint16Array.of(300) }), /Uint16Array/],
+    [room.publish({ data: [1.5] }), /Uint8Array/],
+    [room.publish(undefined), /string or an object/],
+    [room.publish(null), /string or an object/],
+    [room.publish("hi", { timeout: "5s" }), /"timeout"/],
+    [room.moderate({ action: "ban", user: "eve", for: Number.NaN }), /"for".*NaN/],
+    [room.moderate({ action: "ban", user: "eve", duration: 1000 }), /"duration"/],
+    [room.history({ after: 5 }), /"after"/],
+    [room.history({ before: 5, from: 1 }), /not both/],
+    [room.older(-1), /"limit"/],
+    [react(room, "heart", Number.NaN), /"count"/],
+  ];
+  await Promise.all(mistakes.map(([call, message]) => assert.rejects(call, { name: "BarrageError", message })));
+  await settle();
+  assert.deepEqual(commands(server, "publish", "moderate", "history", "react"), []);
+});
+
+test("a message is sent as it was when publish() was called", async (t) => {
+  const { client } = setup(t);
+  const room = client().room("lobby");
+  const data = Uint8Array.of(1);
+  const sent = room.publish({ data });
+  data[0] = 2;
+  await sent;
+  assert.deepEqual(room.messages[0].data, Uint8Array.of(1));
+  await room.publish(room.messages[0]); // a received message may be forwarded
+});
+
+test("options of a room are obeyed, refused or warned about", async (t) => {
+  const { server, client } = setup(t);
+  server.room("lobby").publish("hello");
+  const ada = client();
+  const { phase, error } = ada.room("lobby", { keep: "all" }).state;
+  assert.deepEqual([phase, error.code], ["lost", "bad_argument"]);
+
+  const first = ada.room("lobby", { decode: ({ text }) => text.length, kepe: 5 });
+  const second = ada.room("lobby", { decode: ({ text }) => text.toUpperCase() });
+  const warnings = console.warn.mock.calls.map((call) => call.arguments.join(" ")).join("\n");
+  assert.match(warnings, /"keep".*\n.*"kepe".*\n.*another decode/);
+  await settle();
+  first.leave();
+  second.leave();
+  const next = ada.room("lobby", { decode: ({ text }) => text.toUpperCase() });
+  await next.join();
+  assert.equal(next.messages[0].value, "HELLO");
+});
+
+test("the debug log tells what happens, without tokens or content", async (t) => {
+  const { server, client } = setup(t);
+  const log = [];
+  await client("ada/secret", { debug: (line) => log.push(line) })
+    .room("lobby")
+    .publish("private");
+  server.room("lobby").sanction("ban", "ada");
+  await settle();
+  const text = log.join("\n");
+  assert.match(
+    text,
+    /connecting to ws:.*client: online.*sent #2 join lobby.*received #3 published lobby.*room lobby: lost \(banned/s,
+  );
+  assert.doesNotMatch(text, /secret|private/);
+});
