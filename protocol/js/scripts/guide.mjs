@@ -1,12 +1,15 @@
-// The code of docs/guide/javascript.md, for tests that run it. A block whose first line has a name behind the language is a file.
+// The code of docs/guide/javascript.md and the package's README, for tests that run it. A block's name follows its language.
 import { readFileSync } from "node:fs";
 
-const guide = new URL("../../../docs/guide/javascript.md", import.meta.url);
+const pages = ["../../../docs/guide/javascript.md", "../README.md"];
+const text = pages.map((page) => readFileSync(new URL(page, import.meta.url), "utf8")).join("\n");
 
 /** All blocks, in order: their language, their name or "", and the code. */
-export const blocks = [...readFileSync(guide, "utf8").matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)].map(
-  ([, language, name, code]) => ({ language, name, code }),
-);
+export const blocks = [...text.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)].map(([, language, name, code]) => ({
+  language,
+  name,
+  code,
+}));
 
 /** The code of one. */
 export function block(name) {

@@ -1,5 +1,5 @@
-// The guide's code is right: its TypeScript compiles, its example of a test passes. What needs a server is run in
-// fleet/test/e2e.
+// The guide's code is right: its TypeScript compiles, its example of a test passes. guide-samples.test.mjs runs the
+// samples.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cp, mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";

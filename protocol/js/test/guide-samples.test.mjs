@@ -1,0 +1,313 @@
+// Runs the guide's samples against the fake server, through gaps, retractions and errors. fleet/test/e2e also runs the first
+// ones in a browser.
+import assert from "node:assert/strict";
+import { after, afterEach, beforeEach, test } from "node:test";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { createClient } from "@barrage-im/client";
+import { createServer } from "@barrage-im/client/testing";
+import { build } from "esbuild";
+import { Window } from "happy-dom";
+import { block, blocks } from "../scripts/guide.mjs";
+import { until } from "./share-browser.mjs";
+import { tool } from "./source.mjs";
+import { timeInSteps } from "./steps.mjs";
+
+timeInSteps();
+
+const page = new Window({ url: "http://localhost/" });
+const { document } = page;
+after(() => page.happyDOM.close());
+
+/** What the samples import from other projects. */
+const standIns = {
+  "hls.js": "export default class { loadSource() {} attachMedia() {} get playingDate() { return new Date(Date.now() - 500); } }",
+  "react-native": "export const AppState = { addEventListener: (_, listener) => (globalThis.appChanged = listener) };",
+  ws: "export const { WebSocket } = globalThis;",
+};
+
+function locate(path) {
+  if (standIns[path]) return `data:text/javascript,${encodeURIComponent(standIns[path])}`;
+  if (path.startsWith("react")) return pathToFileURL(tool.resolve(path)).href;
+  return import.meta.resolve(path.endsWith("/sdk/barrage.js") ? "../barrage.js" : path);
+}
+
+const imports = {
+  name: "imports",
+  setup(build) {
+    // The hooks are bundled, since they find no React where they are.
+    build.onResolve({ filter: /client\/react$/ }, ({ path }) => ({ path: fileURLToPath(locate(path)) }));
+    build.onResolve({ filter: /^[^.]/ }, ({ path }) => ({ path: locate(path), external: true }));
+  },
+};
+
+// Compiled before the tests, whose time passes with each turn of the event loop.
+const modules = new Map();
+for (const { language, name, code } of blocks) {
+  const contents = language === "html" ? /<script type="module">(.*)<\/script>/s.exec(code)?.[1] : code;
+  if (!contents || !/^(html|js|tsx?)$/.test(language) || /^(token|chat\.test)\.mjs$/.test(name)) continue;
+  const options = { bundle: true, format: "esm", jsx: "automatic", write: false, plugins: [imports], tsconfigRaw: {} };
+  const { outputFiles } = await build({ stdin: { contents, loader: "tsx" }, ...options });
+  modules.set(name, `data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
+}
+
+let server;
+let lobby;
+let shown;
+let rendered;
+
+function provide(globals) {
+  for (const [name, value] of Object.entries(globals)) Object.defineProperty(globalThis, name, { value, configurable: true });
+}
+
+beforeEach((t) => {
+  t.mock.method(console, "warn", () => {});
+  server = createServer({ filter: (text) => (text === "rude" ? "block" : undefined) });
+  lobby = server.room("lobby");
+  shown = [];
+  rendered = [];
+  const client = createClient({ endpoints: "ws://test/v1/ws", token: "ada", WebSocket: server.WebSocket });
+  document.body.innerHTML = "";
+  provide({
+    client,
+    room: client.room("lobby"),
+    WebSocket: server.WebSocket,
+    document,
+    window: page,
+    navigator: { userAgent: "" },
+    fetch: async () => new Response("bob"),
+    show: (...what) => shown.push(what.filter((part) => part !== undefined).join(" ")),
+    render: (entries) => (rendered = entries.map(({ status, text }) => `${status} ${text}`.trim())),
+  });
+});
+afterEach(() => globalThis.client.close());
+
+const tested = new Set();
+
+/** `run` imports the sample. */
+function sample(name, what, check) {
+  tested.add(name);
+  test(`${name} ${what}`, () => check(() => import(modules.get(name))));
+}
+
+const says = (pattern) => until(() => shown.some((line) => pattern.test(line)), pattern);
+const joined = () => globalThis.room.join();
+
+/** A message that stays, one that is retracted, and a gap that history cannot fill. */
+async function trouble(room, visible) {
+  room.publish("fine", { id: "bob", name: "Bob" });
+  const seq = room.publish("secret", "eve");
+  await until(() => visible().includes("secret"));
+  room.retract(seq);
+  server.refuse("history", "forbidden", { times: 10 });
+  room.skip(2);
+}
+
+for (const [name, markup] of [
+  ["main.mjs", "index.html"],
+  ["plain.html", "plain.html"],
+]) {
+  sample(name, "shows retractions, gaps, refusals and a ban", async (run) => {
+    document.body.innerHTML = block(markup).replace(/<script.*<\/script>/s, "");
+    const elements = Object.fromEntries([...document.querySelectorAll("[id]")].map((element) => [element.id, element]));
+    const { chat, line, form, info } = elements;
+    provide(elements);
+    await run();
+    await trouble(lobby, () => chat.textContent);
+    await until(() => chat.textContent.includes("missing"));
+    line.value = "rude";
+    form.onsubmit();
+    await until(() => chat.textContent.includes("not sent"));
+    assert.match(chat.textContent, /^Bob: fine\n\(removed\)\n\(messages are missing here\)\nrude \(not sent: .*filter.*\)$/);
+    lobby.sanction(
+      "ban",
+      lobby.members.find((user) => user !== "ada"),
+      { reason: "enough" },
+    );
+    await until(() => info.textContent.includes("enough"));
+  });
+}
+
+sample("readme.mjs", "renders each status and shows a ban", async (run) => {
+  await run();
+  const room = server.room("live:42");
+  await until(() => `${rendered}` === "sent hello");
+  await trouble(room, () => `${rendered}`);
+  await until(() => `${rendered}` === "sent hello,sent fine,gone,gap");
+  room.sanction("ban", "bob", { reason: "enough" });
+  await says(/^lost enough/);
+});
+
+sample("client.ts", "retries a failed token request, and stops for a user who is signed out", async (run) => {
+  const responses = [new Response("", { status: 502, statusText: "Bad Gateway" }), new Response("bob")];
+  provide({ fetch: async () => responses.shift() ?? new Response("", { status: 401 }) });
+  const { client } = await run();
+  client.room("lobby");
+  await says(/^waiting .*Bad Gateway/);
+  await says(/^online/);
+  client.reconnect();
+  await says(/^closed .*signed out/);
+});
+
+sample("room.ts", "disables the input during a mute", async (run) => {
+  const input = { disabled: true };
+  provide({ input });
+  await run();
+  const room = server.room("live:42");
+  await until(() => `${rendered}` === "sent hello" && !input.disabled);
+  room.sanction("mute", "ada", { for: 300, reason: "spam" });
+  await says(/^mute \d+ spam/);
+  assert.equal(input.disabled, true);
+  await until(() => !input.disabled);
+  room.revoke("ada");
+  await says(/your rights/);
+});
+
+sample("scroll.ts", "keeps the reader's place, and shows a failure of older()", async (run) => {
+  await joined();
+  let scrolled;
+  const list = { scrollHeight: 1000, clientHeight: 100, scrollTop: 500, addEventListener: (_, call) => (scrolled = call) };
+  provide({ list });
+  await run();
+  for (let i = 0; i < 250; i++) lobby.publish(`${i}`);
+  await until(() => globalThis.room.messages.length === 200);
+  scrolled();
+  lobby.publish("new");
+  await says(/^1 new messages/);
+  list.scrollTop = 0;
+  server.refuse("history", "unavailable", { message: "no history now" });
+  scrolled();
+  await says(/no history now/);
+  scrolled();
+  await until(() => globalThis.room.messages[0].text === "0");
+  list.scrollTop = 900;
+  scrolled();
+  assert.equal(globalThis.room.messages.at(-1).text, "new");
+});
+
+sample("layer.ts", "draws live messages only, and removes retracted ones", async (run) => {
+  const flying = new Map();
+  provide({ layer: { add: (m) => flying.set(m.seq, m.text), remove: (seq) => flying.delete(seq), clear: () => flying.clear() } });
+  server.room("video").publish("old");
+  const release = server.hold("join");
+  provide({ room: globalThis.client.room("video") });
+  await run();
+  release();
+  await joined();
+  await trouble(server.room("video"), () => [...flying.values()]);
+  await says(/^skipped 5 to 6: slow/);
+  assert.deepEqual([...flying.values()], ["fine"]);
+});
+
+sample("stream.ts", "archives what is not retracted, and ends with a ban", async (run) => {
+  await joined();
+  let kept = [];
+  const archive = {
+    add: (message) => kept.push(message),
+    remove: (seq) => (kept = kept.filter((message) => message.seq !== seq)),
+    removeAllOf: (user) => (kept = kept.filter((message) => message.sender !== user)),
+  };
+  const { room } = globalThis;
+  let reading = false;
+  provide({ archive, room: { stream: () => ((reading = true), room.stream()) } });
+  const done = run();
+  await until(() => reading, "the sample", Infinity);
+  const texts = () => kept.map(({ text }) => text);
+  lobby.publish("fine", "bob");
+  lobby.publish("spam", "mallory");
+  const seq = lobby.publish("secret", "eve");
+  await until(() => kept.length === 3);
+  lobby.retract(seq);
+  lobby.role("ada", "moderator");
+  await room.moderate({ action: "purge", user: "mallory" });
+  await until(() => `${texts()}` === "fine");
+  lobby.skip(2);
+  await says(/^messages are missing from 6 on: slow/);
+  lobby.sanction("ban", "ada", { reason: "enough" });
+  await done;
+  assert.match(shown.at(-1), /^the stream has ended: .*enough/);
+});
+
+sample("errors.ts", "shows a refusal", async (run) => {
+  server.refuse("publish", "blocked", { message: "not here" });
+  await run();
+  assert.deepEqual(shown, ["not here"]);
+});
+
+sample("follow.ts", "delays messages", async (run) => {
+  await joined();
+  const { stop } = await run();
+  const sentAt = Date.now();
+  lobby.publish("goal");
+  await until(() => globalThis.room.messages.length === 1);
+  assert.ok(Date.now() - sentAt >= 500);
+  stop();
+});
+
+sample("reactions.ts", "shows totals and refusals", async (run) => {
+  const heart = {};
+  provide({ heart });
+  await joined();
+  await run();
+  await says(/^heart 0 0/);
+  await heart.onclick();
+  await says(/^heart 1 1/);
+  lobby.sanction("mute", "ada");
+  await heart.onclick();
+  await says(/muted/);
+});
+
+function mount(component, props) {
+  const root = tool("react-dom/client").createRoot(document.body.appendChild(document.createElement("main")));
+  root.render(tool("react").createElement(component, props));
+  return root;
+}
+
+sample("Chat.tsx", "shows retractions, gaps and a mute", async (run) => {
+  const root = mount((await run()).Chat, { name: "lobby" });
+  const text = () => document.body.textContent;
+  await trouble(lobby, text);
+  await until(() => text() === "Bob: fineRemoved.Messages are missing here.");
+  assert.equal(document.querySelector("input").disabled, false);
+  lobby.sanction(
+    "mute",
+    lobby.members.find((user) => user !== "ada"),
+    { reason: "calm down" },
+  );
+  await until(() => text().endsWith("calm down") && document.querySelector("input").disabled);
+  root.unmount();
+});
+
+sample("useChatOf.tsx", "holds messages back", async (run) => {
+  const { useChatOf } = await run();
+  const hls = { playingDate: new Date(Date.now() - 10_000) };
+  lobby.publish("goal");
+  const root = mount(() => `${useChatOf(hls, "lobby").messages.length} lines`);
+  await until(() => document.body.textContent === "0 lines" && globalThis.room.messages.length === 0);
+  hls.playingDate = new Date();
+  await until(() => document.body.textContent === "1 lines");
+  root.unmount();
+});
+
+for (const name of ["share.ts", "node.ts"]) {
+  sample(name, "connects", async (run) => {
+    const { client } = await run();
+    assert.equal((await client.room("lobby").publish("hello")).seq, 1);
+    client.close();
+  });
+}
+
+sample("native.ts", "checks the connection when the app becomes active", async (run) => {
+  await run();
+  await joined();
+  const ping = server.next("ping");
+  globalThis.appChanged("active");
+  await ping;
+});
+
+test("every sample is run", () => {
+  const elsewhere = ["webtransport.mjs"]; // fleet/test/e2e runs it, and token.mjs
+  assert.deepEqual(
+    [...modules.keys()].filter((name) => !tested.has(name) && !elsewhere.includes(name)),
+    [],
+  );
+});
