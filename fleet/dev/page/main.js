@@ -91,13 +91,9 @@ function request(path, options = {}) {
   const token2 = access();
   return fetch(path, { ...options, headers: token2 ? { Authorization: `Bearer ${token2}` } : {} });
 }
-var ahead = 0;
-var serverTime = () => Date.now() + ahead;
 async function token({ signal }) {
   const who = new URLSearchParams({ user: visitor.user, name: visitor.name, role: visitor.moderator ? "moderator" : "member" });
   const answer = await request(`/dev/token?${who}`, { signal });
-  const date = Date.parse(answer.headers.get("Date") ?? "");
-  if (date) ahead = date - Date.now();
   const text = await answer.text();
   if (answer.status === 400 || answer.status === 401) throw new TokenRefused(text.trim());
   if (!answer.ok) throw new Error(text.trim());
@@ -135,7 +131,7 @@ var Desk = class {
   decided = /* @__PURE__ */ new Set();
   /** Whether the user is currently moderating this room. */
   get open() {
-    return this.feed !== void 0;
+    return this.room !== void 0;
   }
   /** Opens the panel for a room, or closes it. */
   show(room2) {
@@ -257,6 +253,7 @@ var Lines = class {
     this.actions = actions;
     this.list.addEventListener("scroll", () => this.scrolled(), { passive: true });
     this.down.addEventListener("click", () => {
+      this.actions.pause(false);
       this.list.scrollTop = this.list.scrollHeight;
       this.list.focus({ preventScroll: true });
     });
@@ -265,16 +262,15 @@ var Lines = class {
   list = at("lines");
   down = at("down");
   shown = /* @__PURE__ */ new Map();
-  unread = 0;
   reading = false;
   // older messages are being loaded
   more = true;
-  /** Resets the list for another room. */
+  /** Starts anew: in another room, or because the room's list was replaced. */
   clear() {
     this.list.replaceChildren();
     this.shown.clear();
     this.more = true;
-    this.count(0);
+    this.showUnseen(0);
   }
   /** Redraws every line after the user's moderation rights have changed. */
   redraw() {
@@ -283,8 +279,11 @@ var Lines = class {
     this.list.replaceChildren();
     this.show(entries);
   }
-  show(all) {
-    const entries = all.filter((e) => !e.retracts && !(e.status === "gone" && e.gone === "withheld"));
+  showUnseen(unseen) {
+    this.down.hidden = unseen === 0;
+    this.down.textContent = unseen === 1 ? "1 new message" : `${unseen > 99 ? "99+" : unseen} new messages`;
+  }
+  show(entries) {
     const following = this.atEnd();
     const anchor = following ? void 0 : this.firstVisible();
     const before = anchor?.offsetTop ?? 0;
@@ -316,7 +315,6 @@ var Lines = class {
     }
     if (following) this.list.scrollTop = this.list.scrollHeight;
     else if (anchor?.isConnected) this.list.scrollTop += anchor.offsetTop - before;
-    if (!following && !first2) this.count(this.unread + fresh);
   }
   draw(entry) {
     const line = make("li", entry.own ? `${entry.status} own` : entry.status);
@@ -324,8 +322,8 @@ var Lines = class {
       line.append(gapText(entry.gap));
       return line;
     }
-    const author = make("b", "", make("bdi", "", entry.name || entry.sender || "somebody"));
-    author.title = entry.sender;
+    const author = make("b", "", make("bdi", "", entry.name || "somebody"));
+    if (entry.name) author.title = entry.sender;
     author.style.setProperty("--hue", String(hueOf(entry.sender)));
     const text = make(
       "span",
@@ -362,13 +360,8 @@ var Lines = class {
       (line) => line instanceof HTMLElement && line.offsetTop + line.offsetHeight > top
     );
   }
-  count(unread) {
-    this.unread = unread;
-    this.down.hidden = unread === 0;
-    this.down.textContent = unread === 1 ? "1 new message" : `${unread > 99 ? "99+" : unread} new messages`;
-  }
   async scrolled() {
-    if (this.atEnd()) this.count(0);
+    this.actions.pause(!this.atEnd());
     if (this.list.scrollTop > 40 || this.reading || !this.more || this.atEnd()) return;
     this.reading = true;
     try {
@@ -380,9 +373,9 @@ var Lines = class {
 };
 function gapText(gap) {
   if (gap.reason === "epoch") return "The room was re-created here.";
-  const count2 = gap.last === void 0 ? 0 : gap.last - gap.first + 1;
-  if (!count2) return "Some messages are missing here.";
-  return count2 === 1 ? "One message is missing here." : `${count2} messages are missing here.`;
+  const count = gap.last === void 0 ? 0 : gap.last - gap.first + 1;
+  if (!count) return "Some messages are missing here.";
+  return count === 1 ? "One message is missing here." : `${count} messages are missing here.`;
 }
 function openable(tools, label) {
   tools.hidden = true;
@@ -425,7 +418,7 @@ function showReactions(room2) {
 }
 function control(room2, kind) {
   const symbol = SYMBOLS.get(kind) ?? kind;
-  const count2 = make("b");
+  const count = make("b");
   let own = 0;
   const tap = async () => {
     if (!await react(room2, kind)) return;
@@ -433,9 +426,9 @@ function control(room2, kind) {
     rise(element, symbol, 0);
   };
   const element = button(symbol, () => tap().catch((error) => notice(error.message)), "chip");
-  element.append(count2);
+  element.append(count);
   const update = (total, added) => {
-    count2.textContent = total ? compact.format(total) : "";
+    count.textContent = total ? compact.format(total) : "";
     element.setAttribute("aria-label", `${kind}: ${total}`);
     for (let i = Math.min(added - own, MAX_SYMBOLS); i > 0; i--) rise(element, symbol, Math.random() * PUSH);
     own = Math.max(0, own - added);
@@ -523,12 +516,29 @@ function showSample(room2) {
   });
 }
 
+// sanctions.ts
+function describe({ action, until, reason }) {
+  const what = action === "ban" ? "You are banned from this room" : "You are muted in this room";
+  const end = until ? ` until ${new Date(until).toLocaleTimeString()}` : "";
+  return `${what}${end}${reason ? `: ${reason}` : "."}`;
+}
+function explain(room2, { phase, error, sanction }, before) {
+  if (phase === "lost") {
+    if (before?.phase === "lost" && before.error === error) return;
+    const text = sanction ? describe(sanction) : `You are not in #${room2}: ${error?.message}`;
+    notice(text, { label: "Choose another", run: () => at("room").click() }, true);
+  } else if (sanction) {
+    if (sanction !== before?.sanction) notice(describe(sanction), void 0, true);
+  } else if (before?.phase === "lost") notice(`You are back in #${room2}.`);
+  else if (before?.sanction) notice("You are no longer muted.");
+}
+
 // tracks.ts
 var GAP = 28;
 var Tracks = class {
   last = [];
-  resize(count2) {
-    this.last = Array.from({ length: count2 }, (_, i) => this.last[i]);
+  resize(count) {
+    this.last = Array.from({ length: count }, (_, i) => this.last[i]);
   }
   /**
    * Finds a track for a message `width` px wide that flies at `speed` px/s across a stage `stageWidth` px
@@ -998,10 +1008,10 @@ var Scene = class {
       c.fillStyle = "rgb(255 232 170 / .95)";
       for (let i = 0; i < 6; i++) c.fillRect(x + (5 + i * 11) * u, y - 12 * u, 7 * u, 5 * u);
     }
-    const ahead2 = c.createLinearGradient(head, 0, head + 130 * u, 0);
-    ahead2.addColorStop(0, "rgb(255 240 190 / .55)");
-    ahead2.addColorStop(1, "rgb(255 240 190 / 0)");
-    c.fillStyle = ahead2;
+    const ahead = c.createLinearGradient(head, 0, head + 130 * u, 0);
+    ahead.addColorStop(0, "rgb(255 240 190 / .55)");
+    ahead.addColorStop(1, "rgb(255 240 190 / 0)");
+    c.fillStyle = ahead;
     c.fillRect(head - 4 * u, y - 9 * u, 130 * u, 8 * u);
   }
   // drawWater reflects the scene in strips that move with the waves.
@@ -1070,7 +1080,7 @@ function stage() {
 }
 
 // main.ts
-var FRESH = 12e3;
+var OWN_WINDOW = 12e3;
 var flying = stage();
 var client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
 var desk = new Desk(client);
@@ -1079,7 +1089,8 @@ var lines = new Lines({
   retry: (entry) => sending(room.retry(entry)),
   discard: (entry) => room.discard(entry),
   moderate: (entry) => desk.tools(entry),
-  older: () => room.older()
+  older: () => room.older(),
+  pause: (paused) => paused ? room.pause() : room.resume()
 });
 var ignore = () => {
 };
@@ -1091,11 +1102,11 @@ var measure = (began) => () => {
 };
 var ownFlown = /* @__PURE__ */ new Set();
 function launch(message) {
-  if (!message.text || serverTime() - message.time > FRESH) return;
+  if (!message.text) return;
   if (message.sender === visitor.user) {
     if (ownFlown.has(message.seq)) return;
     ownFlown.add(message.seq);
-    setTimeout(() => ownFlown.delete(message.seq), FRESH);
+    setTimeout(() => ownFlown.delete(message.seq), OWN_WINDOW);
   }
   const name = message.name || message.sender;
   flying.add({
@@ -1116,61 +1127,35 @@ function enter(name) {
   at("room-label").textContent = name;
   at("members").textContent = "–";
   document.title = `#${name} · barrage`;
-  const here = client.room(name, { deliverRate });
-  room = here;
-  const mine = (call) => (value) => {
-    if (room === here) call(value);
-  };
-  here.on(
-    "messages",
-    mine((entries) => lines.show(entries))
-  );
-  here.on("message", mine(launch));
-  here.on(
-    "retract",
-    mine((seq) => flying.drop(seq))
-  );
-  here.on(
-    "presence",
-    mine(({ members }) => count(members))
-  );
-  here.on("state", mine(follow));
-  here.on(
-    "sanction",
-    mine(({ action, reason }) => {
-      const what = {
-        mute: "You are muted in this room",
-        unmute: "You are no longer muted",
-        ban: "You are banned from this room"
-      }[action];
-      notice(`${what}${reason ? `: ${reason}` : "."}`);
-    })
-  );
-  showReactions(here);
-  showSample(here);
-  lines.show(here.messages);
-  follow(here.state);
+  room = client.room(name, { deliverRate });
+  room.on("messages", (entries) => lines.show(entries));
+  room.on("message", (message) => message.live && launch(message));
+  room.on("retract", (seq) => flying.drop(seq));
+  room.on("reset", () => {
+    flying.clear();
+    lines.clear();
+    lines.show(room.messages);
+  });
+  room.on("state", showState);
+  showReactions(room);
+  showSample(room);
+  lines.show(room.messages);
+  shownState = void 0;
+  showState(room.state);
 }
-var count = (members) => {
-  at("members").textContent = members ? String(members) : "–";
-};
-var moderates = false;
-function follow(state) {
-  count(state.members);
-  if (state.phase === "joined") remember(room.name);
-  if (state.phase === "lost")
-    notice(
-      `You are not in #${room.name}: ${state.error?.message ?? "joining failed"}`,
-      { label: "Choose another", run: () => at("room").click() },
-      true
-    );
+var shownState;
+function showState(state) {
+  const before = shownState;
+  shownState = state;
+  at("members").textContent = state.members ? String(state.members) : "–";
   at("pause").textContent = state.slowMode ? `One message every ${state.slowMode / 1e3} s` : "";
-  const may = state.phase === "joined" && (state.role === "moderator" || state.role === "owner");
-  if (may !== moderates || may !== desk.open) {
-    moderates = may;
-    desk.show(may ? room : void 0);
+  lines.showUnseen(state.unseen);
+  if (state.phase === "joined" && before?.phase !== "joined") remember(room.name);
+  explain(room.name, state, before);
+  if (state.can.moderate !== desk.open) {
+    desk.show(state.can.moderate ? room : void 0);
     lines.redraw();
-  } else if (may) {
+  } else if (desk.open && state.slowMode !== before?.slowMode) {
     desk.rules(room);
   }
 }

@@ -34,7 +34,7 @@ export class Desk {
 
   /** Whether the user is currently moderating this room. */
   get open(): boolean {
-    return this.feed !== undefined;
+    return this.room !== undefined;
   }
 
   /** Opens the panel for a room, or closes it. */

@@ -13,30 +13,32 @@ export interface LineActions {
   moderate(entry: Entry): HTMLElement | undefined;
   /** Shows older messages; resolves to whether there are more. */
   older(): Promise<boolean>;
+  /** The reader has scrolled up, or is back at the end. */
+  pause(paused: boolean): void;
 }
 
 export class Lines {
   private list = at<HTMLOListElement>("lines");
   private down = at<HTMLButtonElement>("down");
   private shown = new Map<string, { entry: Entry; line: HTMLLIElement }>();
-  private unread = 0;
   private reading = false; // older messages are being loaded
   private more = true;
 
   constructor(private actions: LineActions) {
     this.list.addEventListener("scroll", () => this.scrolled(), { passive: true });
     this.down.addEventListener("click", () => {
+      this.actions.pause(false);
       this.list.scrollTop = this.list.scrollHeight;
       this.list.focus({ preventScroll: true });
     });
   }
 
-  /** Resets the list for another room. */
+  /** Starts anew: in another room, or because the room's list was replaced. */
   clear(): void {
     this.list.replaceChildren();
     this.shown.clear();
     this.more = true;
-    this.count(0);
+    this.showUnseen(0);
   }
 
   /** Redraws every line after the user's moderation rights have changed. */
@@ -47,8 +49,12 @@ export class Lines {
     this.show(entries);
   }
 
-  show(all: readonly Entry[]): void {
-    const entries = all.filter((e) => !e.retracts && !(e.status === "gone" && e.gone === "withheld")); // never shown
+  showUnseen(unseen: number): void {
+    this.down.hidden = unseen === 0;
+    this.down.textContent = unseen === 1 ? "1 new message" : `${unseen > 99 ? "99+" : unseen} new messages`;
+  }
+
+  show(entries: readonly Entry[]): void {
     const following = this.atEnd();
     const anchor = following ? undefined : this.firstVisible();
     const before = anchor?.offsetTop ?? 0;
@@ -80,7 +86,6 @@ export class Lines {
     }
     if (following) this.list.scrollTop = this.list.scrollHeight;
     else if (anchor?.isConnected) this.list.scrollTop += anchor.offsetTop - before;
-    if (!following && !first) this.count(this.unread + fresh);
   }
 
   private draw(entry: Entry): HTMLLIElement {
@@ -89,8 +94,8 @@ export class Lines {
       line.append(gapText(entry.gap));
       return line;
     }
-    const author = make("b", "", make("bdi", "", entry.name || entry.sender || "somebody"));
-    author.title = entry.sender;
+    const author = make("b", "", make("bdi", "", entry.name || "somebody"));
+    if (entry.name) author.title = entry.sender;
     author.style.setProperty("--hue", String(hueOf(entry.sender)));
     const text = make(
       "span",
@@ -131,14 +136,8 @@ export class Lines {
     );
   }
 
-  private count(unread: number): void {
-    this.unread = unread;
-    this.down.hidden = unread === 0;
-    this.down.textContent = unread === 1 ? "1 new message" : `${unread > 99 ? "99+" : unread} new messages`;
-  }
-
   private async scrolled(): Promise<void> {
-    if (this.atEnd()) this.count(0);
+    this.actions.pause(!this.atEnd());
     if (this.list.scrollTop > 40 || this.reading || !this.more || this.atEnd()) return;
     this.reading = true;
     try {

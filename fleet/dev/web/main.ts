@@ -7,10 +7,11 @@ import { at, button, hueOf, make, memory, notice } from "./page.js";
 import { showReactions } from "./reactions.js";
 import { remember, roomDialog, roomInUrl } from "./rooms.js";
 import { deliverRate, showSample } from "./sample.js";
+import { explain } from "./sanctions.js";
 import { stage } from "./stage.js";
-import { request, randomName, serverTime, token, visitor } from "./visitor.js";
+import { request, randomName, token, visitor } from "./visitor.js";
 
-const FRESH = 12_000; // ms; older messages only appear in the list
+const OWN_WINDOW = 12_000; // ms between the ack of the visitor's own message and its arrival, at most
 
 const flying = stage();
 const client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
@@ -22,6 +23,7 @@ const lines = new Lines({
   discard: (entry) => room.discard(entry),
   moderate: (entry) => desk.tools(entry),
   older: () => room.older(),
+  pause: (paused) => (paused ? room.pause() : room.resume()),
 });
 
 // Errors need no handling here: the list shows each message's status.
@@ -38,12 +40,12 @@ const measure = (began: number) => () => {
 // A sample may omit the visitor's own message, so launch it on its ack or its arrival, whichever comes first.
 const ownFlown = new Set<number>();
 
-function launch(message: Pick<Message, "seq" | "time" | "sender" | "name" | "text">): void {
-  if (!message.text || serverTime() - message.time > FRESH) return;
+function launch(message: Pick<Message, "seq" | "sender" | "name" | "text">): void {
+  if (!message.text) return;
   if (message.sender === visitor.user) {
     if (ownFlown.has(message.seq)) return;
     ownFlown.add(message.seq);
-    setTimeout(() => ownFlown.delete(message.seq), FRESH);
+    setTimeout(() => ownFlown.delete(message.seq), OWN_WINDOW);
   }
   const name = message.name || message.sender;
   flying.add({
@@ -65,65 +67,38 @@ function enter(name: string): void {
   at("room-label").textContent = name;
   at("members").textContent = "–";
   document.title = `#${name} · barrage`;
-  const here = client.room(name, { deliverRate });
-  room = here;
-  const mine =
-    <T>(call: (value: T) => void) =>
-    (value: T) => {
-      if (room === here) call(value); // the visitor may have switched rooms
-    };
-  here.on(
-    "messages",
-    mine((entries) => lines.show(entries)),
-  );
-  here.on("message", mine(launch));
-  here.on(
-    "retract",
-    mine((seq) => flying.drop(seq)),
-  );
-  here.on(
-    "presence",
-    mine(({ members }) => count(members)),
-  );
-  here.on("state", mine(follow));
-  here.on(
-    "sanction",
-    mine(({ action, reason }) => {
-      const what = {
-        mute: "You are muted in this room",
-        unmute: "You are no longer muted",
-        ban: "You are banned from this room",
-      }[action];
-      notice(`${what}${reason ? `: ${reason}` : "."}`);
-    }),
-  );
-  showReactions(here);
-  showSample(here);
-  lines.show(here.messages);
-  follow(here.state);
+  // A handle that was left fires no more events.
+  room = client.room(name, { deliverRate });
+  room.on("messages", (entries) => lines.show(entries));
+  room.on("message", (message) => message.live && launch(message));
+  room.on("retract", (seq) => flying.drop(seq));
+  room.on("reset", () => {
+    flying.clear();
+    lines.clear();
+    lines.show(room.messages);
+  });
+  room.on("state", showState);
+  showReactions(room);
+  showSample(room);
+  lines.show(room.messages);
+  shownState = undefined;
+  showState(room.state);
 }
 
-const count = (members: number) => {
-  at("members").textContent = members ? String(members) : "–";
-};
+let shownState: RoomState | undefined;
 
-let moderates = false;
-function follow(state: RoomState): void {
-  count(state.members);
-  if (state.phase === "joined") remember(room.name);
-  if (state.phase === "lost")
-    notice(
-      `You are not in #${room.name}: ${state.error?.message ?? "joining failed"}`,
-      { label: "Choose another", run: () => at("room").click() },
-      true,
-    );
+function showState(state: RoomState): void {
+  const before = shownState;
+  shownState = state;
+  at("members").textContent = state.members ? String(state.members) : "–";
   at("pause").textContent = state.slowMode ? `One message every ${state.slowMode / 1000} s` : "";
-  const may = state.phase === "joined" && (state.role === "moderator" || state.role === "owner");
-  if (may !== moderates || may !== desk.open) {
-    moderates = may;
-    desk.show(may ? room : undefined);
+  lines.showUnseen(state.unseen);
+  if (state.phase === "joined" && before?.phase !== "joined") remember(room.name);
+  explain(room.name, state, before);
+  if (state.can.moderate !== desk.open) {
+    desk.show(state.can.moderate ? room : undefined);
     lines.redraw();
-  } else if (may) {
+  } else if (desk.open && state.slowMode !== before?.slowMode) {
     desk.rules(room);
   }
 }

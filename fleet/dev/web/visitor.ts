@@ -44,16 +44,9 @@ export function request(path: string, options: RequestInit = {}): Promise<Respon
   return fetch(path, { ...options, headers: token ? { Authorization: `Bearer ${token}` } : {} });
 }
 
-let ahead = 0;
-
-/** The server's wall-clock time. The device's clock may be off by a day. */
-export const serverTime = () => Date.now() + ahead;
-
 export async function token({ signal }: TokenRequest): Promise<string> {
   const who = new URLSearchParams({ user: visitor.user, name: visitor.name, role: visitor.moderator ? "moderator" : "member" });
   const answer = await request(`/dev/token?${who}`, { signal });
-  const date = Date.parse(answer.headers.get("Date") ?? "");
-  if (date) ahead = date - Date.now();
   const text = await answer.text();
   if (answer.status === 400 || answer.status === 401) throw new TokenRefused(text.trim());
   if (!answer.ok) throw new Error(text.trim());

@@ -134,6 +134,14 @@ try {
     await line(ada, "let me in").waitFor();
     assert.equal(await line(bob, "let me in").count(), 1);
   });
+  await step("a banned visitor reads until when, and is back when the ban is lifted", async () => {
+    await tool(ada, "let me in", "Ban for 10 minutes");
+    await bob.locator("#notice", { hasText: "You are banned from this room until" }).waitFor();
+    await ada.locator("#notice").getByRole("button", { name: "Undo" }).click();
+    await say(ada, "welcome back");
+    await line(bob, "welcome back").waitFor();
+    await bob.locator("#notice", { hasText: "You are back" }).waitFor();
+  });
   await step("a message with a chosen word waits for the moderator", async () => {
     await ada.locator("#desk summary").click();
     await ada.locator("#words").fill("spoiler, the end");
