@@ -170,6 +170,19 @@ func TestThePageLearnsWhereItIs(t *testing.T) {
 	}
 }
 
+func TestOnlyLocalPagesMayReadTokens(t *testing.T) {
+	address := "http://" + launch(t).hosts()[0] + "/dev/token?user=ada"
+	for origin, allowed := range map[string]bool{
+		"http://localhost:5173": true, "http://127.0.0.1:3000": true, "http://[::1]:3000": true,
+		"https://example.com": false, "http://localhost.example.com": false, "null": false,
+	} {
+		_, header, _ := send(t, http.MethodGet, address, "", "Origin", origin)
+		if got := header.Get("Access-Control-Allow-Origin"); (got == origin) != allowed {
+			t.Errorf("a page of %s gets Access-Control-Allow-Origin %q", origin, got)
+		}
+	}
+}
+
 // A visitor becomes a moderator, chooses a word, and approves the message that is
 // held for it.
 func TestMessagesAreHeldForWords(t *testing.T) {

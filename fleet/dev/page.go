@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 )
 
@@ -49,7 +50,7 @@ func (p *page) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(static))
 	mux.HandleFunc("GET /dev/info", p.serveInfo)
-	mux.HandleFunc("GET /dev/token", p.gate.guard(p.gate.serveToken))
+	mux.HandleFunc("GET /dev/token", forLocalPages(p.gate.guard(p.gate.serveToken)))
 	if p.words != nil {
 		mux.HandleFunc("GET /dev/words", p.gate.guard(p.words.serveHeld))
 		mux.HandleFunc("POST /dev/words", p.gate.guard(p.words.serveHold))
@@ -62,6 +63,19 @@ func (p *page) handler() http.Handler {
 		w.Header().Set("Cache-Control", "no-cache")
 		own.ServeHTTP(w, r)
 	})
+}
+
+// forLocalPages lets pages on any port of the browser's machine read the response, such as those
+// of a front-end development server. Web sites must not get a moderator's token.
+func forLocalPages(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Add("Vary", "Origin")
+		origin := r.Header.Get("Origin")
+		if parsed, err := url.Parse(origin); err == nil && isLoopback(parsed.Hostname()) {
+			w.Header().Set("Access-Control-Allow-Origin", origin)
+		}
+		next(w, r)
+	}
 }
 
 func (p *page) serveInfo(w http.ResponseWriter, r *http.Request) {
