@@ -10,9 +10,9 @@ const second = 1000;
 const minute = 60 * second;
 
 /** A viewer of a room whose player is `delay` behind. Nothing here waits for real time. */
-async function watch(t, { delay = 20 * second, log = [], options, recent = 200, skew = 0, gone = false } = {}) {
+async function watch(t, { delay = 20 * second, log = [], options, recent = 200, skew = 0, gone = false, filter } = {}) {
   t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now: start });
-  const server = createServer();
+  const server = createServer({ filter });
   const far = server.room("live");
   for (const [time, text, by = "bob"] of log) {
     t.mock.timers.setTime(time);
@@ -378,5 +378,17 @@ test("older() shows nothing early", async (t) => {
   assert.deepEqual(
     shown(),
     log.map(([, text]) => text),
+  );
+});
+
+test("the user's own lines ahead of the video follow a change of role", async (t) => {
+  const { far, room, pass } = await watch(t, { filter: () => "shadow" });
+  await room.publish("mine");
+  await pass(200);
+  far.role("ada", "moderator");
+  await pass(200);
+  assert.deepEqual(
+    room.messages.map(({ shadow }) => shadow),
+    [true],
   );
 });

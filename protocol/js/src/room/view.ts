@@ -71,9 +71,11 @@ export class View<T> {
     return hasSpace;
   }
 
-  /** Finds the retractions in a page of history that the room has missed, and applies and reports them. */
+  /** Applies and reports the retractions in a page of history that the room has missed, and updates lines that were shown early. */
   catchUp(messages: readonly Message<T>[]): void {
     for (const message of messages) {
+      const isShownEarly = message.seq > this.shownUpTo && !!this.list.lines.find(message.seq);
+      if (isShownEarly) this.list.arrive([{ message: this.permitted(message) }]);
       if (message.purge) {
         if (!this.list.retractions.hasPurge(message.purge, message.seq)) this.purge(message.purge, message);
       } else if (message.gone === "retracted" || message.retracts) {

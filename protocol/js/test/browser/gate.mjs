@@ -12,7 +12,7 @@ export async function gate(edge, pages) {
   const links = new Set();
   // At once: a build in the meantime must not mix two versions.
   const modules = new Map();
-  for (const file of await readdir(dist))
+  for (const file of await readdir(dist, { recursive: true }))
     if (file.endsWith(".js")) modules.set(`/dist/${file}`, await readFile(new URL(file, dist)));
   let open = true;
 
