@@ -97,7 +97,7 @@ func (v *viewer) join(ctx context.Context, room string, o client.JoinOptions) er
 		OnSanction: func(s client.Sanction) { v.note(func() { v.sanctions = append(v.sanctions, s) }) },
 		OnState: func(s client.RoomState) {
 			v.note(func() {
-				if s.Joined {
+				if s.Joined && (v.role == "" || !s.Recovered) { // otherwise only rights or rules have changed
 					v.joins++
 				}
 				v.role, v.slow, v.lost = s.Role, s.SlowMode, s.Err
