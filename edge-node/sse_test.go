@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -170,6 +171,8 @@ func TestOnlyNamedOriginsMaySendCookiesForEvents(t *testing.T) {
 	}
 }
 
+var refusalOfEvents = regexp.MustCompile(`^{"code":\d+,"name":"\w+","message":".+","hint":".+"}`)
+
 func TestEventsThatAreRefused(t *testing.T) {
 	e := startEdge(t, startCore(t))
 	for _, c := range []struct {
@@ -190,7 +193,7 @@ func TestEventsThatAreRefused(t *testing.T) {
 			t.Errorf("%s %q: %d, want %d", c.path, c.header, r.status, c.status)
 			continue
 		}
-		if text, err := r.rest(); err != nil || !strings.Contains(text, c.says) || !strings.Contains(text, `"hint":`) {
+		if text, err := r.rest(); err != nil || !strings.Contains(text, c.says) || !refusalOfEvents.MatchString(text) {
 			t.Errorf("%s: %s, %v; want %q", c.path, text, err, c.says)
 		}
 	}
@@ -204,7 +207,7 @@ func TestABannedReaderOfEventsIsToldAndLeaves(t *testing.T) {
 	next := events(t, e, "/v1/rooms/lobby/events"+token).next
 	wanted(t, next, "joined", "lobby")
 	core.Moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Ban, User: "eve", Rank: uint32(rpc.Rank_MODERATOR), Reason: "spam"})
-	if closed := wanted(t, next, "closed", `"name":"banned"`); !strings.Contains(closed.data, `"action":"ban","reason":"spam"`) {
+	if closed := wanted(t, next, "closed", fmt.Sprintf(`{"code":%d,"name":"banned","message":"spam"`, protocol.Banned)); !strings.Contains(closed.data, `"action":"ban","reason":"spam"`) {
 		t.Errorf("the ban is not in %s", closed.data)
 	}
 	wanted(t, next, "end", "nil")
