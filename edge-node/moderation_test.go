@@ -596,6 +596,9 @@ func TestApprovingAHeldMessage(t *testing.T) {
 		}
 		return b
 	}
+	if f := mia.call(moderate(protocol.Approve, seq(1))); !strings.Contains(f.GetError().GetMessage(), "no message is held") {
+		t.Errorf("an approval without a held message: %v", f)
+	}
 	good := core.Put("mod:lobby", protocol.RecordMark{}, "ann", protocol.KindHeld, "odd but fine", note())
 	for range 2 {
 		f := mia.call(moderate(protocol.Approve, seq(good)))

@@ -165,7 +165,9 @@ func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.M
 	if err != nil {
 		return nil, nil, AsError(err)
 	}
-	if code := protocol.Code(page.GetCode()); code != protocol.OK {
+	if code := protocol.Code(page.GetCode()); code == protocol.NotFound {
+		return nil, nil, protocol.Errorf(code, "no message is held in this room; seq is that of a held message in %s", moderationFeed)
+	} else if code != protocol.OK {
 		return nil, nil, pageError(code, page)
 	}
 	_, b, _, ok := protocol.NextRecord(page.GetRecords())

@@ -137,6 +137,10 @@ func (g *gate) serveToken(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("role %q: use %s or %s", asked, protocol.RoleMember, protocol.RoleModerator), http.StatusBadRequest)
 		return
 	}
+	if query.Get("user") == "" {
+		http.Error(w, "the parameter user is missing, as in /dev/token?user=ada&name=Ada", http.StatusBadRequest)
+		return
+	}
 	signed, err := g.sign(protocol.Canonical(query.Get("user")), query.Get("name"), role, visitorLife)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)

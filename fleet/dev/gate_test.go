@@ -162,7 +162,7 @@ func TestThePageLearnsWhereItIs(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]string{
-		"role=owner&user=a": `role "owner": use member or moderator`, "": "sub (the user) is missing", "user=a%20b": "sub:",
+		"role=owner&user=a": `role "owner": use member or moderator`, "": "the parameter user is missing", "user=a%20b": "sub:",
 	} {
 		if status, body := request(t, http.MethodGet, "http://"+host+"/dev/token?"+query); status != http.StatusBadRequest || !strings.Contains(body, want) {
 			t.Errorf("%q: %d %s, want %s", query, status, body, want)
