@@ -1,6 +1,6 @@
 // Checks of what applications pass in. Many pages have no types, and JSON would turn their mistakes into other values: a ban for
 // NaN milliseconds would last forever.
-import { BarrageError } from "./errors.js";
+import { BarrageError, warn } from "./errors.js";
 import type { CallOptions, Draft, HistoryOptions, Moderation, RoomOptions } from "./types.js";
 
 const kindOf = (value: unknown) => Object.prototype.toString.call(value).slice(8, -1);
@@ -51,7 +51,17 @@ export function checkModeration(action: Moderation): void {
   if ("for" in action) checkCount("for", action.for);
 }
 
-export function checkRoomOptions(options: RoomOptions<unknown>): void {
+export function checkString(name: string, value: unknown): void {
+  if (typeof value !== "string") throw badArgument(`"${name}" must be a string, but is ${describe(value)}`);
+}
+
+/** Only warns, since the event may be one of a later version. */
+export function checkEvent(event: string, known: readonly string[]): void {
+  if (!known.includes(event)) warn(badArgument(`There is no event "${event}"; use ${known.join(", ")}`));
+}
+
+export function checkRoom(name: string, options: RoomOptions<unknown>): void {
+  checkString("name", name);
   const { recent, keep, deliverRate, decode } = options;
   if (recent !== Infinity) checkCount("recent", recent);
   if (keep !== Infinity) checkCount("keep", keep);

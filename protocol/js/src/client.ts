@@ -1,5 +1,5 @@
 // The client: rooms and publishes that outlive any one connection.
-import { unknownField } from "./check.js";
+import { checkEvent, unknownField } from "./check.js";
 import { Connection } from "./connection.js";
 import { BarrageError, warn } from "./errors.js";
 import { events } from "./events.js";
@@ -40,7 +40,10 @@ export const createClient = (options: ClientOptions = {}): Client => {
     get state() {
       return connection.state;
     },
-    on,
+    on(event, call) {
+      checkEvent(event, ["state"]);
+      return on(event, call);
+    },
     room: (name, roomOptions) => openRoom(connection, name, roomOptions ?? {}),
     wake: page.wake,
     background: page.background,

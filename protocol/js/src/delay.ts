@@ -30,8 +30,10 @@ export interface Screen<T> {
   showEarly(delivery: Delivery<T>): void;
   /** Takes the messages from after this time off the list, and returns them. The user's own messages stay. */
   withdraw(time: number): Delivery<T>[];
-  /** Empties the list after a seek. It continues with these messages; `more` says whether history has older ones. */
-  seekTo(epoch: string, next: number, context: readonly Message<T>[], more: boolean): void;
+  /** Empties the list after a seek. It continues with the seq `next`. */
+  seekTo(epoch: string, next: number): void;
+  /** Loads older messages if the list has little to read. */
+  fill(): void;
   /** Empties the list and loads the newest messages. */
   showNewest(): void;
   /** Ends the delay. */

@@ -6,6 +6,6 @@ import type { CallOptions, Off } from "./types.js";
 export interface Extended {
   /** Sends a command without retrying. The reply is an empty frame if the room is not joined or the connection breaks. */
   _sendOnce(command: wire.ClientFrame, options?: CallOptions): Promise<Frame>;
-  /** Emits every join reply, and the room's reactions. */
-  on(event: "push", call: (frame: Frame) => void): Off;
+  /** Reports every join reply, and the room's reactions. */
+  _onPush(call: (frame: Frame) => void): Off;
 }

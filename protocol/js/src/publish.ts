@@ -2,8 +2,8 @@
 // to the same room stay in order (docs/reference/protocol.md, section 5).
 import { maxPending } from "./bounds.js";
 import { randomKey, size, toBase64 } from "./bytes.js";
-import { checkCallOptions, checkedDraft } from "./check.js";
-import { after, backOff, type Due, now } from "./clock.js";
+import { checkCallOptions, checkedDraft, checkString } from "./check.js";
+import { backOff, between, type Due, now } from "./clock.js";
 import { aborted, type Deadline, deadlineOf, onAbort, timedOut } from "./deadline.js";
 import { BarrageError, temporary, userChanged, withDetails } from "./errors.js";
 import type * as wire from "./frames.js";
@@ -23,6 +23,12 @@ const defaultOutstanding = 64;
 /** Temporary errors after which the message may still have been stored. */
 const inconclusive: readonly string[] = ["unavailable", "timeout", "draining"];
 
+/** Temporary errors that say exactly how long to wait. */
+const limits: readonly string[] = ["slow_mode", "rate_limited"];
+
+/** The most milliseconds of jitter that are added to a wait that the server names. */
+const maxJitter = 500;
+
 /** One message on its way. */
 export class Publish {
   readonly outcome: Promise<Ack>;
@@ -38,6 +44,8 @@ export class Publish {
   lastError?: string;
   /** Called when the outcome is known. */
   onSettled?: () => void;
+  /** Called when the publish has to wait for a limit, with the time of the next attempt in Unix milliseconds. */
+  onDelayed?: (retryAt: number) => void;
   private resolve!: (ack: Ack) => void;
   private reject!: (error: BarrageError) => void;
 
@@ -56,6 +64,7 @@ export class Publish {
   prepare(message: string | Draft, options: PublishOptions): void {
     this.draft = checkedDraft(message);
     checkCallOptions(options, "key");
+    checkString("key", this.key);
     this.deadline = deadlineOf(options, maxPublishTimeout);
     const { text = "", data } = this.draft;
     this.encoded = { ...this.draft, room: this.room, key: this.key, text, data: data && toBase64(data) };
@@ -98,10 +107,11 @@ function sequenceOf({ sequences }: Session, room: string): Sequence {
  */
 function pauseSequence(sequence: Sequence, order: number, retryAfter?: number) {
   const pause = retryAfter ?? backOff(minRetryBackoff, maxRetryBackoff, sequence.refusals);
+  const jitter = between(0, retryAfter === undefined ? pause : Math.min(pause, maxJitter));
   if (sequence.open === 0) sequence.refusals++;
   sequence.order = Math.min(sequence.order, order - 1);
   sequence.maxOpen = 1 - sequence.open;
-  sequence.pausedUntil = Math.max(sequence.pausedUntil, after(pause));
+  sequence.pausedUntil = Math.max(sequence.pausedUntil, now() + pause + jitter);
 }
 
 export class Outbox {
@@ -184,13 +194,24 @@ export class Outbox {
         sequence.refusals = 0;
         if (error) publish.fail(error, error.code === "expired" ? "not_sent" : "refused");
         else publish.succeed(reply?.published ?? {});
-      } else {
-        // No error means that the connection was lost.
-        publish.lastError = error && `The last error was: ${error.message}`;
-        publish.maybeSent ||= !error || inconclusive.includes(error.code);
-        pauseSequence(sequence, order, error?.retryAfter);
-      }
+      } else this.delay(publish, sequence, order, error);
       this.link.tick();
     });
+  }
+
+  /** No error means that the connection was lost. */
+  private delay(publish: Publish, sequence: Sequence, order: number, error?: BarrageError): void {
+    publish.maybeSent ||= !error || inconclusive.includes(error.code);
+    const wait = error && limits.includes(error.code) ? error.retryAfter : undefined;
+    if (error && wait && now() + wait >= publish.deadline.at) {
+      pauseSequence(sequence, order, 0);
+      return publish.fail(error, "refused");
+    }
+    pauseSequence(sequence, order, error?.retryAfter);
+    if (!error || error.code === "out_of_order") return; // the cause is the error of an earlier publish
+    for (const waiting of this.pending) {
+      if (waiting.room === publish.room) waiting.lastError = `The last error was: ${error.message}`;
+    }
+    if (wait) publish.onDelayed?.(Date.now() + wait);
   }
 }

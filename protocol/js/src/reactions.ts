@@ -1,8 +1,9 @@
 // Reactions, which are delivered as totals rather than messages (docs/reference/protocol.md, section 4.4).
 import { checkCount } from "./check.js";
+import { BarrageError } from "./errors.js";
 import type { Extended } from "./extend.js";
 import type { Frame } from "./read.js";
-import type { BarrageError, CallOptions, Off, Room } from "./types.js";
+import type { CallOptions, Off, Room } from "./types.js";
 
 export interface Reaction {
   readonly kind: string;
@@ -10,6 +11,12 @@ export interface Reaction {
   readonly total: number;
   /** The increase since the previous callback; 0 in the first. */
   readonly added: number;
+}
+
+function extendedOf<T>(room: Room<T>): Extended {
+  const extended = room as Room<T> & Partial<Extended>;
+  if (extended?._sendOnce) return extended as Extended;
+  throw new BarrageError("bad_argument", "Reactions need a room from client.room(), of the same version of the package");
 }
 
 /**
@@ -21,7 +28,7 @@ export function react<T>(room: Room<T>, kind: string, count = 1, options?: CallO
   const send = async () => {
     checkCount("count", count);
     try {
-      const { reacted } = await (room as Room<T> & Extended)._sendOnce({ react: { room: room.name, kind, count } }, options);
+      const { reacted } = await extendedOf(room)._sendOnce({ react: { room: room.name, kind, count } }, options);
       return !!reacted;
     } catch (error) {
       if ((error as BarrageError).code === "not_joined") return false; // the edge has just removed the user
@@ -38,7 +45,7 @@ export function react<T>(room: Room<T>, kind: string, count = 1, options?: CallO
  * most twice a second. To stop, call the returned function or leave the room.
  */
 export function watchReactions<T>(room: Room<T>, call: (reactions: readonly Reaction[]) => void): Off {
-  const extended = room as Room<T> & Extended;
+  const extended = extendedOf(room);
   let epoch: string | undefined;
   let known: readonly Reaction[] = [];
   let stopped = false;
@@ -56,7 +63,7 @@ export function watchReactions<T>(room: Room<T>, call: (reactions: readonly Reac
   };
   // The reply arrives like a push. An edge that refuses has no totals to report, and the next join asks again.
   const watch = () => extended._sendOnce({ watch_reactions: { room: room.name } }).catch(() => {});
-  const off = extended.on("push", (frame) => (frame.joined ? watch() : take(frame)));
+  const off = extended._onPush((frame) => (frame.joined ? watch() : take(frame)));
   watch();
   return () => {
     stopped = true;

@@ -146,7 +146,7 @@ export interface Room<T = undefined> {
    * apply, the messages that this client publishes still appear, and events still fire.
    */
   pause(): void;
-  /** Ends the pause and shows the newest messages. */
+  /** Ends the pause, and cuts the list back to the newest `keep` entries. */
   resume(): void;
   /**
    * Resolves once the room is joined. A lost room is tried again at once; if it is refused again, the call rejects. You do not have
@@ -274,6 +274,8 @@ export interface Entry<T = undefined> extends Message<T> {
   readonly key?: string;
   /** When `failed`: the reason. */
   readonly error?: BarrageError;
+  /** When `pending` and waiting for slow mode or a rate limit: the time of the next attempt, in Unix milliseconds. */
+  readonly retryAt?: number;
   readonly gap?: Gap;
 }
 

@@ -84,6 +84,10 @@ test("what would be stored or done as something else is refused by name", async 
     [room.moderate({ action: "ban", user: "eve", duration: 1000 }), /"duration"/],
     [room.history({ after: 5 }), /"after"/],
     [room.history({ before: 5, from: 1 }), /not both/],
+    [room.publish("hi", { key: 5 }), /"key"/],
+    [room.retry({ text: "somebody else's", status: "sent" }), /this client has published/],
+    [client().room(42).join(), /"name"/],
+    [react("lobby", "heart"), /need a room/],
     [room.older(-1), /"limit"/],
     [react(room, "heart", Number.NaN), /"count"/],
   ];
@@ -112,8 +116,9 @@ test("options of a room are obeyed, refused or warned about", async (t) => {
 
   const first = ada.room("lobby", { decode: ({ text }) => text.length, kepe: 5 });
   const second = ada.room("lobby", { decode: ({ text }) => text.toUpperCase() });
+  second.on("mesages", () => {});
   const warnings = console.warn.mock.calls.map((call) => call.arguments.join(" ")).join("\n");
-  assert.match(warnings, /"keep".*\n.*"kepe".*\n.*another decode/);
+  assert.match(warnings, /"keep".*\n.*"kepe".*\n.*another decode.*\n.*"mesages"/);
   await settle();
   first.leave();
   second.leave();
@@ -136,4 +141,26 @@ test("the debug log tells what happens, without tokens or content", async (t) =>
     /connecting to ws:.*client: online.*sent #2 join lobby.*received #3 published lobby.*room lobby: lost \(banned/s,
   );
   assert.doesNotMatch(text, /secret|private/);
+});
+
+test("a publish waits for slow mode if there is time, and otherwise fails at once", async (t) => {
+  const { server, client, pass } = setup(t);
+  server.room("lobby").slow(25_000);
+  const room = client().room("lobby");
+  await room.publish("first");
+  const hasty = await outcome(room.publish("hasty", { timeout: 10_000 }));
+  assert.deepEqual([hasty.code, hasty.retryAfter, hasty.outcome], ["slow_mode", 25_000, "refused"]);
+
+  const [second, third] = ["second", "third"].map((text) => outcome(room.publish(text)));
+  await settle();
+  assert.equal(room.messages.at(-2).retryAt, Date.now() + 25_000);
+  await pass(25_600, 100);
+  assert.deepEqual([(await second).seq, (await third).code], [2, "slow_mode"]);
+});
+
+test("an empty or aborted publish leaves no entry", async (t) => {
+  const { client } = setup(t);
+  const room = client().room("lobby");
+  await Promise.all([room.publish(""), room.publish("no", { signal: AbortSignal.abort() })].map((call) => assert.rejects(call)));
+  assert.deepEqual(room.messages, []);
 });

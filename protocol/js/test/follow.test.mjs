@@ -122,6 +122,7 @@ test("a clock that throws or returns no date delays only the start", async (t) =
   const { room, far, end, pass, shown } = await watch(t);
   end();
   let texts = 0;
+  const warn = t.mock.method(console, "warn", () => {});
   for (const clock of [() => undefined, () => Number.NaN, () => new Date("x"), () => 93.5, () => undefined.date]) {
     const off = follow(room, clock);
     await pass(5 * second, second);
@@ -130,6 +131,8 @@ test("a clock that throws or returns no date delays only the start", async (t) =
     assert.equal(shown().length, ++texts, String(clock));
     off();
   }
+  const values = warn.mock.calls.map((call) => /gave "(\w[\w.]*)/.exec(call.arguments[1])[1]);
+  assert.deepEqual(values, ["NaN", "Invalid", "93.5", "TypeError"]);
 });
 
 test("offset corrects a slow encoder clock", async (t) => {
@@ -174,7 +177,7 @@ test("stopping flushes the queue", async (t) => {
 const match = Array.from({ length: 720 }, (_, i) => [start - 3 * 60 * minute + i * 10 * second, `${i}`]);
 
 test("recording: shows the messages around the seek target, then follows playback", async (t) => {
-  const { far, player, pass, shown, events, server } = await watch(t, { log: match, delay: 150 * minute }); // 30 min into it
+  const { far, player, pass, shown, events, server } = await watch(t, { log: match, delay: 150 * minute, recent: 50 }); // 30 min into it
   await pass(second);
   assert.deepEqual([shown().length, shown().at(-1)], [50, "180"], "nothing from later");
   await pass(30 * second);
@@ -390,5 +393,18 @@ test("the user's own lines ahead of the video follow a change of role", async (t
   assert.deepEqual(
     room.messages.map(({ shadow }) => shadow),
     [true],
+  );
+});
+
+test("a viewer who joins a busy room sees the messages of the video's moment", async (t) => {
+  const log = Array.from({ length: 600 }, (_, i) => [start - 30 * second + i * 50, `${i}`]);
+  const { pass, shown } = await watch(t, { log, recent: 50, delay: 15 * second });
+  await pass(200);
+  assert.equal(shown().at(-1), "310");
+  assert.ok(shown().length >= 50);
+  await pass(15 * second, second);
+  assert.deepEqual(
+    shown(),
+    log.slice(-shown().length).map(([, text]) => text),
   );
 });

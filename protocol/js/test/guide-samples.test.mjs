@@ -227,10 +227,11 @@ sample("stream.ts", "archives what is not retracted, and ends with a ban", async
   assert.match(shown.at(-1), /^the stream has ended: .*enough/);
 });
 
-sample("errors.ts", "shows a refusal", async (run) => {
-  server.refuse("publish", "blocked", { message: "not here" });
+sample("errors.ts", "counts down in slow mode", async (run) => {
+  provide({ countdown: (ms) => shown.push(ms) });
+  server.refuse("publish", "slow_mode", { retryAfter: 10_000 });
   await run();
-  assert.deepEqual(shown, ["not here"]);
+  assert.deepEqual(shown, [10_000]);
 });
 
 sample("follow.ts", "delays messages", async (run) => {

@@ -153,3 +153,27 @@ test("a stream that is opened before the join starts at since, not at the recent
     assert.deepEqual(seqs, [5, 6, 7, 8, 9]);
   }
 });
+
+test("purged spam does not count as unseen, and the list is filled again after it", async (t) => {
+  const { server, client, pass } = setup(t);
+  const lobby = server.room("lobby");
+  lobby.role("mia", "moderator");
+  say(lobby, many(20, "good"));
+  const [watching, paused] = [client().room("lobby"), client().room("lobby")];
+  await settle();
+  paused.pause();
+  lobby.publish("new");
+  say(lobby, many(300, "spam"), "eve");
+  await client("mia").room("lobby").moderate({ action: "purge", user: "eve" });
+  await pass(2500);
+  assert.deepEqual([texts(watching), paused.state.unseen], [[...many(20, "good"), "new"], 1]);
+});
+
+test("resume() cuts the list back after older()", async (t) => {
+  const { server, client } = setup(t);
+  say(server.room("lobby"), many(30, "line"));
+  const room = client().room("lobby", { keep: 5, recent: 5 });
+  await room.older();
+  room.resume();
+  assert.deepEqual(texts(room), many(30, "line").slice(25));
+});

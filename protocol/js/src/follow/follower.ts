@@ -33,6 +33,7 @@ export class Follower<T> implements Delayer<T> {
   /** The viewer has chosen a time in the past. Otherwise a player that falls behind holds chat back for a minute at most. */
   private recorded = false;
   private seekWanted = false;
+  private fillWanted = true;
   /** Cancels the history request in progress, if there is one. */
   private loading?: AbortController;
   /** The earliest server time for the next history request. */
@@ -73,6 +74,7 @@ export class Follower<T> implements Delayer<T> {
     this.moment = notStarted;
     this.recorded = false;
     this.seekWanted = false;
+    this.fillWanted = true;
   }
 
   reload(): void {
@@ -119,6 +121,10 @@ export class Follower<T> implements Delayer<T> {
       else if (isBehind && this.queue.length <= lowWater) this.load(false);
     }
     if (!(this.seekWanted && this.loading)) this.showDue();
+    if (this.fillWanted && !this.seekWanted && this.canLoad()) {
+      this.fillWanted = false;
+      this.screen.fill();
+    }
   }
 
   private canLoad(): boolean {
@@ -178,12 +184,13 @@ export class Follower<T> implements Delayer<T> {
     this.poll();
   }
 
-  private seekTo({ epoch, first, head, messages }: Page<T>): void {
+  private seekTo({ epoch, head, messages }: Page<T>): void {
     const next = messages[0]?.seq ?? head + 1;
     this.seekWanted = false;
     this.queue = [];
     this.queuedUpTo = next - 1;
-    this.screen.seekTo(epoch, next, messages, next > first);
+    this.fillWanted = true;
+    this.screen.seekTo(epoch, next);
   }
 
   private append({ epoch, head, messages }: Page<T>): void {

@@ -1,5 +1,6 @@
 // Reads the player's clock.
 import { now } from "../clock.js";
+import { BarrageError, warn } from "../errors.js";
 
 /** A clock value below this is a playback position, not a date. */
 const earliestDate = 1e11;
@@ -25,19 +26,29 @@ export class Player {
 
   /** The wall-clock time of the current frame. */
   read(): number {
-    const date = this.date();
+    const value = this.readClock();
+    const date = Number(value);
     if (date > earliestDate) {
       this.moment = date + this.offset;
       this.datedAt = now();
-    } else if (now() - this.datedAt >= dateTimeout) this.moment = noDate;
+    } else if (now() - this.datedAt >= dateTimeout) {
+      // A player that has had a date may have been destroyed. One that never had any is probably the wrong thing to ask.
+      if (this.moment === notStarted && value !== null && value !== undefined) warnOf(value);
+      this.moment = noDate;
+    }
     return this.moment;
   }
 
-  private date(): number {
+  private readClock(): unknown {
     try {
-      return Number(this.clock());
-    } catch {
-      return Number.NaN; // the player was destroyed
+      return this.clock();
+    } catch (error) {
+      return error;
     }
   }
+}
+
+function warnOf(value: unknown): void {
+  const hint = "Return the wall-clock time of the current frame, as a Date or in Unix milliseconds.";
+  warn(new BarrageError("bad_argument", `Messages are not delayed, because the clock of follow gave "${value}"`, { hint }));
 }

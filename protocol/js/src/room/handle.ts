@@ -1,5 +1,13 @@
 // The object that `client.room()` returns. It checks the application's arguments, and shares one room with other handles.
-import { checkCallOptions, checkCount, checkHistoryOptions, checkModeration, checkRoomOptions, unknownField } from "../check.js";
+import {
+  checkCallOptions,
+  checkCount,
+  checkHistoryOptions,
+  checkModeration,
+  checkEvent,
+  checkRoom,
+  unknownField,
+} from "../check.js";
 import type { Connection } from "../connection.js";
 import { deadlineOf, onAbort } from "../deadline.js";
 import { type Delayable, type Delayer, delay, type Screen } from "../delay.js";
@@ -7,13 +15,15 @@ import { BarrageError, warn } from "../errors.js";
 import type { Extended } from "../extend.js";
 import { maxHistory } from "../limits.js";
 import { linger } from "../times.js";
-import type { Room, RoomOptions, RoomState, StreamOptions } from "../types.js";
+import type { Off, Room, RoomOptions, RoomState, StreamOptions } from "../types.js";
 import { membersOf } from "./message.js";
 import { noPermissions } from "./rights.js";
 import { SharedRoom } from "./room.js";
 import { type Received, stream } from "./stream.js";
 
 const optionNames = ["recent", "keep", "deliverRate", "decode"] as const;
+
+const eventNames = ["messages", "message", "replay", "gap", "retract", "purge", "reset", "presence", "sanction", "state"];
 
 const defaultOlder = 50;
 
@@ -22,7 +32,7 @@ export function openRoom<T>(connection: Connection, name: string, options: RoomO
   const problem = unknownField("the room's options", options, optionNames);
   if (problem) warn(new BarrageError("bad_argument", problem));
   try {
-    checkRoomOptions(options);
+    checkRoom(name, options);
   } catch (error) {
     return newHandle(refusedRoom<T>(connection, name, error as BarrageError));
   }
@@ -64,9 +74,20 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
   const { lines } = view.list;
   /** The state at the time when the handle was left. */
   let left: RoomState | undefined;
+  const listeners = new Set<Off>();
   room.handles++;
 
-  const handle: Room<T> & Delayable<T> & Pick<Extended, "_sendOnce"> = {
+  const listen: typeof room.events.on = (event, call) => {
+    if (left) return () => {};
+    const off = room.events.on(event, call);
+    listeners.add(off);
+    return () => {
+      listeners.delete(off);
+      off();
+    };
+  };
+
+  const handle: Room<T> & Delayable<T> & Extended = {
     name,
     get state() {
       return left ?? room.state;
@@ -74,16 +95,22 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
     get messages() {
       return view.list.entries;
     },
-    on: (event, call) => room.events.on(event, (value) => left || call(value as never)),
+    on(event, call) {
+      checkEvent(event, eventNames);
+      return listen(event, call as never);
+    },
     publish: (message, options) => room.publish(message, options ?? {}),
-    retry: ({ text, kind, data, key }, options) => room.publish({ text, kind, data }, { ...options, key }),
+    retry({ text, kind, data, key }, options) {
+      if (key) return room.publish({ text, kind, data }, { ...options, key });
+      return Promise.reject(new BarrageError("bad_argument", "Only an entry that this client has published can be retried"));
+    },
     discard: ({ key = "" }) => view.list.discard(key),
     pause() {
       lines.startPause();
       room.setState({ paused: true });
     },
     resume() {
-      if (lines.paused) lines.showNewest();
+      lines.showNewest();
       room.setState({ paused: false, unseen: 0 });
     },
     async join(options = {}) {
@@ -126,11 +153,13 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
     leave() {
       if (left) return;
       left = { ...room.state, phase: "left", can: noPermissions };
+      for (const off of listeners) off();
       room.wakeStreams();
       if (--room.handles > 0) return;
       handle.resume();
       setTimeout(() => closeIfUnused(room), linger);
     },
+    _onPush: (call) => listen("push", call),
     async _sendOnce(command, options = {}) {
       checkCallOptions(options);
       if (left || !room.membership.isJoined) return {};
@@ -177,16 +206,16 @@ function screenOf<T>(room: SharedRoom<T>, delayer: Delayer<T>): Screen<T> {
     show: (deliveries) => view.show(deliveries),
     showEarly: (delivery) => view.showEarly(delivery),
     withdraw: (time) => view.withdraw(time),
-    seekTo(epoch, next, context, more) {
+    seekTo(epoch, next) {
       view.startAfter({ epoch, seq: next - 1 });
       view.reportReset("seek");
-      if (more) room.pager.fill(context, room.recent);
     },
+    fill: () => room.state.can.history && room.pager.fill(),
     showNewest() {
       if (!room.receiver || room.handles === 0) return;
       view.startAfter(room.receiver.position);
       view.reportReset("seek");
-      room.pager.fill([], room.recent);
+      room.pager.fill();
     },
     release() {
       view.delayer = undefined;

@@ -1,5 +1,5 @@
 // The sorted lines of a room's list: which of them are kept, which are shown, and where scrolling back continues.
-import { maxEntries, maxNewer } from "../bounds.js";
+import { maxDropped, maxEntries, maxNewer } from "../bounds.js";
 import type { Entry } from "../types.js";
 
 /** Where a line sorts. */
@@ -24,12 +24,16 @@ export function compare(a: Place, b: Place): number {
   return a.seq - b.seq || a.rank - b.rank;
 }
 
+type Dropped = Pick<Entry, "seq" | "sender">;
+
 interface Pause {
   /** Lines after this place are hidden. */
   readonly after: Place;
-  /** The last hidden line that did not fit, and how many of those were messages. */
+  /** The last hidden line that did not fit. */
   droppedUpTo?: Place;
-  dropped: number;
+  /** The first messages that did not fit, and the number of further ones. */
+  dropped: Dropped[];
+  moreDropped: number;
 }
 
 export class Lines<T> {
@@ -64,7 +68,8 @@ export class Lines<T> {
 
   get unseen(): number {
     if (!this.pause) return 0;
-    return this.pause.dropped + this.lines.filter((line) => line.hidden && line.entry.status === "sent").length;
+    const hidden = this.lines.filter((line) => line.hidden && line.entry.status === "sent");
+    return hidden.length + this.pause.dropped.length + this.pause.moreDropped;
   }
 
   get full(): boolean {
@@ -130,11 +135,18 @@ export class Lines<T> {
   startPause(): void {
     // The user's own messages may be ahead of the others, so they do not say how far the list has come.
     const others = this.lines.filter(({ entry, place }) => !entry.own && place.era === this.era);
-    this.pause ??= { after: others[others.length - 1]?.place ?? this.placeOf(this.cursor - 1), dropped: 0 };
+    this.pause ??= { after: others[others.length - 1]?.place ?? this.placeOf(this.cursor - 1), dropped: [], moreDropped: 0 };
+  }
+
+  /** Stops counting dropped messages as unseen. */
+  uncount(matches: (message: Dropped) => boolean): void {
+    if (this.pause) this.pause.dropped = this.pause.dropped.filter((message) => !matches(message));
   }
 
   /** Ends a pause, and shrinks the list to its normal size. */
   showNewest(): void {
+    this.limit = this.keep;
+    if (!this.pause && this.lines.length <= this.keep) return;
     const droppedUpTo = this.pause?.droppedUpTo;
     this.pause = undefined;
     for (const line of this.lines) line.hidden = false;
@@ -143,7 +155,6 @@ export class Lines<T> {
       this.dropOldest(this.indexAfter(droppedUpTo));
       if (droppedUpTo.era === this.era) this.cursor = Math.max(this.cursor, droppedUpTo.seq + 1);
     }
-    this.limit = this.keep;
     this.trim();
     this.touch();
   }
@@ -173,7 +184,10 @@ export class Lines<T> {
     if (!oldest || hidden.length <= this.keep) return;
     this.lines.splice(this.lines.indexOf(oldest, start), 1);
     pause.droppedUpTo = oldest.place;
-    if (oldest.entry.status === "sent") pause.dropped++;
+    const { status, seq, sender } = oldest.entry;
+    if (status !== "sent") return;
+    if (pause.dropped.length < maxDropped) pause.dropped.push({ seq, sender });
+    else pause.moreDropped++;
   }
 
   /** The index of the first line after a place. */

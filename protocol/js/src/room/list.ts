@@ -115,6 +115,11 @@ export class MessageList<T> {
     this.lines.add({ era: Infinity, seq: 0, rank: ++this.lastRank }, { ...message, id: key, key, status: "pending", own: true });
   }
 
+  delayed(key: string, retryAt: number): void {
+    const line = this.lines.all.find(({ entry }) => entry.key === key && entry.status === "pending");
+    if (line) this.lines.update(line, { ...line.entry, retryAt });
+  }
+
   accepted(key: string, { epoch, seq, time, text, duplicate }: Ack): void {
     const sent = this.takeUnsent(key);
     // A duplicate may have been accepted so long ago that its place is no longer in the list.
@@ -132,7 +137,8 @@ export class MessageList<T> {
 
   failed(key: string, error: BarrageError): void {
     const unsent = this.takeUnsent(key);
-    if (unsent) this.lines.add({ ...this.lines.end(), rank: ++this.lastRank }, { ...unsent, status: "failed", error });
+    if (unsent)
+      this.lines.add({ ...this.lines.end(), rank: ++this.lastRank }, { ...unsent, status: "failed", error, retryAt: undefined });
     this.decide();
   }
 
@@ -142,9 +148,10 @@ export class MessageList<T> {
     this.decide();
   }
 
-  /** Applies a retraction, a purge or a tombstone to the lines, and to messages that arrive later. */
-  retract(message: Message<T>): void {
+  /** Applies a retraction or a purge to the lines, and to messages that arrive later. */
+  private retract(message: Message<T>): void {
     this.retractions.add(message);
+    this.lines.uncount(({ seq, sender }) => seq === message.retracts || sender === message.purge);
     for (const line of this.lines.all) {
       const now = this.lines.isMessage(line) ? this.retractions.apply(line.entry) : line.entry;
       if (now !== line.entry) this.replace(line, now);

@@ -1,5 +1,5 @@
 // Completes a room's list from history: scrolling back, the messages behind a wave of spam, and what a gap may have changed.
-import { maxPagesPerSearch } from "../bounds.js";
+import { maxHeldBack, maxPagesPerSearch } from "../bounds.js";
 import { backOff, between } from "../clock.js";
 import { type Deadline, deadlineOf } from "../deadline.js";
 import type { BarrageError } from "../errors.js";
@@ -19,6 +19,7 @@ function newest<T>(messages: readonly Message<T>[], wanted: number): readonly Me
 }
 
 export class Pager<T> {
+  private fillTimer?: ReturnType<typeof setTimeout>;
   private recheckTimer?: ReturnType<typeof setTimeout>;
   /** The list may be out of date, and a check is due as soon as the room is joined. */
   private doubtful = false;
@@ -29,6 +30,7 @@ export class Pager<T> {
     private readonly link: Link,
     private readonly history: History<T>,
     private readonly view: View<T>,
+    private readonly recent: number,
     /** The last seq received, or undefined while the room is not joined. */
     private readonly received: () => number | undefined,
   ) {}
@@ -39,12 +41,12 @@ export class Pager<T> {
     return this.readOlder(limit, 1, deadline);
   }
 
-  /** Loads older messages if most of those that a list starts with have no content. */
-  async fill(start: readonly Message<T>[], recent: number): Promise<void> {
+  /** Loads older messages if the list has little to read: after a wave of spam, or while `follow` holds the recent ones. */
+  async fill(): Promise<void> {
     const { lines } = this.view.list;
-    const wanted = Math.min(recent, lines.keep);
-    const missing = wanted - start.filter(hasContent).length;
-    if (missing <= wanted / 2) return;
+    const wanted = Math.min(this.recent, lines.keep);
+    const missing = wanted - lines.all.filter((line) => lines.isMessage(line) && hasContent(line.entry)).length;
+    if (missing <= wanted / 2 || lines.paused || this.received() === undefined) return;
     try {
       await this.readOlder(missing, missing, deadlineOf());
     } catch (error) {
@@ -53,11 +55,18 @@ export class Pager<T> {
     if (!this.scrolledBack) lines.stopGrowing();
   }
 
+  /** Fills the list after a random delay, since all viewers have lost the same lines. */
+  fillSoon(): void {
+    clearTimeout(this.fillTimer);
+    this.fillTimer = setTimeout(() => this.fill(), between(0, maxRecheckDelay));
+  }
+
   /** Reads the list's messages again, after a random delay or at once. */
   recheck(delay = between(0, maxRecheckDelay)): void {
     this.doubtful = true;
-    if (delay === 0) this.stop();
-    this.recheckTimer ??= setTimeout(() => this.runRecheck(), delay);
+    if (this.recheckTimer && delay > 0) return;
+    clearTimeout(this.recheckTimer);
+    this.recheckTimer = setTimeout(() => this.runRecheck(), delay);
   }
 
   /** The room is joined again, or the user's rights have changed. */
@@ -66,6 +75,7 @@ export class Pager<T> {
   }
 
   stop(): void {
+    clearTimeout(this.fillTimer);
     clearTimeout(this.recheckTimer);
     this.recheckTimer = undefined;
   }
@@ -77,7 +87,8 @@ export class Pager<T> {
     const { view } = this;
     const { lines } = view.list;
     let found = 0;
-    for (let pages = 0; pages < maxPagesPerSearch && found < atLeast; pages++) {
+    let heldBack = 0;
+    for (let pages = 0; pages < maxPagesPerSearch && found < atLeast && heldBack < maxHeldBack; pages++) {
       if (lines.cursor <= 1 || lines.full) return false;
       lines.grow(0); // in a busy room, the oldest lines would leave while the page is read
       const { version } = view;
@@ -85,13 +96,14 @@ export class Pager<T> {
       const query = { from: before - 1, limit: Math.min(limit * 2 ** pages, maxHistory), reverse: true, epoch: view.list.epoch };
       const page = await this.history.pageIfKept(query, deadline);
       if (version !== view.version || before !== lines.cursor) continue; // the page no longer adjoins the list
-      const messages = newest(page?.messages ?? [], limit - found);
-      if (!page || !messages[0]) return false;
-      const due = view.delayer?.holdBack(messages) ?? messages;
-      const hasSpace = view.addPage(due);
-      if (due.length === 0) lines.cursor = messages[0].seq;
-      if (!hasSpace || (!page.more && messages.length === page.messages.length)) return false;
+      if (!page?.messages[0]) return false;
+      const due = view.delayer?.holdBack(page.messages) ?? page.messages;
+      const messages = newest(due, limit - found);
+      const hasSpace = view.addPage(messages);
+      if (due.length === 0) lines.cursor = page.messages[0].seq;
+      if (!hasSpace || (!page.more && messages.length === due.length)) return false;
       found += messages.filter(hasContent).length;
+      heldBack += page.messages.length - due.length;
     }
     return true;
   }

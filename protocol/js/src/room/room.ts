@@ -6,15 +6,15 @@ import { events } from "../events.js";
 import type * as wire from "../frames.js";
 import { maxRecent } from "../limits.js";
 import type { OpenRoom } from "../link.js";
-import type { Publish } from "../publish.js";
 import type { Frame, Read } from "../read.js";
 import { maxRejoinDelay } from "../times.js";
-import type { Ack, Arrival, Draft, PublishOptions, RoomEvents, RoomOptions, RoomState } from "../types.js";
+import type { Ack, Draft, PublishOptions, RoomEvents, RoomOptions, RoomState } from "../types.js";
 import { History } from "./history.js";
 import { type Member, Membership } from "./membership.js";
 import { type Decode, membersOf, safely } from "./message.js";
 import { Pager } from "./pager.js";
 import { type Position, positionAfter, Receiver, startOf } from "./position.js";
+import { Publisher } from "./publisher.js";
 import { type Rights, rightsAfterMute, rightsAfterPush, rightsAtJoin, seesShadows, stateOf } from "./rights.js";
 import { banOf, changeState, initialState, outside, rulesOf } from "./state.js";
 import type { Received } from "./stream.js";
@@ -34,11 +34,12 @@ export class SharedRoom<T> implements OpenRoom, Member {
   handles = 0;
   receiver?: Receiver<T>;
   readonly events = events<RoomEvents<T> & InternalEvents<T>>();
-  readonly recent: number;
+  private readonly recent: number;
   readonly history: History<T>;
   readonly view: View<T>;
   readonly pager: Pager<T>;
   readonly membership: Membership;
+  private readonly publisher: Publisher<T>;
   private readonly decode: Decode<T>;
   private rights?: Rights;
   private muteTimer?: ReturnType<typeof setTimeout>;
@@ -63,15 +64,17 @@ export class SharedRoom<T> implements OpenRoom, Member {
       decode: this.decode,
       emit: this.events.emit as never,
       counted: () => this.setState({ paused: this.view.list.lines.paused, unseen: this.view.list.lines.unseen }),
+      purged: () => this.state.can.history && this.pager.fillSoon(),
       missed: () => this.pager.recheck(),
     });
+    this.publisher = new Publisher(connection.outbox, name, this.view.list);
     const received = () => (this.membership.isJoined ? this.receiver?.position.seq : undefined);
-    this.pager = new Pager(connection, this.history, this.view, received);
+    this.pager = new Pager(connection, this.history, this.view, this.recent, received);
   }
 
   open(): void {
     this.connection.rooms.set(this.name, this);
-    for (const publish of this.ownPublishes()) this.watch(publish);
+    this.publisher.showPending();
     if (this.connection.endedBy) this.ended(this.connection.endedBy);
     this.membership.join();
     this.connection.tick();
@@ -85,11 +88,9 @@ export class SharedRoom<T> implements OpenRoom, Member {
   }
 
   publish(message: string | Draft, options: PublishOptions): Promise<Ack> {
-    const earlier = options.key && this.view.list.lines.all.find(({ entry }) => entry.key === options.key)?.entry;
-    const maybeSent = !!earlier && earlier.error?.outcome === "unknown";
     // The user would write without hearing anybody.
     const refusal = this.state.phase === "lost" && !this.hopeful ? this.state.error : undefined;
-    return this.watch(this.connection.outbox.add(this.name, message, options, { maybeSent, refusal }));
+    return this.publisher.publish(message, options, refusal);
   }
 
   connected(): void {
@@ -165,7 +166,7 @@ export class SharedRoom<T> implements OpenRoom, Member {
     const arrivals = receiver.joined(reply, since, this.options.deliverRate !== 0);
     this.deliver({ after, arrivals, rewound });
     const hasOlder = after.seq >= (reply.first ?? 1);
-    if (isFirst && hasOlder && this.state.can.history) this.pager.fill(messagesIn(arrivals), this.recent);
+    if (isFirst && hasOlder && this.state.can.history && !this.view.delayer) this.pager.fill();
   }
 
   delayed(error: BarrageError): void {
@@ -264,23 +265,8 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.view.clear();
     const phase = this.state.phase === "lost" ? {} : ({ phase: "joining", error: undefined } as const);
     this.setRights(undefined, { ...outside, ...phase });
-    for (const { key, draft } of this.ownPublishes()) this.view.list.pending(key, draft);
+    this.publisher.showPending();
     this.view.reportReset("user");
-  }
-
-  private ownPublishes(): Publish[] {
-    return [...this.connection.outbox.pending].filter(({ room }) => room === this.name);
-  }
-
-  /** Shows a publish in the list, and later its outcome. */
-  private watch({ key, draft, outcome }: Publish): Promise<Ack> {
-    const { list } = this.view;
-    list.pending(key, draft);
-    outcome.then(
-      (ack) => list.accepted(key, ack),
-      (error) => list.failed(key, error),
-    );
-    return outcome;
   }
 
   private stopTimers(): void {
@@ -288,5 +274,3 @@ export class SharedRoom<T> implements OpenRoom, Member {
     this.pager.stop();
   }
 }
-
-const messagesIn = <T>(arrivals: readonly Arrival<T>[]) => arrivals.flatMap(({ message }) => (message ? [message] : []));

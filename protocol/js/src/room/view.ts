@@ -16,6 +16,8 @@ export interface ViewOptions<T> {
   emit: Events<RoomEvents<T>>["emit"];
   /** `paused` or `unseen` may have changed. */
   counted(): void;
+  /** A purge may have left little to read. */
+  purged(): void;
   /** A gap was shown that may have contained retractions. */
   missed(): void;
 }
@@ -173,6 +175,7 @@ export class View<T> {
     for (const seq of this.delivered.purge(user, purge.seq)) this.retracted.add(seq);
     this.list.arrive([{ message: purge }]);
     this.options.emit("purge", { user, seq: purge.seq });
+    this.options.purged();
   }
 
   private reportRetracted(): void {

@@ -1,0 +1,45 @@
+// Passes a room's publishes to the outbox, and shows each in the list until its outcome is known.
+import { type BarrageError, warn } from "../errors.js";
+import type { Outbox, Publish } from "../publish.js";
+import type { Ack, Draft, PublishOptions } from "../types.js";
+import type { MessageList } from "./list.js";
+
+export class Publisher<T> {
+  constructor(
+    private readonly outbox: Outbox,
+    private readonly room: string,
+    private readonly list: MessageList<T>,
+  ) {}
+
+  /** With `refusal`, the publish fails at once. */
+  publish(message: string | Draft, options: PublishOptions, refusal?: BarrageError): Promise<Ack> {
+    const isInDoubt = ({ key, error }: { key?: string; error?: BarrageError }) =>
+      key === options.key && error?.outcome === "unknown";
+    const maybeSent = this.list.lines.all.some(({ entry }) => isInDoubt(entry));
+    const publish = this.outbox.add(this.room, message, options, { maybeSent, refusal });
+    this.show(publish);
+    return publish.outcome;
+  }
+
+  /** Shows the publishes from before the list began, such as those of the previous page load. */
+  showPending(): void {
+    for (const publish of this.outbox.pending) if (publish.room === this.room) this.show(publish);
+  }
+
+  private show(publish: Publish): void {
+    const { list } = this;
+    const { key, draft } = publish;
+    list.pending(key, draft);
+    publish.onDelayed = (retryAt) => list.delayed(key, retryAt);
+    publish.outcome.then(
+      (ack) => list.accepted(key, ack),
+      (error: BarrageError) => {
+        const isEmpty = !draft.text && !draft.kind && !draft.data;
+        const wasWithdrawn = error.code === "aborted" && error.outcome === "not_sent";
+        if (isEmpty || wasWithdrawn) list.discard(key);
+        else list.failed(key, error);
+        if (isEmpty && error.code === "malformed") warn(error); // no entry tells of it
+      },
+    );
+  }
+}
