@@ -28,7 +28,11 @@ func (s *Shard) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if code := s.sanction(m); code != protocol.OK || r == nil {
 		return code
 	}
-	return s.purge(m, res)
+	code := s.purge(m, res)
+	if res.Duplicate { // the ban begins now, not with the earlier purge
+		res.TimeMs = s.day.Of(s.time)
+	}
+	return code
 }
 
 // purge appends the message that retracts all earlier ones of a user.
