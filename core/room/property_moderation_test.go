@@ -39,18 +39,22 @@ func newModerated() moderated {
 }
 
 func (o *moderated) sanctioned(room, user string, rank uint32, now int64) protocol.Code {
-	for _, action := range []string{"ban", "mute"} {
+	codes := map[string]protocol.Code{"ban": protocol.Banned, "out": protocol.Banned, "mute": protocol.Muted}
+	for _, action := range []string{"ban", "out", "mute"} {
 		for _, x := range o.patterns.GetSanctions() {
 			if x.User == user && x.Action == action && protocol.MatchPattern(x.Rooms, room) {
-				return map[string]protocol.Code{"ban": protocol.Banned, "mute": protocol.Muted}[action]
+				return codes[action]
 			}
 		}
 		if x := o.sanctions[room][action+user]; x != nil && rank < x.Rank && (x.UntilMs == 0 || now < over(x)) {
-			return map[string]protocol.Code{"ban": protocol.Banned, "mute": protocol.Muted}[action]
+			return codes[action]
 		}
 	}
 	return protocol.OK
 }
+
+// authority orders the ranks: member, moderator, owner, operator, back end.
+var authority = [...]int{0, 1, 2, 4, 3}
 
 func over(x *rpc.Sanction) int64 { return cmp.Or(x.OverMs, x.UntilMs) }
 
@@ -73,11 +77,21 @@ func (o *observer) moderate(e *room.Effects, edge bool, m *rpc.Moderate, r *rpc.
 			delete(list, k)
 		}
 	}
+	backEnd := m.Rank == uint32(rpc.Rank_BACK_END)
 	switch {
-	case m.Rank == 3 && edge:
+	case m.Rank == 3 && edge, backEnd && (!edge || o.level < 3):
 		return fault(protocol.BadCommand)
 	case m.Rank == 0:
 		return fault(protocol.Forbidden)
+	case o.level >= 3 && m.Rank < 3 && o.sanctioned(m.Room, m.Actor, m.Rank, e.Time) == protocol.Banned:
+		if r.Sanction.GetUser() != m.Actor {
+			return fmt.Errorf("%v was answered without the actor's ban: %v", m, r)
+		}
+		return fault(protocol.Banned)
+	case m.Action == "out" && (!backEnd || m.DurationMs == 0):
+		return fault(protocol.BadArgument)
+	case m.Action == "out" && r.Epoch == 0:
+		return fault(protocol.NotFound)
 	case m.Action == "retract":
 		return o.retract(m, r, appended)
 	case m.Action == "purge" && o.level < 2:
@@ -85,7 +99,7 @@ func (o *observer) moderate(e *room.Effects, edge bool, m *rpc.Moderate, r *rpc.
 	case m.Action == "purge":
 		return o.purge(m, r, appended)
 	}
-	purges := m.Action == "ban" && m.Purge && o.level == 2
+	purges := m.Action == "ban" && m.Purge && o.level >= 2
 	if purges && r.Epoch != 0 && code == protocol.KeysFull {
 		return nil // the user must not be banned then: the comparison of the sanctions shows it
 	}
@@ -98,8 +112,8 @@ func (o *observer) moderate(e *room.Effects, edge bool, m *rpc.Moderate, r *rpc.
 		}
 		o.slow[m.Room] = uint32(m.DurationMs)
 		return fault(protocol.OK)
-	case "mute", "ban":
-		if before != nil && before.Rank > m.Rank {
+	case "mute", "ban", "out":
+		if before != nil && authority[before.Rank] > authority[m.Rank] {
 			return fault(protocol.Forbidden)
 		}
 		if code == protocol.Overloaded && before == nil {
@@ -114,7 +128,7 @@ func (o *observer) moderate(e *room.Effects, edge bool, m *rpc.Moderate, r *rpc.
 		}
 		list[key] = x
 	default:
-		if before != nil && before.Rank > m.Rank {
+		if before != nil && authority[before.Rank] > authority[m.Rank] {
 			return fault(protocol.Forbidden)
 		}
 		delete(list, key)

@@ -19,18 +19,24 @@ import (
 // and the observer checks the effects against the guarantees.
 func TestRandomLogs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		g := &generator{t: t, lanes: map[uint64]*laneModel{}}
+		g := &generator{t: t, lanes: map[uint64]*laneModel{}, dense: rapid.Bool().Draw(t, "dense")}
 		a, b := newReplica(), newReplica()
 		for _, r := range []*replica{a, b} {
 			r.SetLimits(4, 3, 40, 12)
 			r.SetModerationLimits(3, 6, 3, 5)
 			r.SetEventLimit(2000)
+			r.SetPauseLimit(maxPauses)
 		}
 		o := newObserver()
-		if rapid.Bool().Draw(t, "level 2") {
-			o.level = 2
+		if o.level = rapid.SampledFrom([]uint32{3, 2, 3, 1}).Draw(t, "level"); o.level > 1 {
 			a.must(0, section(0, 0, 0, raiseLevel(o.level)))
 			b.must(0, section(0, 0, 0, raiseLevel(o.level)))
+		}
+		for _, name := range roomNames[rapid.IntRange(0, 2).Draw(t, "rooms without slow mode"):2] {
+			o.slow[name] = 5000
+			slow := section(0, 0, 0, moderate(&rpc.Moderate{Room: name, Actor: "op", Rank: 3, Action: "slow", DurationMs: 5000}))
+			a.must(0, slow)
+			b.must(0, slow)
 		}
 		for n := range rapid.IntRange(5, 60).Draw(t, "entries") {
 			entry := g.entry()
@@ -67,6 +73,10 @@ func TestRandomLogs(t *testing.T) {
 				before.Delete([]byte{'m'})
 				after := a.store.Clone()
 				after.Delete([]byte{'m'})
+				// The tick for a pause is due up to a second after its end, so any entry may remove it earlier.
+				for _, store := range []machine.Batch{before, after} {
+					store.DeleteRange([]byte{'z'}, []byte{'z' + 1})
+				}
 				if key := before.Diff(after); key != nil {
 					t.Fatalf("entry %d: refused sections changed %q", n, key)
 				}
@@ -92,7 +102,7 @@ func TestDeferredWrites(t *testing.T) {
 		for _, r := range []*replica{eager, lazy} {
 			r.SetLimits(4, 3, 40, 12)
 			r.SetEventLimit(2000)
-			r.must(0, section(0, 0, 0, raiseLevel(2)))
+			r.must(0, section(0, 0, 0, raiseLevel(rpc.Level)))
 		}
 		every := rapid.IntRange(2, 30).Draw(t, "entries between writes")
 		for n := 1; n <= 60; n++ {
@@ -128,14 +138,15 @@ func allReset(e *room.Effects) bool {
 // generator creates entries that are similar to those of real edges. The edges number their commands, start new
 // generations, and sometimes send old commands again.
 type generator struct {
-	t       *rapid.T
-	time    int64
-	version uint64
-	hooked  bool // the test sets the webhooks
-	lanes   map[uint64]*laneModel
-	keys    int
-	sent    [][]sentCommand // of the entry, by section
-	behind  int64           // by how much the time of day in the entries is behind time
+	dense     bool // few names and short times, so that commands meet each other's sanctions and pauses
+	t         *rapid.T
+	time      int64
+	version   uint64
+	hooked    bool // the test sets the webhooks
+	lanes     map[uint64]*laneModel
+	published []sentCommand
+	sent      [][]sentCommand // of the entry, by section
+	behind    int64           // by how much the time of day in the entries is behind time
 }
 
 type laneModel struct{ generation, next uint64 }
@@ -147,6 +158,7 @@ type sentCommand struct {
 	room, user, key string
 	body            string
 	rank, verdict   uint32
+	service, masked bool
 	releases        []string
 	moderate        *rpc.Moderate
 	patterns        *rpc.PatternSanctions
@@ -158,7 +170,11 @@ var (
 )
 
 func (g *generator) entry() []byte {
-	g.time += rapid.SampledFrom([]int64{0, 0, 1, 100, 900, 1500, 4000, 30_000, 121_000}).Draw(g.t, "passes")
+	passes := []int64{0, 0, 1, 100, 900, 1500, 4000, 30_000, 121_000}
+	if g.dense {
+		passes = passes[:5]
+	}
+	g.time += rapid.SampledFrom(passes).Draw(g.t, "passes")
 	var sections []byte
 	g.sent = nil
 	for range rapid.IntRange(0, 3).Draw(g.t, "sections") {
@@ -227,37 +243,73 @@ func (g *generator) command() ([]byte, sentCommand) {
 		return presence(st), sentCommand{}
 	case 1:
 		rooms := []string{pick(roomNames)}
+		for _, user := range userNames[:rapid.IntRange(0, len(userNames)).Draw(g.t, "users")] {
+			rooms = append(rooms, rpc.UserInRoom(rooms[0], user))
+		}
 		return release(rooms...), sentCommand{releases: rooms}
 	case 2:
 		return rapid.SliceOfN(rapid.ByteRange(0, 40), 0, 6).Filter(room.Known).Draw(g.t, "garbage"), sentCommand{}
 	default:
-		s := sentCommand{publish: true, room: pick(roomNames), user: pick(userNames)}
-		if g.keys == 0 || rapid.IntRange(0, 2).Draw(g.t, "again") > 0 {
-			g.keys++
-			s.key = fmt.Sprint(g.keys)
-		} else {
-			s.key = fmt.Sprint(rapid.IntRange(max(1, g.keys-8), g.keys).Draw(g.t, "key"))
-		}
-		s.body = rapid.SampledFrom([]string{"x", "y", strings.Repeat("z", 80)}).Draw(g.t, "text")
-		s.rank = uint32(rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(g.t, "rank"))
-		s.verdict = uint32(rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(g.t, "verdict"))
-		return encode(&rpc.Command{Op: &rpc.Command_Publish{Publish: &rpc.Publish{
-			Room: s.room, User: s.user, Key: s.key, Body: protocol.AppendBody(nil, s.user, "", "", s.body, nil),
-			Rank: s.rank, Verdict: s.verdict, Rules: uint64(s.verdict),
-		}}}), s
+		return g.publish()
 	}
 }
 
+// publish returns a new message, a retry, another message with a used key, or a look-up of one of these.
+func (g *generator) publish() ([]byte, sentCommand) {
+	s := sentCommand{
+		publish: true, key: fmt.Sprint(len(g.published)),
+		room: g.name(roomNames, "room"), user: g.name(userNames, "user"),
+		body: rapid.SampledFrom([]string{"x", "y", strings.Repeat("z", 80)}).Draw(g.t, "text"),
+	}
+	if n := len(g.published); n > 0 {
+		earlier := g.published[n-rapid.IntRange(1, min(n, 8)).Draw(g.t, "earlier")]
+		switch rapid.IntRange(0, 7).Draw(g.t, "again") {
+		case 0, 1:
+			s.room, s.user = earlier.room, earlier.user
+		case 2, 3:
+			s = earlier
+		case 4:
+			s.room, s.user, s.key = earlier.room, earlier.user, earlier.key
+		}
+	}
+	s.rank = uint32(rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(g.t, "rank"))
+	s.verdict = rapid.SampledFrom([]uint32{0, 0, rpc.VerdictMask, rpc.VerdictShadow, rpc.VerdictRefused}).Draw(g.t, "verdict")
+	s.service, s.masked = rapid.IntRange(0, 9).Draw(g.t, "service") == 9, s.verdict == rpc.VerdictMask
+	g.published = append(g.published, s)
+	p := &rpc.Publish{
+		Room: s.room, User: s.user, Key: s.key, Body: protocol.AppendBody(nil, s.user, "", "", s.body, nil),
+		Rank: s.rank, Verdict: s.verdict, Rules: uint64(s.verdict), Service: s.service,
+	}
+	switch s.verdict {
+	case rpc.VerdictMask:
+		p.Origin, p.Body = protocol.BodyHash(p.Body), protocol.AppendBody(nil, s.user, "", "", "*", nil)
+	case rpc.VerdictRefused:
+		p.Origin, p.Body = protocol.BodyHash(p.Body), nil
+	}
+	return encode(&rpc.Command{Op: &rpc.Command_Publish{Publish: p}}), s
+}
+
 func (g *generator) moderation() *rpc.Moderate {
-	return &rpc.Moderate{
-		Room: rapid.SampledFrom(roomNames).Draw(g.t, "room"), Actor: rapid.SampledFrom(userNames).Draw(g.t, "actor"),
-		Rank:   uint32(rapid.IntRange(0, 3).Draw(g.t, "rank")),
-		Action: rapid.SampledFrom([]string{"retract", "retract", "mute", "unmute", "ban", "unban", "slow", "purge"}).Draw(g.t, "action"),
+	m := &rpc.Moderate{
+		Room: g.name(roomNames, "room"), Actor: g.name(userNames, "actor"),
+		Rank:   uint32(rapid.IntRange(0, int(rpc.Rank_BACK_END)).Draw(g.t, "rank")),
+		Action: rapid.SampledFrom([]string{"retract", "slow", "retract", "mute", "unmute", "ban", "unban", "out", "purge"}).Draw(g.t, "action"),
 		Purge:  rapid.Bool().Draw(g.t, "purge"),
-		User:   rapid.SampledFrom(userNames).Draw(g.t, "user"), Seq: uint64(rapid.IntRange(0, 12).Draw(g.t, "seq")),
+		User:   g.name(userNames, "user"), Seq: uint64(rapid.IntRange(0, 12).Draw(g.t, "seq")),
 		DurationMs: uint64(rapid.SampledFrom([]int{0, 1, 1500, 60_000}).Draw(g.t, "duration")),
 		Reason:     rapid.SampledFrom([]string{"", "rude"}).Draw(g.t, "reason"),
 	}
+	if m.Action == rpc.ActionOut && rapid.IntRange(0, 3).Draw(g.t, "by anybody") < 3 {
+		m.Rank = uint32(rpc.Rank_BACK_END)
+	}
+	return m
+}
+
+func (g *generator) name(from []string, label string) string {
+	if g.dense {
+		from = from[:2]
+	}
+	return rapid.SampledFrom(from).Draw(g.t, label)
 }
 
 func (g *generator) leaderCommand() ([]byte, sentCommand) {
@@ -338,23 +390,26 @@ type observer struct {
 	log   map[string][]string // room@epoch → records in order
 	today int64               // the entry's time of day
 	moderated
+	pauses pauseModel
 }
 
 type published struct {
 	seq       uint64
 	time, day int64
 	body      string
+	masked    bool
 }
 
 func newObserver() *observer {
 	return &observer{
 		heads: map[string]uint64{}, live: map[string]string{}, keys: map[string]published{},
-		held: map[uint64]map[string]bool{}, log: map[string][]string{}, moderated: newModerated(),
+		held: map[uint64]map[string]bool{}, log: map[string][]string{}, moderated: newModerated(), pauses: pauseModel{},
 	}
 }
 
 func (o *observer) see(e *room.Effects, sent [][]sentCommand) error {
 	appended := map[string]uint64{} // number of results for new messages
+	o.pauses.expire(e.Time)
 	for i, s := range e.Sections {
 		if s.Reset != protocol.OK {
 			if s.Results != nil {
@@ -437,39 +492,56 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 	at := fmt.Sprintf("%s@%d", c.room, r.Epoch)
 	id := at + " " + c.user + " " + c.key
 	before, known := o.keys[id]
+	who, pause := rpc.UserInRoom(c.room, c.user), o.pauseFor(c)
+	wait := o.pauses.wait(who, pause, e.Time)
 	known = known && e.Time <= before.time+protocol.KeyWindow.Milliseconds()
 	code := protocol.Code(r.Code)
 	switch {
+	case o.level < 3 && (c.service || c.verdict == rpc.VerdictRefused):
+		if code != protocol.BadCommand {
+			return fmt.Errorf("%+v at level %d: %v", c, o.level, r)
+		}
 	case known && before.body == c.body:
-		if code != protocol.OK || !r.Duplicate || r.Seq != before.seq || r.TimeMs != before.day {
+		if code != protocol.OK || !r.Duplicate || r.Masked != before.masked || r.Seq != before.seq || r.TimeMs != before.day {
 			return fmt.Errorf("retry of %s: %v, want seq %d", id, r, before.seq)
 		}
 	case known:
 		if code != protocol.KeyConflict || r.Seq != before.seq {
 			return fmt.Errorf("other body under %s: %v, want key_conflict", id, r)
 		}
+	case c.verdict == rpc.VerdictRefused:
+		if code != protocol.NotFound {
+			return fmt.Errorf("look-up of %s, which was never published: %v", id, r)
+		}
 	case o.sanctioned(c.room, c.user, c.rank, e.Time) != protocol.OK:
-		if code != o.sanctioned(c.room, c.user, c.rank, e.Time) || r.Seq != 0 {
+		if code != o.sanctioned(c.room, c.user, c.rank, e.Time) || r.Seq != 0 || room.Refusal(r.Sanction) != code || r.Sanction.GetUser() != c.user {
 			return fmt.Errorf("%s with rank %d: %v, but the sanctions are %v", id, c.rank, r, o.sanctions)
 		}
+	case o.held[edge][c.room] || o.held[edge][who]:
+		if code != protocol.OutOfOrder {
+			return fmt.Errorf("%s follows a publish that was refused: %v", id, r)
+		}
+	case wait > 0:
+		if code != protocol.SlowMode || r.RetryAfterMs != uint64(wait) {
+			return fmt.Errorf("%s comes %d ms too early: %v", id, wait, r)
+		}
+		o.held[edge][who] = true
 	case code == protocol.OK:
 		if r.Duplicate {
 			return fmt.Errorf("%s was never published: %v", id, r)
 		}
-		if o.held[edge][c.room] {
-			return fmt.Errorf("%s was stored before an earlier publish that was refused", id)
-		}
+		o.pauses.begin(who, pause, e.Time)
 		appended[at]++
 		if want := o.heads[at] + appended[at]; r.Seq != want || r.TimeMs != o.today {
 			return fmt.Errorf("%s: %v, want seq %d", id, r, want)
 		}
-		o.keys[id] = published{r.Seq, e.Time, r.TimeMs, c.body}
+		o.keys[id] = published{r.Seq, e.Time, r.TimeMs, c.body, c.masked}
 		if c.verdict == 3 {
 			o.marks[place{at, r.Seq}] = protocol.RecordMark{Shadow: true}
-		} else if o.level == 2 && c.rank >= uint32(rpc.Rank_MODERATOR) {
+		} else if o.level >= 2 && c.rank >= uint32(rpc.Rank_MODERATOR) {
 			o.marks[place{at, r.Seq}] = protocol.RecordMark{Moderator: true}
 		}
-	case code.Temporary():
+	case code.Temporary() && code != protocol.SlowMode && code != protocol.OutOfOrder:
 		o.held[edge][c.room] = true
 	default:
 		return fmt.Errorf("%s: %v", id, r)
@@ -493,6 +565,9 @@ func (o *observer) compare(r *replica) error {
 		if err := readAll(&r.store, info, o.left(at, info.First, want)); err != nil {
 			return fmt.Errorf("%s: %w", at, err)
 		}
+	}
+	if err := o.pauses.compare(r); err != nil {
+		return err
 	}
 	return o.compareModeration(r)
 }
