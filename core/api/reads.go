@@ -72,7 +72,11 @@ func (c coreService) ListMembers(_ context.Context, req *rpc.MembersRequest) (*r
 
 func (s *Server) listMembers(req *rpc.MembersRequest) *rpc.MembersResponse {
 	shard, info, code := s.info(req.GetRoom())
-	if code == protocol.OK {
+	if code == protocol.NotFound { // a ban outlasts its room, and edges ask for it here on behalf of moderation feeds
+		info.Room = req.GetRoom()
+		shards.ViewRooms(shard, func(rooms *room.Shard) { info.Moderation = rooms.Moderation(info.Room) })
+	}
+	if code == protocol.OK || code == protocol.NotFound {
 		if ban := s.ban(shard, &info, req.GetUser(), req.GetRank()); ban != nil {
 			return &rpc.MembersResponse{Code: uint32(protocol.Banned), Ban: ban}
 		}

@@ -134,6 +134,9 @@ func (r *Room) sanction(was, is *rpc.Moderation) {
 		}
 		m.owner.RefreshRights(m)
 	}
+	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil { // a ban applies there too
+		feed.refreshRights(func(m *Member) bool { return byUser[m.user] != nil })
+	}
 }
 
 // matching returns the members that match.

@@ -30,6 +30,9 @@ func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, moderatedRoom strin
 		return s.allowedInRoom(claims, verb, r.Name())
 	}
 	may, err := allowed(token.Join)
+	if err == nil && moderatedRoom != "" {
+		err = s.knownBan(claims, moderatedRoom)
+	}
 	if err != nil {
 		return hub.Rights{}, err
 	}

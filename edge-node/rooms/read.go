@@ -63,6 +63,11 @@ func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *
 			return none, &protocol.Error{Code: protocol.Overloaded, Message: "too many pages are being read; try again", RetryAfter: 500}
 		}
 		defer func() { <-s.reading }()
+		if moderated := ModeratedRoom(c, room); moderated != "" {
+			if err := s.askBan(ctx, c.Claims(), moderated); err != nil {
+				return none, err
+			}
+		}
 		return read(ctx)
 	}, nil
 }

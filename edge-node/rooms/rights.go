@@ -44,6 +44,9 @@ func (s *Service) allowed(c Caller, verb, room string) (Permission, *protocol.Er
 // ModeratedRoom returns the room that a moderation feed belongs to, or "" if it is unknown. A
 // short name contains the room's name. For a long one, the caller's rooms are searched.
 func ModeratedRoom(c Caller, feed string) string {
+	if !protocol.IsFeed(feed) {
+		return ""
+	}
 	if room, ok := protocol.FeedOf(feed); ok {
 		return room
 	}

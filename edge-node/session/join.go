@@ -47,10 +47,7 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		}
 		req.Epoch = epoch
 	}
-	moderatedRoom := ""
-	if protocol.IsFeed(room) {
-		moderatedRoom = rooms.ModeratedRoom(s, room)
-	}
+	moderatedRoom := rooms.ModeratedRoom(s, room)
 	m := hub.NewMember(s, s.conn, &s.beat.Sent, req)
 	if s.srv.samples(j) {
 		m.AcceptSamples(j.GetDeliverRate())
@@ -72,6 +69,10 @@ func (s *Session) join(id uint64, j *wire.Join) {
 		s.refuse(id, err)
 		return
 	}
+	if moderatedRoom != "" { // its readers are the room's own moderators, so there is no admission check
+		s.srv.Rooms.GuardFeed(s, moderatedRoom, feedReader{s, m, room})
+		return
+	}
 	s.enter(m, room, may.Policy)
 }
 
@@ -84,21 +85,22 @@ func (s *Server) samples(j *wire.Join) bool {
 // enter joins a room in the hub, after the application's back end has admitted the user
 // if the room's policy asks for that. The client's other commands do not wait.
 func (s *Session) enter(m *hub.Member, room string, policy *rpc.Policy) {
-	asks := policy.GetAdmission()
-	if protocol.IsFeed(room) {
-		asks = "" // the room's own moderators may always read its moderation feed
-	}
 	user, name := s.Identity()
-	s.srv.Admission.Join(s.srv.ctx, asks, admission.Question{User: user, Name: name, Room: room}, func(err *protocol.Error) {
-		defer s.guard()
-		if err != nil {
-			s.JoinFailed(m, err)
-			return
-		}
-		if s.is(connected) { // a client that disconnects now leaves again with the hub's answer
-			s.srv.Hub.Join(m, room)
-		}
+	s.srv.Admission.Join(s.srv.ctx, policy.GetAdmission(), admission.Question{User: user, Name: name, Room: room}, func(refusal *protocol.Error) {
+		s.enterHub(m, room, refusal)
 	})
+}
+
+// enterHub continues a join after a check that had to wait.
+func (s *Session) enterHub(m *hub.Member, room string, refusal *protocol.Error) {
+	defer s.guard()
+	if refusal != nil {
+		s.JoinFailed(m, refusal)
+		return
+	}
+	if s.is(connected) { // a client that disconnects now leaves again with the hub's answer
+		s.srv.Hub.Join(m, room)
+	}
 }
 
 // RoomOfFeed implements rooms.Caller.
