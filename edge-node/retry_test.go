@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // recognises checks that ann's first message is a duplicate, although a new one is refused.
@@ -74,16 +76,36 @@ func TestNoFinalRefusalWithoutCore(t *testing.T) {
 }
 
 func TestLookUpsCountAgainstTheRate(t *testing.T) {
+	for refusal, grants := range map[protocol.Code][]token.Grant{
+		protocol.Forbidden: nil,
+		protocol.Muted:     {{Pattern: "*", Role: protocol.RoleMuted}},
+	} {
+		core := startCore(t)
+		core.Policy(func(p *rpc.Policy) { p.UserRate, p.UserBurst = 1, 1 })
+		b, sign := startAPI(t, core)
+		eve := dial(t, b.edge, "tcp")
+		eve.call(connect(sign("eve", time.Hour, grants...)))
+		began, lookUps := time.Now(), 0
+		for n := range 20 {
+			if f := eve.call(publish(fmt.Sprint("room-", n), "k", "hi")); code(f) != protocol.RateLimited {
+				refused(t, f, refusal)
+				lookUps++
+			}
+		}
+		if took := time.Since(began); lookUps == 0 || took < time.Duration(lookUps-1)*time.Second || core.Publishes() != lookUps {
+			t.Errorf("%d answers %v and %d commands in the log, within %v", lookUps, refusal, core.Publishes(), took)
+		}
+	}
+}
+
+func TestAKeyThatTheEdgeMadeIsNotLookedUp(t *testing.T) {
 	core := startCore(t)
-	core.Policy(func(p *rpc.Policy) { p.UserRate, p.UserBurst = 1, 1 })
 	b, sign := startAPI(t, core)
-	eve := dial(t, b.edge, "tcp")
-	eve.call(connect(sign("eve", time.Hour)))
-	began := time.Now()
-	refused(t, eve.call(publish("room-0", "k", "hi")), protocol.Forbidden)
-	for n := 1; code(eve.call(publish(fmt.Sprint("room-", n), "k", "hi"))) != protocol.RateLimited; n++ {
-		if time.Since(began) < time.Duration(n)*time.Second {
-			t.Fatalf("%d look-ups in rooms without rights, within %v", n+1, time.Since(began))
+	b.token = sign("eve", time.Hour)
+	for n, body := range []string{`{"text":"hi"}`, `{"key":"k","text":"hi"}`} {
+		b.post("/v1/rooms/lobby/messages", body).want(t, http.StatusForbidden, "forbidden", "does not allow")
+		if core.Publishes() != n {
+			t.Errorf("%s: %d look-ups", body, core.Publishes())
 		}
 	}
 }

@@ -60,7 +60,7 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 	if err != nil {
 		return nil, err
 	}
-	post := in.post(in.Room)
+	post := in.post(in.Room, made != "")
 	post.Traceparent = []byte(in.Traceparent)
 	p := a.backend.Post(ctx, claimsOf(ctx), []rooms.Post{post})[0]
 	if p.Err != nil {
@@ -86,8 +86,8 @@ func (c *content) complete() (made string, err error) {
 	return c.Key, nil
 }
 
-func (c *content) post(room string) rooms.Post {
-	p := rooms.Post{Room: room, Key: []byte(c.Key), Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
+func (c *content) post(room string, newKey bool) rooms.Post {
+	p := rooms.Post{Room: room, Key: []byte(c.Key), NewKey: newKey, Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
 	if c.SentMS != 0 {
 		p.Made = time.UnixMilli(c.SentMS)
 	}
@@ -149,7 +149,7 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 		}
 		for _, room := range names {
 			if err == nil {
-				posts, at = append(posts, e.post(room)), append(at, len(out.Results))
+				posts, at = append(posts, e.post(room, made != "")), append(at, len(out.Results))
 			}
 			r := result{Room: room, Key: made}
 			if err != nil {

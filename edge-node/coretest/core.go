@@ -46,6 +46,7 @@ type Core struct {
 	reads         int
 	reading       func()
 	heads         int
+	publishes     int
 	faults        []string
 	broken        int // streams that ended with an error
 

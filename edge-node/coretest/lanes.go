@@ -214,7 +214,15 @@ func (c *Core) presence(p *rpc.RoomPresence) {
 	}
 }
 
+// Publishes returns how many publishes have reached the log, including look-ups and refused ones.
+func (c *Core) Publishes() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.publishes
+}
+
 func (c *Core) publish(l *lane, p *rpc.Publish, res *rpc.Result) {
+	c.publishes++
 	key := p.GetUser() + "\x00" + p.GetKey()
 	if r := c.rooms[p.GetRoom()]; p.GetVerdict() == rpc.VerdictRefused && (r == nil || r.keys[key] == nil) {
 		res.Code = uint32(protocol.NotFound)

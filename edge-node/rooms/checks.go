@@ -79,18 +79,23 @@ func (j *queuedPublish) stop() (waits bool) {
 		j.err = blocked()
 		svc.moderationFeed.report(room, svc.moderationFeed.item(room, m, &j.verdict))
 		return false
-	case !m.Service && svc.reached(rpc.LevelSlowMode):
-		j.err = svc.rates.allowSlow(room, m, j.policy, time.Now())
 	}
-	if j.err == nil {
-		out := upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: heldPublish{j}}
-		j.err = svc.core.Publish(out, svc.moderationFeed.item(room, m, &j.verdict))
+	owner, feed, item := heldPublish{queuedPublish: j}, protocol.FeedRoom(room), svc.moderationFeed.item(room, m, &j.verdict)
+	if !m.Service && svc.reached(rpc.LevelSlowMode) {
+		owner.tooSoon = svc.rates.allowSlow(rateKey(m.User, feed), room, m, j.policy, time.Now())
 	}
+	if owner.tooSoon != nil { // it may be the retry of a message that is held already
+		item = lookUpOf(item)
+	}
+	j.err = svc.core.Publish(upstream.Publish{Room: feed, Deadline: j.out.Deadline, Owner: owner, Doomed: owner.tooSoon != nil}, item)
 	return j.err == nil
 }
 
 // A heldPublish is the upstream.Owner of a held message's item in the moderation feed.
-type heldPublish struct{ *queuedPublish }
+type heldPublish struct {
+	*queuedPublish
+	tooSoon *protocol.Error // slow mode refuses the message, so the item is only looked up
+}
 
 // Answered implements upstream.Owner: core has stored the item, or refused it.
 func (j heldPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
@@ -98,7 +103,13 @@ func (j heldPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
 	err := held()
 	switch {
 	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
-		j.from.svc.met.items.WithLabelValues(protocol.KindHeld).Inc()
+		if j.tooSoon == nil {
+			j.from.svc.met.items.WithLabelValues(protocol.KindHeld).Inc()
+		}
+	case j.tooSoon != nil && code == protocol.NotFound:
+		err = j.tooSoon
+	case j.tooSoon != nil:
+		err = cannotLookUp()
 	case code.Temporary() || code >= firstInternalCode || code == protocol.Expired:
 		err = publishError(code, r)
 	default: // no moderator will see it, so it is not "held"

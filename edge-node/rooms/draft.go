@@ -14,7 +14,9 @@ import (
 // A draft is a message that is well formed.
 type draft struct {
 	room    string
+	rateKey string // of the caller in the room
 	message upstream.Message
+	newKey  bool // this edge has made the key, so the message is no retry
 	policy  *rpc.Policy
 	refusal *protocol.Error // why the message is refused, unless it is stored already
 }
@@ -36,7 +38,7 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	if denied != nil && protocol.IsFeed(d.room) { // its items have the keys of their messages
 		return d, denied
 	}
-	d.policy = may.Policy
+	d.policy, d.rateKey = may.Policy, s.rateKey
 	m := &d.message
 	*m = upstream.Message{
 		User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(may.Rank),
@@ -90,11 +92,11 @@ func checkFields(p *protocol.Publish) *protocol.Error {
 // limitRate counts a message, also one that will be refused. An application's server speaks for
 // many users, so the limits of a single user do not apply to it.
 func (s *Sender) limitRate(d *draft, now time.Time) *protocol.Error {
-	claims, key := s.to.Claims(), s.rateKey
+	claims, key := s.to.Claims(), d.rateKey
 	switch {
 	case claims.Service:
 		return s.svc.rates.allowService(claims)
-	case d.forbidden(): // otherwise every new name of a room would have a new limit
+	case d.forbidden(), d.mutedByRole(): // otherwise every new name of a room would have a new limit
 		key = rateKey(claims.User, "")
 	}
 	return s.svc.rates.allowPublish(key, d.policy, now)
@@ -102,3 +104,8 @@ func (s *Sender) limitRate(d *draft, now time.Time) *protocol.Error {
 
 // forbidden reports whether the user has no right to publish in the room at all.
 func (d *draft) forbidden() bool { return d.refusal != nil && d.refusal.Code == protocol.Forbidden }
+
+// mutedByRole reports whether the token or the policy mutes the user, perhaps in many rooms.
+func (d *draft) mutedByRole() bool {
+	return d.refusal != nil && d.refusal.Code == protocol.Muted && d.refusal.Sanction.GetCode() == uint32(protocol.Forbidden)
+}

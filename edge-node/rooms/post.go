@@ -12,6 +12,7 @@ import (
 type Post struct {
 	Room            string
 	Key, Kind, Text []byte
+	NewKey          bool // the edge has made Key for this request
 	Data            []byte
 	As, Name        string    // the author and its display name, if it is not the user of the token
 	Made            time.Time // when the message was made; zero: now
@@ -54,6 +55,7 @@ func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []O
 		fields.Room = []byte(p.Room)
 		var err *protocol.Error
 		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name}); err == nil {
+			p.newKey = p.NewKey
 			err = r.sender.limitRate(&p.draft, r.now)
 		}
 		if err != nil {

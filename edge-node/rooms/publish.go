@@ -109,8 +109,11 @@ func (s *Sender) Publish(p *protocol.Publish) *protocol.Error {
 // send applies the filter rules to a message, and forwards it. The message arrived at now.
 func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Error {
 	svc, claims := s.svc, s.to.Claims()
-	if d.refusal == nil && !claims.Service && !svc.reached(rpc.LevelSlowMode) {
-		d.refusal = svc.rates.allowSlow(d.room, &d.message, d.policy, now)
+	var tooSoon *protocol.Error // from rpc.LevelSlowMode on, this only predicts core's answer
+	if d.refusal == nil && !claims.Service {
+		if tooSoon = svc.rates.allowSlow(d.rateKey, d.room, &d.message, d.policy, now); tooSoon != nil && !svc.reached(rpc.LevelSlowMode) {
+			d.refusal = tooSoon
+		}
 	}
 	known := true // false: the admission check has to be asked
 	if d.refusal == nil {
@@ -121,7 +124,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 		v.Outcome = svc.rules.Judge(d.room, d.policy, p.Text)
 	}
 	timeout := cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, svc.limits.PublishTimeout)
-	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout), Owner: s, ID: p.ID, Order: p.Order, Taken: now}
+	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Doomed: tooSoon != nil}
 	if p.Order != 0 || s.request {
 		out.Line = s
 	}

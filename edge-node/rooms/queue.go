@@ -20,6 +20,9 @@ const (
 	maxWaitingPosts = 4 << 20
 	// maxWaitingEdge bounds the waiting bytes of all publishers.
 	maxWaitingEdge = 64 << 20
+	// maxWaitingRefused is the part of it that refused messages may use, so that a wave of spam
+	// leaves room for the others.
+	maxWaitingRefused = maxWaitingEdge / 2
 	// queuedOverhead is the memory that a waiting message needs besides its bytes.
 	queuedOverhead = 512
 )
@@ -40,6 +43,7 @@ type queuedPublish struct {
 	queue   *checkQueue
 	policy  *rpc.Policy
 	size    int
+	newKey  bool
 	out     upstream.Publish
 	message upstream.Message
 
@@ -72,7 +76,11 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 		return s.sendToCore(out, &d.message, v)
 	}
 	j := s.newQueued(out, d, v)
-	if s.waiting+j.size > s.maxWaiting || s.svc.waitingBytes.Load()+int64(j.size) > maxWaitingEdge {
+	limit := int64(maxWaitingEdge)
+	if !j.passes() || out.Doomed {
+		limit = maxWaitingRefused
+	}
+	if s.waiting+j.size > s.maxWaiting || s.svc.waitingBytes.Load()+int64(j.size) > limit {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are being checked; wait for their answers", RetryAfter: 200}
 	}
 	if !needsAdmission {
@@ -95,7 +103,7 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 }
 
 func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedPublish {
-	j := &queuedPublish{from: s, policy: d.policy, out: *out, message: d.message, verdict: *v, err: d.refusal}
+	j := &queuedPublish{from: s, policy: d.policy, newKey: d.newKey, out: *out, message: d.message, verdict: *v, err: d.refusal}
 	m := &j.message
 	m.Key, m.Kind, m.Text, m.Data = slices.Clone(m.Key), slices.Clone(m.Kind), slices.Clone(m.Text), slices.Clone(m.Data)
 	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data)

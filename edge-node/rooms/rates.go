@@ -90,11 +90,11 @@ func (r *rates) allowPublish(key string, policy *rpc.Policy, now time.Time) *pro
 	return nil
 }
 
-// allowSlow applies slow mode on this edge alone. That is for the messages to which core does not
-// apply it: held ones, and all of them below rpc.LevelSlowMode.
-func (r *rates) allowSlow(room string, m *upstream.Message, policy *rpc.Policy, now time.Time) *protocol.Error {
+// allowSlow applies slow mode on this edge alone. That decides for the messages to which core does
+// not apply it: held ones, and all of them below rpc.LevelSlowMode. key is from rateKey.
+func (r *rates) allowSlow(key, room string, m *upstream.Message, policy *rpc.Policy, now time.Time) *protocol.Error {
 	if slow := r.slow.of(room, policy); slow > 0 && rpc.Rank(m.Rank) < rpc.Rank_MODERATOR {
-		if ok, wait := r.table(rate{1000 / float64(slow), 1}).Allow(rateKey(m.User, room), now); !ok {
+		if ok, wait := r.table(rate{1000 / float64(slow), 1}).Allow(key, now); !ok {
 			return publishError(protocol.SlowMode, &rpc.Result{RetryAfterMs: uint64(ceilMS(wait))})
 		}
 	}

@@ -16,16 +16,21 @@ import (
 // hash, on the lane of the room, behind a first copy that may still be there. Caller holds the
 // sender's mu.
 func (j *queuedPublish) lookUp() (waits bool) {
-	svc, m := j.from.svc, &j.message
-	if svc.core.State() != nil && !svc.reached(rpc.LevelLookUp) {
+	svc := j.from.svc
+	if j.newKey || svc.core.State() != nil && !svc.reached(rpc.LevelLookUp) {
 		return false
 	}
-	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}}
-	if err := svc.core.Publish(out, &upstream.Message{User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m)}); err != nil {
+	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Doomed: true}
+	if err := svc.core.Publish(out, lookUpOf(&j.message)); err != nil {
 		j.err = err
 		return false
 	}
 	return true
+}
+
+// lookUpOf returns the publish that asks whether a message is stored.
+func lookUpOf(m *upstream.Message) *upstream.Message {
+	return &upstream.Message{User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m)}
 }
 
 // A keyLookUp is the upstream.Owner of a look-up.

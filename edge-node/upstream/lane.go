@@ -14,6 +14,9 @@ const (
 	maxLaneBytes = 8 << 20
 	// maxLaneCommands bounds the number of unanswered commands of one lane.
 	maxLaneCommands = 32 << 10
+	// doomedShare divides both limits for publishes that are Doomed, so that a wave of spam
+	// cannot fill a lane.
+	doomedShare = 4
 	// maxProposalBytes is the size of a full proposal: core writes log entries of 64 KiB.
 	maxProposalBytes = 64 << 10
 	// maxProposalCommands bounds how many results arrive together.
@@ -123,7 +126,11 @@ func newLane(shard uint32, now time.Time) *lane {
 
 // push appends a command. Commands of clients may be refused.
 func (l *lane) push(o *op) *protocol.Error {
-	if o.owned() && (l.bytes >= maxLaneBytes || len(l.queue) >= maxLaneCommands) {
+	share := 1
+	if o.publish.Doomed {
+		share = doomedShare
+	}
+	if o.owned() && (l.bytes >= maxLaneBytes/share || len(l.queue) >= maxLaneCommands/share) {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are waiting for core; send more slowly", RetryAfter: 200}
 	}
 	if o.kind == opPublish {

@@ -301,3 +301,19 @@ func TestModerationGoesWithThePublishes(t *testing.T) {
 		t.Error("publishes are refused although only a moderator's command was given up")
 	}
 }
+
+func TestDoomedPublishesLeaveRoomInTheLane(t *testing.T) {
+	for _, size := range []int{100, 60_000} {
+		l, data := opened(t), make([]byte, size)
+		var err *protocol.Error
+		for err == nil {
+			err = l.push(&op{kind: opPublish, room: "r", data: data, publish: Publish{Room: "r", Doomed: true}})
+		}
+		if err.Code != protocol.Overloaded {
+			t.Errorf("a doomed publish of %d bytes: %v", size, err)
+		}
+		for range 1000 {
+			mustPush(t, l, "r", "a")
+		}
+	}
+}

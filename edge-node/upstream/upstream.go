@@ -96,6 +96,10 @@ type Publish struct {
 	// if one of them fails; nil: no order.
 	Line any
 
+	// Doomed marks a publish that core will probably not store: a look-up, or a message that
+	// comes too soon for slow mode. Such publishes may use only a part of their lane.
+	Doomed bool
+
 	// Owner is notified of the outcome. ID and Order are for the owner's use. Taken is
 	// when the edge read the message; zero: now.
 	Owner Owner
