@@ -107,6 +107,8 @@ func TestABackEndOnTwoRegions(t *testing.T) {
 	}
 	for name, test := range map[string]func(application){
 		"retries": testRetries, "slow mode": testSlowMode, "ranks": testRanks, "taking out": testTakingOut, "services": testServices,
+		"retries over a connection": testRetriesOverAConnection, "retries of held messages": testHeldRetries, "sanctions in errors": testSanctionsInErrors,
+		"banned moderators": testBannedModerators, "spam": testSpamWave,
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := application{T: t, dev: dev, key: keys.key}
@@ -120,6 +122,7 @@ func testRetries(a application) {
 	const path, message = "/rooms/retry/messages", `"key":"k","text":"one rutabaga"`
 	bob := a.user("bob", protocol.RoleMember)
 	a.filters("mask")
+	a.awaitFilter(0, "")
 	first := a.post(0, bob, path, "{"+message+"}", "")
 	if first.Text != "one ********" {
 		a.Fatalf("the first answer: %+v", first)
