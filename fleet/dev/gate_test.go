@@ -162,10 +162,23 @@ func TestThePageLearnsWhereItIs(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]string{
-		"role=owner&user=a": `role "owner": use member or moderator`, "": "sub (the user) is missing", "user=a%20b": "sub:",
+		"role=owner&user=a": `role "owner": use member or moderator`, "": "the parameter user is missing", "user=a%20b": "sub:",
 	} {
 		if status, body := request(t, http.MethodGet, "http://"+host+"/dev/token?"+query); status != http.StatusBadRequest || !strings.Contains(body, want) {
 			t.Errorf("%q: %d %s, want %s", query, status, body, want)
+		}
+	}
+}
+
+func TestOnlyLocalPagesMayReadTokens(t *testing.T) {
+	address := "http://" + launch(t).hosts()[0] + "/dev/token?user=ada"
+	for origin, allowed := range map[string]bool{
+		"http://localhost:5173": true, "http://127.0.0.1:3000": true, "http://[::1]:3000": true,
+		"https://example.com": false, "http://localhost.example.com": false, "null": false,
+	} {
+		_, header, _ := send(t, http.MethodGet, address, "", "Origin", origin)
+		if got := header.Get("Access-Control-Allow-Origin"); (got == origin) != allowed {
+			t.Errorf("a page of %s gets Access-Control-Allow-Origin %q", origin, got)
 		}
 	}
 }

@@ -6,7 +6,7 @@ export const maxPending = 4096;
 export const maxRoutes = 32;
 /** Scrolling back stops when a list has this many entries. */
 export const maxEntries = 5000;
-/** After scrolling back, a list shrinks to its normal size once this many new messages have arrived. */
+/** After scrolling back, a list starts to shrink to its normal size once this many new messages have arrived. */
 export const maxNewer = 1000;
 /** Maximum number of concurrent connection attempts, so that clients do not multiply the load on slow edges. */
 export const maxAttempts = 3;
@@ -18,3 +18,7 @@ export const maxPagesPerSearch = 10;
 export const maxRetractions = 1000;
 /** How many `message` events a room remembers, in order to name them in `retract` events after a purge. */
 export const maxDelivered = 10_000;
+/** A search for older messages stops when it has met this many that are ahead of the video. */
+export const maxHeldBack = 750;
+/** How many messages a paused list remembers after dropping them, so that retracted ones do not count as unseen. */
+export const maxDropped = 10_000;

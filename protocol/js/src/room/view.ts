@@ -16,6 +16,8 @@ export interface ViewOptions<T> {
   emit: Events<RoomEvents<T>>["emit"];
   /** `paused` or `unseen` may have changed. */
   counted(): void;
+  /** A purge may have left little to read. */
+  purged(): void;
   /** A gap was shown that may have contained retractions. */
   missed(): void;
 }
@@ -71,9 +73,11 @@ export class View<T> {
     return hasSpace;
   }
 
-  /** Finds the retractions in a page of history that the room has missed, and applies and reports them. */
+  /** Applies and reports the retractions in a page of history that the room has missed, and updates lines that were shown early. */
   catchUp(messages: readonly Message<T>[]): void {
     for (const message of messages) {
+      const isShownEarly = message.seq > this.shownUpTo && !!this.list.lines.find(message.seq);
+      if (isShownEarly) this.list.arrive([{ message: this.permitted(message) }]);
       if (message.purge) {
         if (!this.list.retractions.hasPurge(message.purge, message.seq)) this.purge(message.purge, message);
       } else if (message.gone === "retracted" || message.retracts) {
@@ -171,6 +175,7 @@ export class View<T> {
     for (const seq of this.delivered.purge(user, purge.seq)) this.retracted.add(seq);
     this.list.arrive([{ message: purge }]);
     this.options.emit("purge", { user, seq: purge.seq });
+    this.options.purged();
   }
 
   private reportRetracted(): void {
