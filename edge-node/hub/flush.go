@@ -53,8 +53,7 @@ type flush struct {
 	state    *wire.RoomState // what a push of the state carries
 	cut      bool            // more messages wait than fit into one batch: flush again immediately
 	groups   []*memberGroup
-	next     atomic.Int32 // index of the next group to handle
-	left     atomic.Int32 // groups that are not finished
+	done     atomic.Int32 // groups that are finished
 
 	// The shadow messages among the records, and the batches for the members that may see
 	// them.
@@ -144,35 +143,24 @@ func (r *Room) flush() {
 		}
 	}
 	r.hub.met.flushes.Inc()
-	r.hub.share(f)
+	f.work(0)
 }
 
-// share divides the flush among this worker and the free ones.
-func (h *Hub) share(f *flush) {
-	f.left.Store(int32(len(f.groups)))
-	for range min(len(f.groups), h.workers) - 1 {
-		h.work.put(task{flush: f})
+// work handles the group i. The next group goes to the end of the queue first. So free workers
+// help, and other rooms wait for a group or two, not for the whole flush. The worker that
+// finishes the last group ends the flush.
+func (f *flush) work(i int) {
+	if i+1 < len(f.groups) {
+		f.room.hub.work.put(task{flush: f, group: i + 1})
 	}
-	f.work()
-}
-
-// work handles groups until all are taken. The worker that finishes the last group ends
-// the flush.
-func (f *flush) work() {
-	for {
-		i := int(f.next.Add(1)) - 1
-		if i >= len(f.groups) {
-			return
-		}
-		if f.push {
-			f.pushTo(f.groups[i])
-		} else {
-			f.send(f.groups[i])
-		}
-		if f.left.Add(-1) == 0 && !f.push {
-			f.delivery.end(f.room)
-			f.room.flushDone(f.cut)
-		}
+	if f.push {
+		f.pushTo(f.groups[i])
+		return
+	}
+	f.send(f.groups[i])
+	if int(f.done.Add(1)) == len(f.groups) {
+		f.delivery.end(f.room)
+		f.room.flushDone(f.cut)
 	}
 }
 
@@ -254,83 +242,6 @@ func (r *Room) flushDone(cut bool) {
 		}
 		r.schedule(now)
 	}
-}
-
-// push sends a frame that is not a message to every member. Members that are joining or
-// busy get the newest state later.
-func (r *Room) push(frame *wire.ServerFrame, what stale) {
-	r.mu.Lock()
-	f := &flush{room: r, push: true, what: what, state: frame.GetRoom(), groups: r.groups}
-	formats := r.formats
-	r.mu.Unlock()
-	if len(f.groups) == 0 {
-		return
-	}
-	for format, n := range formats {
-		if n > 0 {
-			f.byFormat[format] = encodeFrame(transport.Format(format), frame)
-		}
-	}
-	f.left.Store(int32(len(f.groups)))
-	r.hub.work.put(task{flush: f})
-}
-
-func (f *flush) pushTo(s *memberGroup) {
-	h := f.room.hub
-	clock := h.clock.Load()
-	writes := 0
-	s.mu.Lock()
-	if f.state != nil && f.state != f.room.State() { // the newer state has its own push, which may have overtaken this one
-		s.mu.Unlock()
-		return
-	}
-	for _, m := range s.members {
-		if f.what == staleReactions && !m.watches {
-			continue
-		}
-		encoded := f.byFormat[m.format]
-		if m.state == joining || encoded == nil {
-			m.stale |= f.what
-			continue
-		}
-		switch err := m.conn.Send(encoded); {
-		case err == nil:
-			m.sent.Store(clock)
-			m.stale &^= f.what
-			writes++
-		case errors.Is(err, transport.ErrBusy):
-			m.stale |= f.what
-			h.met.dropped.WithLabelValues("push_busy").Inc()
-		}
-	}
-	s.mu.Unlock()
-	h.met.writes.Add(float64(writes))
-}
-
-// Presence counts are pushed at most once per presenceEvery. In a room with more than
-// presenceRoom members they are pushed even less often, because each push is a write to
-// every member.
-const (
-	presenceEvery = time.Second
-	presenceRoom  = 1000
-)
-
-// pushPresence pushes a changed member count, or schedules it if the last push was too
-// recent.
-func (r *Room) pushPresence(now time.Time) {
-	r.mu.Lock()
-	every := presenceEvery * time.Duration(max(1, r.count/presenceRoom))
-	if !r.presence || r.count == 0 || now.Sub(r.lastPresence) < every {
-		if r.presence {
-			r.hub.later(r)
-		}
-		r.mu.Unlock()
-		return
-	}
-	push := &wire.Presence{Room: r.name, Members: r.members, Joined: r.joined, Left: r.gone}
-	r.presence, r.joined, r.gone, r.lastPresence = false, nil, nil, now
-	r.mu.Unlock()
-	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: push}}, stalePresence)
 }
 
 // tooFar reports whether a cursor is so far behind that its member gets a gap instead of

@@ -73,11 +73,10 @@ func (c Config) withDefaults() Config {
 
 // A Hub has the rooms of one edge.
 type Hub struct {
-	cfg     Config
-	core    Core
-	log     *slog.Logger
-	met     *metrics
-	workers int
+	cfg  Config
+	core Core
+	log  *slog.Logger
+	met  *metrics
 
 	clock atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
 	tails atomic.Int64 // bytes of all tails
@@ -87,8 +86,9 @@ type Hub struct {
 	policies  atomic.Pointer[PolicyTable]          // nil: rooms use the policies from their feeds
 	sanctions atomic.Pointer[rpc.PatternSanctions] // for all rooms of a pattern; nil: none
 
-	mu    sync.Mutex // guards rooms, and refs and empty of each
+	mu    sync.Mutex // guards the fields below, and refs and empty of each room
 	rooms map[string]*Room
+	peak  int // most rooms since the map was made
 
 	lateMu sync.Mutex // guards the fields below
 	late   map[*Room]struct{}
@@ -107,7 +107,7 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	cfg.Workers = cmp.Or(cfg.Workers, runtime.GOMAXPROCS(0))
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &Hub{
-		cfg: cfg, core: core, log: log, workers: cfg.Workers, cancel: cancel,
+		cfg: cfg, core: core, log: log, cancel: cancel,
 		work: newQueue[task](), reads: newQueue[job](),
 		rooms: make(map[string]*Room), late: make(map[*Room]struct{}),
 	}
@@ -157,19 +157,28 @@ func (h *Hub) allRooms() []*Room {
 
 func (h *Hub) now() time.Time { return time.Now() }
 
-// A task is one of: a room to flush, a flush to help with, a join to answer.
+// A task is one of: a room to flush, a flush to help with, joins to answer.
 type task struct {
 	room  *Room
 	flush *flush
-	join  *Member
+	group int // of flush
+	joins []*Member
 }
+
+// joinsPerTask is how many joins a worker answers before other rooms have their turn. A reply with
+// recent messages costs as much as several writes.
+const joinsPerTask = 16
 
 func (t task) run() {
 	switch {
 	case t.flush != nil:
-		t.flush.work()
-	case t.join != nil:
-		t.join.room.hub.answer(t.join)
+		t.flush.work(t.group)
+	case t.joins != nil:
+		h, n := t.joins[0].room.hub, min(len(t.joins), joinsPerTask)
+		h.answerJoins(t.joins[n:])
+		for _, m := range t.joins[:n] {
+			h.answer(m)
+		}
 	default:
 		t.room.flush()
 	}
@@ -215,10 +224,10 @@ func (h *Hub) later(r *Room) {
 
 func (h *Hub) pushLate(now time.Time) {
 	h.lateMu.Lock()
-	late := slices.Collect(maps.Keys(h.late))
-	clear(h.late)
+	late := h.late
+	h.late = make(map[*Room]struct{})
 	h.lateMu.Unlock()
-	for _, r := range late {
+	for r := range late {
 		r.pushPresence(now)
 	}
 }
@@ -228,6 +237,7 @@ func (h *Hub) pushLate(now time.Time) {
 func (h *Hub) sweep(now time.Time) {
 	overdue := h.overdue(now)
 	h.mu.Lock()
+	h.peak = max(h.peak, len(h.rooms))
 	for name, r := range h.rooms {
 		if r.refs == 0 {
 			if now.Sub(r.empty) >= h.cfg.Linger {
@@ -243,6 +253,9 @@ func (h *Hub) sweep(now time.Time) {
 			r.waiters = nil
 		}
 		r.mu.Unlock()
+	}
+	if len(h.rooms) < h.peak/4 { // a map never shrinks, and each sweep visits all its slots
+		h.rooms, h.peak = maps.Collect(maps.All(h.rooms)), len(h.rooms)
 	}
 	h.mu.Unlock()
 	for _, m := range overdue {

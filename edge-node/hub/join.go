@@ -44,8 +44,8 @@ func (h *Hub) Join(m *Member, name string) {
 // answerJoins queues the answers to joins that have waited. There may be thousands, so
 // the feed does not wait for them.
 func (h *Hub) answerJoins(waiters []*Member) {
-	for _, m := range waiters {
-		h.work.put(task{join: m})
+	if len(waiters) > 0 {
+		h.work.put(task{joins: waiters})
 	}
 }
 
@@ -129,6 +129,9 @@ func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Join
 	r.count++
 	r.wishes[m.wish]++
 	s := r.takeSeat()
+	if r.presence && r.count == 1 {
+		h.later(r)
+	}
 	r.mu.Unlock()
 	s.add(m)
 	r.markMissedPushes(m, reply)
@@ -169,7 +172,7 @@ func (h *Hub) Leave(m *Member) {
 	}
 	r := m.room
 	r.mu.Lock()
-	m.group.seats--
+	r.freeSeat(m.group)
 	r.formats[m.format]--
 	r.count--
 	r.wishes[m.wish]--

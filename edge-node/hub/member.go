@@ -131,6 +131,14 @@ func (r *Room) takeSeat() *memberGroup {
 	return s
 }
 
+// freeSeat undoes takeSeat, and removes the group if it is empty. Caller holds mu.
+func (r *Room) freeSeat(s *memberGroup) {
+	if s.seats--; s.seats == 0 {
+		i := slices.Index(r.groups, s)
+		r.groups = slices.Concat(r.groups[:i], r.groups[i+1:]) // flushes keep the old list
+	}
+}
+
 func (s *memberGroup) add(m *Member) {
 	s.mu.Lock()
 	m.group, m.index = s, len(s.members)

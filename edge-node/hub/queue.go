@@ -12,6 +12,9 @@ type queue[T any] struct {
 	closed bool
 }
 
+// idleCapacity bounds the items that an empty queue keeps memory for.
+const idleCapacity = 1024
+
 func newQueue[T any]() *queue[T] {
 	q := &queue[T]{}
 	q.more = sync.NewCond(&q.mu)
@@ -36,6 +39,9 @@ func (q *queue[T]) run(f func(T)) {
 		q.mu.Lock()
 		for q.head == len(q.items) && !q.closed {
 			q.items, q.head = q.items[:0], 0
+			if cap(q.items) > idleCapacity {
+				q.items = nil
+			}
 			q.more.Wait()
 		}
 		if q.closed {
