@@ -23,6 +23,9 @@ type conn struct {
 	raw   syscall.RawConn // nil if bytes cannot be written directly to the socket (TLS, QUIC)
 	info  Info
 
+	// secure is the socket below TLS, if writes to it never block. It is set before the first Send.
+	secure *tlsSocket
+
 	in      inbound // owned by the reading goroutine
 	parking parking
 
@@ -59,21 +62,34 @@ func (c *conn) Send(encoded []byte) error {
 // write writes as much as the socket accepts at once and leaves the rest to a goroutine.
 // c.mu is held and c.busy is false.
 func (c *conn) write(encoded []byte) error {
-	if c.raw != nil {
-		n, err := c.try.write(c.raw, encoded)
-		if err != nil {
-			c.closed = true
-			c.abort()
-			return err
-		}
-		encoded = encoded[n:]
+	n, err := c.writeNow(encoded)
+	if err != nil {
+		c.closed = true
+		c.abort()
+		return err
 	}
-	if len(encoded) > 0 {
-		c.busy = true
-		c.writers.Add(1)
-		go c.drain(encoded)
+	if n < len(encoded) || c.secure.backedUp() {
+		c.writeLater(encoded[n:])
 	}
 	return nil
+}
+
+// writeNow writes without waiting, and returns how many bytes were accepted.
+func (c *conn) writeNow(b []byte) (int, error) {
+	switch {
+	case c.raw != nil:
+		return c.try.write(c.raw, b)
+	case c.secure != nil:
+		return c.encrypt(b)
+	}
+	return 0, nil
+}
+
+// writeLater starts the goroutine that writes in the background. c.mu is held.
+func (c *conn) writeLater(encoded []byte) {
+	c.busy = true
+	c.writers.Add(1)
+	go c.drain(encoded)
 }
 
 // drain writes the rest of a write, and then any waiting pong and last frames.
@@ -82,7 +98,7 @@ func (c *conn) drain(encoded []byte) {
 	// ending is read together with busy. If CloseWith comes later, it ends the writes itself,
 	// and may have started another goroutine for its write.
 	ending := false
-	for encoded != nil {
+	for more := true; more; {
 		if err := c.push(encoded); err != nil {
 			c.mu.Lock()
 			if errors.Is(err, os.ErrDeadlineExceeded) && c.cause == nil {
@@ -100,13 +116,14 @@ func (c *conn) drain(encoded []byte) {
 		case c.last != nil:
 			encoded, c.last = c.last, nil
 		default:
-			encoded, c.busy, ending = nil, false, c.closing.Load()
+			more, c.busy, ending = false, false, c.closing.Load()
 			_ = c.nc.SetWriteDeadline(time.Time{}) // otherwise an expired deadline would fail the next Send
 		}
 		c.mu.Unlock()
 	}
 	if ending {
 		c.endWrites()
+		_ = c.push(nil) // TLS ends with an alert, which may not have fitted
 	}
 	if c.closing.Load() {
 		return
@@ -131,26 +148,34 @@ func (c *conn) setHandler(handler Handler) {
 	}
 }
 
-// tlsChunk is how much must be written within the write stall limit on TLS, in bytes. A
-// TLS write that times out does not say whether it made progress.
-const tlsChunk = 16 << 10
+// writeChunk bounds one write through TLS or QUIC, in bytes. It is the largest TLS record. If such
+// a write blocks, it must end within the write stall limit, because it may not say whether it made
+// progress.
+const writeChunk = 16 << 10
 
 // push writes all bytes. It gives up only if there is no progress.
 func (c *conn) push(encoded []byte) error {
-	for len(encoded) > 0 {
+	for len(encoded) > 0 || c.secure.backedUp() {
 		limit := c.opts.WriteStall
 		if c.closing.Load() {
 			limit = c.opts.CloseWait
 		}
-		chunk := encoded
-		if c.raw == nil {
-			chunk = encoded[:min(len(encoded), tlsChunk)]
-		}
 		_ = c.nc.SetWriteDeadline(time.Now().Add(limit))
-		n, err := c.nc.Write(chunk)
+		var n int
+		var err error
+		progress := false
+		switch {
+		case c.raw != nil:
+			n, err = c.nc.Write(encoded)
+			progress = n > 0
+		case c.secure.backedUp():
+			progress, err = c.secure.flush()
+		default:
+			n, err = c.nc.Write(encoded[:min(len(encoded), writeChunk)])
+		}
 		encoded = encoded[n:]
 		late := errors.Is(err, os.ErrDeadlineExceeded)
-		if err == nil || late && n > 0 && c.raw != nil && !c.closing.Load() {
+		if err == nil || late && progress && !c.closing.Load() {
 			continue
 		}
 		return err
@@ -205,8 +230,11 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 	if len(encoded) > 0 && c.write(encoded) != nil {
 		return
 	}
-	if !c.busy {
-		c.endWrites()
+	if c.busy {
+		return
+	}
+	if c.endWrites(); c.secure.backedUp() {
+		c.writeLater(nil)
 	}
 }
 

@@ -88,6 +88,7 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 			return
 		}
 	}
+	c.unblockTLS()
 	if handler := accept(c); handler != nil {
 		c.setHandler(handler)
 		c.serve()

@@ -144,8 +144,8 @@ func TestSendNeverBlocksAndAStalledConnectionIsClosed(t *testing.T) {
 func TestASendThatFitsWorksLongAfterASlowOne(t *testing.T) {
 	everyTransportAtOnce(t, Options{WriteStall: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
-		size := 900_000 // over TLS and QUIC every image is written in the background
-		if s.conn.(*conn).raw != nil {
+		size := 900_000 // over QUIC such an image is written in the background
+		if s.conn.(*conn).socket() != nil {
 			size = 32 << 20 // more than any socket buffer
 		}
 		if err := s.conn.Send(make([]byte, size)); err != nil {

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"crypto/tls"
 	"errors"
 	"net"
 	"sync/atomic"
@@ -82,53 +81,4 @@ func (c *conn) socket() syscall.RawConn {
 		return below.raw
 	}
 	return c.raw
-}
-
-// A tlsSocket is the connection below TLS. Only crypto/tls knows whether it has buffered
-// a record, so a connection is parked when crypto/tls asks for bytes and there are none.
-type tlsSocket struct {
-	net.Conn
-	raw    syscall.RawConn
-	noWait bool // Read returns errNoBytes instead of waiting; owned by the reading goroutine
-}
-
-// serverTLS is tls.Server for a connection that can be parked.
-func serverTLS(nc net.Conn, config *tls.Config) *tls.Conn {
-	return tls.Server(&tlsSocket{Conn: nc, raw: rawConn(nc)}, config)
-}
-
-// belowTLS returns the socket of a connection from serverTLS, and otherwise nil.
-func belowTLS(nc net.Conn) (below *tlsSocket) {
-	if secure, ok := nc.(*tls.Conn); ok {
-		below, _ = secure.NetConn().(*tlsSocket)
-	}
-	return below
-}
-
-func (s *tlsSocket) NetConn() net.Conn { return s.Conn }
-
-func (s *tlsSocket) Read(b []byte) (int, error) {
-	if s.noWait {
-		return readNow(s.raw, b)
-	}
-	return s.Conn.Read(b)
-}
-
-// NewTLSListener is tls.NewListener for the server of a WebSocket handler. On Linux its
-// connections need no goroutine while they are idle.
-func NewTLSListener(ln net.Listener, config *tls.Config) net.Listener {
-	return tlsListener{ln, config}
-}
-
-type tlsListener struct {
-	net.Listener
-	config *tls.Config
-}
-
-func (l tlsListener) Accept() (net.Conn, error) {
-	nc, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return serverTLS(nc, l.config), nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // On other systems every connection is read into its own buffer and written by a
-// goroutine, as with TLS.
+// goroutine.
 
 func rawConn(net.Conn) syscall.RawConn { return nil }
 
