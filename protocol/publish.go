@@ -13,6 +13,7 @@ import (
 // Publishes and their acknowledgements are most of the traffic between clients and edges.
 // This file reads and writes both by hand, without the protobuf library's reflection. A
 // frame that does not have the usual form is left to DecodeClient and DecodeServer.
+// publish_json.go does the same for JSON.
 
 // A Publish is a publish command. Its byte slices are parts of the frame that it was
 // decoded from.
@@ -227,10 +228,7 @@ func AppendPublished(
 	dst []byte, enc Encoding, id uint64, room string, seq uint64, timeMS int64, survive string, epoch uint64, duplicate bool, verdict, text string,
 ) []byte {
 	if enc == JSON {
-		return AppendServer(dst, enc, &wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Published{Published: &wire.Published{
-			Room: room, Seq: seq, TimeMs: timeMS, Survive: survive, Epoch: FormatEpoch(epoch), Duplicate: duplicate,
-			Verdict: verdict, Text: text,
-		}}})
+		return appendPublishedJSON(dst, id, room, seq, timeMS, survive, epoch, duplicate, verdict, text)
 	}
 	var digits [maxEpoch]byte
 	formatted := AppendEpoch(digits[:0], epoch)

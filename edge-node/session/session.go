@@ -78,7 +78,7 @@ func (s *Session) OnFrame(frame []byte) {
 	}
 	s.spend(now)
 	var p protocol.Publish
-	if s.format.Encoding() == protocol.Proto && p.Decode(frame) {
+	if enc := s.format.Encoding(); enc == protocol.Proto && p.Decode(frame) || enc == protocol.JSON && p.DecodeJSON(frame) {
 		if s.acceptsCommands() && s.readsReplies(p.ID) {
 			s.publish(&p)
 		}
