@@ -67,6 +67,31 @@ func TestTokensWithoutADateAreRevokedToo(t *testing.T) {
 	b.call(http.MethodGet, "/v1/rooms?name=lobby", "").want(t, 401, "token_invalid", "iat")
 }
 
+func TestTokensWithADateInMillisecondsAreRevokedToo(t *testing.T) {
+	private, public, err := token.NewKey(token.EdDSA)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, _, err := token.ParsePrivate(private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, _ := startAPI(t, startCore(t), func(c *Config) { c.Auth.Keys = append(c.Auth.Keys, token.EdDSA+":"+tempFile(t, public)) })
+	signed, err := token.Sign(token.Claims{RegisteredClaims: jwt.RegisteredClaims{
+		Subject: "bob", IssuedAt: jwt.NewNumericDate(time.Unix(time.Now().UnixMilli(), 0)), ExpiresAt: jwt.NewNumericDate(time.Now().Add(time.Hour)),
+	}, Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleMember}}}, token.EdDSA, key, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	look := func() answered { return (&backend{t, b.edge, signed}).call(http.MethodGet, "/v1/rooms?name=lobby", "") }
+	if a := look(); a.status != 200 {
+		t.Fatalf("before the revocation: %v", a)
+	}
+	b.post("/v1/users/bob/disconnect", `{"revoke":true}`)
+	await.True(t, "the token is refused", func() bool { return look().status == 401 })
+	look().want(t, 401, "token_invalid", "in Unix seconds")
+}
+
 // An edge that had no connection to core learns later whose tokens were revoked. It does not
 // disconnect users who have reconnected with a new token.
 func TestAnEdgeThatWasAwayLearnsOfRevocations(t *testing.T) {

@@ -254,7 +254,7 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, error) {
 	if c.ExpiresAt != nil {
 		claims.Expires = c.ExpiresAt.Time
 	}
-	if c.IssuedAt != nil {
+	if c.IssuedAt != nil && c.IssuedAt.Year() < 10_000 { // one in milliseconds would escape every revocation
 		claims.Issued = c.IssuedAt.Time
 	}
 	return claims, nil

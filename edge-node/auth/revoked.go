@@ -71,7 +71,7 @@ func (r *Revocations) Check(claims *Claims) *protocol.Error {
 		return nil
 	}
 	if claims.Issued.IsZero() {
-		return protocol.Errorf(protocol.CloseTokenExpired, "the user's tokens were revoked, and this one does not say when it was issued: get a new one with the claim iat")
+		return protocol.Errorf(protocol.CloseTokenExpired, "the user's tokens were revoked, and this one does not say when it was issued: get a new one with the claim iat, in Unix seconds")
 	}
 	return protocol.Errorf(protocol.CloseTokenExpired, "the token has been revoked; get a new one")
 }
