@@ -140,6 +140,24 @@ func TestARefusedUserNeitherReadsNorWrites(t *testing.T) {
 	recognises(t, ann, protocol.Forbidden)
 }
 
+func TestTheBackEndIsAskedAgainAboutAUserWhoWasTakenOut(t *testing.T) {
+	var refunded atomic.Bool
+	sign, trust := signer(t)
+	_, e := gated(t, "closed", func(question string) string {
+		return fmt.Sprintf(`{"allow":%t}`, !refunded.Load() || strings.HasPrefix(question, "connect"))
+	}, trust, func(c *Config) { c.Listen.API = "127.0.0.1:0" })
+	bob := &backend{t, e, sign("bob", time.Hour, token.Grant{Pattern: "*", Role: protocol.RoleMember})}
+	if a := bob.post("/v1/rooms/lobby/messages", `{"text":"hi"}`); a.status != 200 {
+		t.Fatal(a)
+	}
+	refunded.Store(true)
+	shop := &backend{t, e, sign("shop", time.Hour, token.Grant{Pattern: "*", Verbs: []string{token.Manage}})}
+	if a := shop.call(http.MethodDelete, "/v1/rooms/lobby/members/bob", ""); a.status != 200 {
+		t.Fatal(a)
+	}
+	bob.call(http.MethodGet, "/v1/rooms/lobby/messages", "").want(t, 403, "forbidden", "denied access")
+}
+
 func TestABackEndThatDoesNotSayWhoEnters(t *testing.T) {
 	answers := func(text string) func(string) string { return func(string) string { return text } }
 	t.Run("open", func(t *testing.T) {

@@ -156,7 +156,7 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 			then(&protocol.Error{Code: protocol.Forbidden, Message: reason})
 		default:
 			then(&protocol.Error{
-				Code: protocol.Unavailable, Message: "the admission service did not respond; try again",
+				Code: protocol.Unavailable, Message: "the admission service gave no valid answer in time; try again",
 				RetryAfter: c.calls.RetryAfter().Milliseconds(),
 			})
 		}

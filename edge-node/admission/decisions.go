@@ -56,8 +56,18 @@ func (c *Check) Admit(ctx context.Context, policy string, q Question) *protocol.
 	case <-r.done:
 		return r.refusal
 	case <-ctx.Done():
-		return &protocol.Error{Code: protocol.Unavailable, Message: "the admission service did not respond; try again", RetryAfter: 1000}
+		return &protocol.Error{Code: protocol.Unavailable, Message: "the admission service gave no valid answer in time; try again", RetryAfter: 1000}
 	}
+}
+
+// Forget makes the user's next command in a room ask the back end again.
+func (c *Check) Forget(user, room string) {
+	if c == nil {
+		return
+	}
+	c.decisions.mu.Lock()
+	defer c.decisions.mu.Unlock()
+	delete(c.decisions.latest, subject{user, room})
 }
 
 // askFor makes the request that callers of Admit wait for.

@@ -116,6 +116,7 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	if _, err := b.svc.Allowed(request{claims}, token.Manage, room); err != nil {
 		return nil, err
 	}
+	defer b.svc.admission.Forget(user, room)
 	m := &wire.Moderate{Room: room, Action: protocol.Ban, User: user, DurationMs: uint64(outFor.Milliseconds()), Reason: reason}
 	rank := b.svc.rankOfBackEnd()
 	command, err := b.svc.command(claims, rank, m)

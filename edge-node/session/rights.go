@@ -96,6 +96,7 @@ func (s *Session) expel(m *hub.Member, ban *wire.Sanction) {
 	}
 	s.mu.Unlock()
 	if i >= 0 {
+		s.srv.Admission.Forget(s.Claims().User, ban.GetRoom())
 		s.srv.Hub.Leave(m)
 		s.pushSanction(ban)
 	}
