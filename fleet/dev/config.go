@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/admission"
+	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
@@ -23,6 +25,9 @@ type Config struct {
 	Delay   time.Duration `yaml:"delay" help:"one-way delay between two regions; a round trip takes twice as long"`
 	Log     ops.LogConfig `yaml:"log"`
 	Tracing trace.Config  `yaml:"tracing"`
+
+	Admission admission.Config `yaml:"admission"`
+	Hook      rules.HookConfig `yaml:"hook"`
 
 	json bool // the greeting is for a script
 }
@@ -48,7 +53,10 @@ const (
 func Default() Config {
 	log := ops.DefaultLog()
 	log.Level = "error" // the greeting should stay visible
-	return Config{HTTP: "127.0.0.1:8080", TCP: "127.0.0.1:8081", Delay: 40 * time.Millisecond, Log: log, Tracing: trace.Default()}
+	return Config{
+		HTTP: "127.0.0.1:8080", TCP: "127.0.0.1:8081", Delay: 40 * time.Millisecond, Log: log, Tracing: trace.Default(),
+		Admission: admission.Default(), Hook: rules.Default().Hook,
+	}
 }
 
 var accessToken = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9._-]{%d,%d}$`, accessLeast, accessLongest))
@@ -89,7 +97,10 @@ func (c Config) Validate() error {
 	if c.Delay < 0 || c.Delay > maxDelay {
 		errs = append(errs, fmt.Errorf("--delay %s: use 0s to %s", c.Delay, maxDelay))
 	}
-	return errors.Join(errs...)
+	if err := c.Admission.Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("admission: %w", err))
+	}
+	return errors.Join(append(errs, rules.Config{Hook: c.Hook}.Validate())...)
 }
 
 // closed reports whether visitors need an access token: either other machines can

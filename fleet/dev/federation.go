@@ -202,7 +202,7 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	cfg := edgenode.Default()
 	cfg.Name, cfg.Region, cfg.Anonymous = name, s.region, !f.cfg.closed()
 	cfg.Auth.Keys = []string{token.EdDSA + ":" + f.gate.publicKey()}
-	cfg.Tracing = f.cfg.Tracing
+	cfg.Tracing, cfg.Admission, cfg.Filter.Hook = f.cfg.Tracing, f.cfg.Admission, f.cfg.Hook
 	cfg.Listen.HTTP, cfg.Listen.TCP = s.http, s.tcp
 	// Allow the pages of the other regions, and pages from a developer's own server.
 	cfg.Listen.Origins = []string{transport.SameHost, transport.Loopback}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -15,8 +17,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 )
 
 // request is send without a body. It leaves out the header of the answer.
@@ -241,4 +245,31 @@ func TestMessagesAreHeldForWords(t *testing.T) {
 	if _, body := request(t, http.MethodGet, words); strings.TrimSpace(body) != "[]" {
 		t.Errorf("still in force are %s", body)
 	}
+}
+
+func TestADevelopersOwnChecksCanBeTried(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		question, _ := io.ReadAll(r.Body)
+		w.Header().Set("Content-Type", "application/json")
+		if r.URL.Path == "/hook" {
+			_, _ = io.WriteString(w, `{"verdict":"block"}`)
+			return
+		}
+		_, _ = fmt.Fprintf(w, `{"allow":%t,"reason":"buy a ticket"}`, !strings.Contains(string(question), `"eve"`))
+	}))
+	defer service.Close()
+	secret := written(t, "whsec_"+strings.Repeat("c2Vj", 11))
+	dev := launch(t, "--admission-address", service.URL, "--admission-secret", secret, "--hook-address", service.URL+"/hook", "--hook-secret", secret, "--hook-deadline", "2s")
+	host := dev.hosts()[0]
+	publish := func(user string) string {
+		_, token := request(t, http.MethodGet, "http://"+host+"/dev/token?user="+user)
+		_, _, answer := send(t, http.MethodPost, "http://"+host+"/v1/rooms/lobby/messages", `{"text":"hi"}`, "Authorization", "Bearer "+token)
+		return answer
+	}
+	await.True(t, "the admission service to refuse eve", func() bool { return strings.Contains(publish("eve"), "buy a ticket") })
+	set := append([]string{"policy", "set", written(t, `policies: [{pattern: "*", hook: open}]`)}, dev.shell(t).flags...)
+	if err := room.Command().Run(t.Context(), set, io.Discard, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	await.True(t, "the hook to block a message", func() bool { return strings.Contains(publish("ann"), `"blocked"`) })
 }
