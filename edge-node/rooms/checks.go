@@ -33,7 +33,7 @@ func (j *queuedPublish) askAdmission() (waits bool) {
 	if waits = svc.start(func() {
 		defer cancel()
 		refusal := svc.awaitAdmission(ctx, j.from.caller, j.out.Room)
-		j.resume(func() { j.err = refusal })
+		j.resume(func() { j.err = refusal }) //nolint:contextcheck // the next step has a context of its own
 	}); !waits {
 		cancel()
 		j.err = publishError(protocol.Unavailable, nil)

@@ -39,11 +39,11 @@ type keyLookUp struct{ *queuedPublish }
 // Answered implements upstream.Owner.
 func (j keyLookUp) Answered(_ *upstream.Publish, r *rpc.Result) {
 	j.resume(func() {
-		switch code := protocol.Code(r.GetCode()); {
-		case code == protocol.NotFound: // the refusal stands
-		case code == protocol.OK:
+		switch code := protocol.Code(r.GetCode()); code { //nolint:exhaustive // any other code means that core could not say
+		case protocol.NotFound: // the refusal stands
+		case protocol.OK:
 			j.stored, j.next = r, stepNone
-		case code == protocol.KeyConflict:
+		case protocol.KeyConflict:
 			j.err = publishError(code, r)
 		default:
 			j.err = cannotLookUp()

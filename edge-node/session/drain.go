@@ -54,7 +54,7 @@ func (s *Server) askToMove(ctx context.Context, all []*Session, window time.Dura
 		group := all[:min(each, len(all))]
 		all = all[len(group):]
 		for _, c := range group {
-			c.move()
+			c.move() //nolint:contextcheck // what the session still reads must outlive the drain
 		}
 		select {
 		case <-ctx.Done():
