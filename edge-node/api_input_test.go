@@ -152,7 +152,7 @@ func TestABatchTakesTheLongestKey(t *testing.T) {
 	for _, duplicate := range []any{nil, true} {
 		a := b.call(http.MethodPost, "/v1/messages", `{"messages":[{"room":"a","text":"1"},{"room":"a","text":"2"}]}`, "Idempotency-Key", strings.Repeat("f", protocol.MaxKey))
 		for i, r := range a.body["results"].([]any) {
-			if r := r.(map[string]any); r["seq"] != float64(i+1) || r["duplicate"] != duplicate {
+			if r := r.(map[string]any); r["seq"] != float64(i+1) || r["duplicate"] != duplicate || r["key"] == nil {
 				t.Errorf("message %d: %v; want duplicate %v", i, r, duplicate)
 			}
 		}

@@ -132,8 +132,10 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 	var at []int // indexes in Results of posts
 	for i := range in.Messages {
 		e := &in.Messages[i]
+		var derived string
 		if e.Key == "" && base != "" {
-			e.Key = keyInBatch(base, i)
+			derived = keyInBatch(base, i)
+			e.Key = derived
 		}
 		made, err := e.complete()
 		names := e.Rooms
@@ -151,7 +153,7 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 			if err == nil {
 				posts, at = append(posts, e.post(room, made != "")), append(at, len(out.Results))
 			}
-			r := result{Room: room, Key: made}
+			r := result{Room: room, Key: cmp.Or(made, derived)}
 			if err != nil {
 				r.Error = asRefusal(err)
 			}

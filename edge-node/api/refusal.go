@@ -50,7 +50,7 @@ var answers = map[protocol.Code]answer{
 	protocol.BadRoom:      {http.StatusBadRequest, "use the name in the form that the message describes"},
 	protocol.BadKey:       {http.StatusBadRequest, "make one key for each message, such as the id of the job"},
 	protocol.TokenInvalid: {http.StatusUnauthorized, "sign a new token, and send it as Authorization: Bearer TOKEN"},
-	protocol.Forbidden:    {http.StatusForbidden, "sign a token whose rooms have a grant for this room with the verb or role that is missing"},
+	protocol.Forbidden:    {http.StatusForbidden, "see the message; if a verb or role is missing, sign a token with a grant for this room that has it"},
 	protocol.Muted:        {http.StatusForbidden, "unmute the user, or publish with the role moderator"},
 	protocol.Banned:       {http.StatusForbidden, "unban the user first"},
 	protocol.NotFound:     {http.StatusNotFound, "a room is created by its first message or member; check the name"},
@@ -90,6 +90,9 @@ func refusalOf(e *protocol.Error) *Refusal {
 	}
 	if s := e.Sanction; s != nil {
 		r.Sanction = &sanction{s.GetRoom(), s.GetAction(), s.GetUntilMs(), s.GetReason(), s.GetCode()}
+		if e.Code == protocol.Banned && s.GetCode() != 0 {
+			r.Hint = "the user was removed from the room, and may come back after retry_after_ms"
+		}
 	}
 	return r
 }

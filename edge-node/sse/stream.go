@@ -147,7 +147,7 @@ func (s *stream) handle(b []byte) error {
 		}
 		s.send(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: f.Heartbeat.Seq}}})
 	case f.Sanction != nil && f.Sanction.GetAction() == protocol.Ban: // the session has left the room
-		s.refuse(&protocol.Error{Code: cmp.Or(protocol.Code(f.Sanction.GetCode()), protocol.Banned), Message: f.Sanction.GetReason(), Sanction: f.Sanction})
+		s.refuse(&protocol.Error{Code: cmp.Or(protocol.Code(f.Sanction.GetCode()), protocol.Banned), Message: cmp.Or(f.Sanction.GetReason(), "you were removed from this room"), Sanction: f.Sanction})
 	case f.Reconnect != nil: // the stream ends, and the client comes back with its last id
 		s.end(f.Reconnect.WaitMax)
 	case f.Error != nil:

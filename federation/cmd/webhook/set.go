@@ -79,6 +79,9 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 	if err := c.do(ctx, http.MethodPut, path(args[0]), body, &now); err != nil {
 		return err
 	}
+	if h.Off != "" && now.Off == "" {
+		c.Warnf("%s was off (%q), and is on again; to keep it off, add --off REASON", args[0], h.Off)
+	}
 	if now.Secret == h.Secret && !c.JSON {
 		now.Secret = "" // the output of a change often ends up in a log
 	}

@@ -66,7 +66,7 @@ func (s *schemas) operation(r *Route) object {
 		operation["parameters"] = s.parameters(takes)
 	}
 	if len(takes.body) > 0 {
-		operation["requestBody"] = object{"required": true, "content": content(s.request(takes.body, takes.required))}
+		operation["requestBody"] = object{"required": len(takes.required) > 0, "content": content(s.request(takes.body, takes.required))}
 	}
 	if c := r.Callback; c != nil {
 		operation["callbacks"] = object{c.Name: object{"{$request.body#/" + c.URL + "}": object{"post": object{

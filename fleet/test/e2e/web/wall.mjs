@@ -81,6 +81,16 @@ await step("after a proxy's 502 it has every message once, and the purge", async
   assert.equal(await page.evaluate(() => window.note), "");
 });
 
+await step("after a gap it shows the recent messages", async () => {
+  await page.route("**/events?*", (route) => route.continue({ url: route.request().url().replace(/after=\w+/, "after=zzzz") }));
+  await page.evaluate(() => window.lines.push({ text: "stale" }));
+  stopRelay();
+  await startRelay();
+  await say("ann", "four");
+  await shows("one two three four");
+  await page.unrouteAll();
+});
+
 await step("a page may send its token in a header, and cookies", async () => {
   const first = await page.evaluate(
     async ([url, bearer]) => {
