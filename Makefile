@@ -84,7 +84,7 @@ test-all: test lint .race .long .faults test-upgrade ## what CI runs: also the l
 test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back, and upgraded again
 	$(TEST) -run '^TestUpgrade' -count=1 -timeout 20m ./fleet/test/e2e | $(REPORT)
 
-# Which seeds make test-faults runs, and where it keeps their results. FAULTS replaces their schedules.
+# Which seeds make test-faults and make test-model run, and where the first keeps its results. FAULTS replaces their schedules.
 SEEDS   ?= 1-200
 RESULTS ?= bin/faults
 FAULTS  ?=
@@ -105,6 +105,10 @@ test-faults: ## real processes under random faults, 40 s for each of SEEDS (defa
 .faults: .test-system bin/barrage $(GOTESTSUM)
 	rm -rf bin/faults-ci && mkdir bin/faults-ci
 	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" $(TEST) -run '^TestSearchForFaults$$' -count=1 -timeout 25m ./fleet/test/e2e | $(REPORT)
+
+.PHONY: test-model
+test-model: bin/barrage ## pages and a back end against a model, a random sequence for each of SEEDS (default 1-200); SHRINK=1 shortens those that fail
+	BARRAGE=bin/barrage BARRAGE_SEEDS="$(SEEDS)" BARRAGE_SHRINK="$(SHRINK)" node --no-warnings --experimental-websocket fleet/test/e2e/web/model/main.mjs
 
 .PHONY: test-series
 test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/results/predictor.md

@@ -1,0 +1,93 @@
+// Turns a seed into steps. A step is plain data and can be taken in any state, so any part of a sequence is a sequence too.
+
+/** How many steps follow the opening ones. */
+const length = 20;
+
+const users = ["ann", "ann", "bob", "bob", "eve"];
+const rooms = ["main", "main", "main", "main", "main", "side"];
+const pages = [1, 1, 2, 2, 3];
+const grants = ["member", "member", "member", "member", "moderator", "moderator", "owner", "muted", "reader", "writer", "none"];
+const contents = ["plain", "plain", "plain", "plain", "long", "shadow", "shadow", "mask", "block"];
+
+/** Returns a source of numbers in [0, 1): SplitMix32. */
+function generator(seed) {
+  let state = Math.imul(seed, 0x85ebca6b);
+  return () => {
+    state = (state + 0x9e3779b9) | 0;
+    let x = Math.imul(state ^ (state >>> 16), 0x21f0aaad);
+    x = Math.imul(x ^ (x >>> 15), 0x735a2d97);
+    return ((x ^ (x >>> 15)) >>> 0) / 2 ** 32;
+  };
+}
+
+/** The steps of a seed. `do` names a function in steps-*.mjs, which explains the other fields. */
+export function draw(seed) {
+  const random = generator(seed);
+  const pick = (...choices) => choices[Math.floor(random() * choices.length)];
+  const one = (list) => pick(...list);
+  const share = () => Math.floor(random() * 100) / 100;
+
+  const who = () => ({ user: one(users), grant: one(grants) });
+  const view = () => ({ page: one(pages), room: one(rooms) });
+  const target = () => ({ user: one(users), room: one(rooms) });
+  const by = () => pick("backEnd", "backEnd", "operator", one(pages));
+  const open = (page) => ({ page, ...who(), options: pick("small", "small", "default"), shortTokens: random() < 0.25 });
+  const wave = (kind) => ({ ...target(), kind, size: kind === "retracted" ? pick(3, 14) : pick(3, 14, 35, 60) });
+  const policy = () => ({
+    verbs: pick([], [], ["join"], ["join", "history"], ["join", "publish", "history", "members"]),
+    role: pick("member", "member", "member", "muted"),
+    moderators: pick([], [], [one(users)]),
+    owners: pick([], [], [], [one(users)]),
+    filter: pick("enforce", "enforce", "enforce", "off"),
+    retain: pick(1000, 1000, 1000, 25),
+    bytes: pick(2000, 2000, 200),
+  });
+  const sanction = (action) => ({ ...target(), action, by: pick(by(), by(), by(), "pattern"), ms: pick(0, 0, 1500, 600_000) });
+
+  // name: [weight, fields]
+  const kinds = {
+    open: [3, () => open(one(pages))],
+    join: [3, () => ({ page: one(pages), room: pick("main", "side", "side") })],
+    leave: [1, view],
+    reload: [3, () => ({ page: one(pages) })],
+    changeToken: [5, () => ({ page: one(pages), grant: one(grants), by: pick("reconnect", "refresh", "disconnect") })],
+    signIn: [4, () => ({ page: one(pages), ...who() })],
+    cut: [2, () => ({ page: one(pages) })],
+    offline: [3, () => ({ page: one(pages) })],
+    online: [4, () => ({})],
+    publish: [8, () => ({ ...view(), content: one(contents) })],
+    loseAck: [2, () => ({ ...view(), meanwhile: pick("nothing", "mute", "ban", "purge"), next: pick("cut", "reload") })],
+    older: [5, () => ({ ...view(), limit: pick(5, 50) })],
+    pause: [2, view],
+    resume: [2, () => ({})],
+    seek: [5, () => ({ ...view(), to: pick(share(), share(), share(), "before", "recording", "live") })],
+    unfollow: [1, () => ({})],
+    post: [5, () => ({ ...target(), grant: pick("backEnd", "backEnd", one(grants)), content: one(contents) })],
+    retry: [5, () => ({ room: one(rooms), at: share(), by: pick("backEnd", "page", "page", one(grants)) })],
+    wave: [6, () => wave(pick("plain", "shadow", "retracted", "purged"))],
+    read: [2, () => ({ ...who(), room: one(rooms) })],
+    members: [1, () => ({})],
+    sanction: [9, () => ({ ...sanction(pick("mute", "ban")), purge: random() < 0.2 })],
+    kick: [1, target],
+    lift: [6, () => ({ at: share(), by: by() })],
+    runOut: [2, () => ({})],
+    retract: [4, () => ({ room: one(rooms), at: share(), by: by() })],
+    purge: [3, () => ({ ...target(), by: by() })],
+    slow: [1, () => ({ room: one(rooms), by: by(), ms: pick(0, 2, 5) })],
+    policy: [5, policy],
+  };
+  const urn = Object.entries(kinds).flatMap(([name, [weight]]) => Array(weight).fill(name));
+
+  const steps = [
+    { do: "wave", ...wave("plain"), room: "main" },
+    { do: "open", ...open(1) },
+    { do: "open", ...open(2) },
+  ];
+  for (let i = 0; i < length; i++) {
+    const name = one(urn);
+    // With `rejoin`, lost pages call room.join() after the step. Without it, they must find out by themselves.
+    steps.push({ do: name, ...kinds[name][1](), rejoin: random() < 0.7 });
+  }
+  steps.push({ do: "online" }, { do: "resume" }, { do: "unfollow" }, { do: "members" });
+  return steps.map((step, i) => ({ n: i + 1, ...step }));
+}

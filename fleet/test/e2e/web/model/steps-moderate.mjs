@@ -1,0 +1,145 @@
+// What moderators, back ends and operators decide. `by` is the number of a page, "backEnd", "operator", or "pattern" for an
+// operator's sanction in all rooms of the sequence.
+import { setTimeout as delay } from "node:timers/promises";
+import { show } from "./compare.mjs";
+import { ranks } from "./model.mjs";
+import { answerOf, clockSlack, Fault } from "./wait.mjs";
+import { unchanged } from "./world.mjs";
+
+/** The step "runOut" waits for sanctions that end within this many milliseconds. */
+const soon = 15_000;
+/** How long a user stays out after a kick, in milliseconds. */
+const kickTime = 10_000;
+
+/** Returns { who, rank, refusals, send } for `by`. The back end stands in for a page that is not in the room. */
+function actor(world, room, by) {
+  const { model, server } = world;
+  const view = world.view(by, room);
+  if (view?.room.state.phase === "joined") {
+    const { who } = view.page;
+    return {
+      who,
+      rank: ranks[model.role(who)],
+      refusals: () => model.refusals(room, who, "moderate"),
+      send: ({ duration_ms, ...command }) =>
+        answerOf(view.room.moderate({ ...command, ...(duration_ms >= 0 && { for: duration_ms }) })),
+    };
+  }
+  const path = `/rooms/${by === "pattern" ? world.pattern : room}/moderation`;
+  if (by === "operator" || by === "pattern")
+    return { rank: ranks.operator, refusals: () => [], send: (command) => server.admin("POST", path, command) };
+  return { rank: ranks.backEnd, refusals: () => [], send: (command) => world.api(world.backEnd, "POST", path, command) };
+}
+
+function expectSeq(what, answer, seq) {
+  if (answer.seq !== seq) throw new Fault(`answer to ${what}: ${show(answer)}, but the model has seq ${seq}`);
+}
+
+/** Nobody replaces or lifts the sanction of a higher rank. */
+const outranked = (model, sanction, rank) => (model.sameAs(sanction)?.rank > rank ? ["forbidden"] : []);
+
+/** The end of a sanction of `ms` that was asked for at the time `asked`. */
+function endOf(answer, asked, ms) {
+  const until = answer.until ?? answer.until_ms;
+  return until || !ms ? { until } : { until: asked + ms - clockSlack, latest: Date.now() + ms + clockSlack };
+}
+
+/** Mutes or bans a user, for `ms` or until it is lifted. */
+export async function sanction(world, { room, user, action, by, ms, purge, n }) {
+  const { model } = world;
+  const { who, rank, refusals, send } = actor(world, room, by);
+  const source = by === "pattern" ? "pattern" : "room";
+  const given = { room: source === "room" ? room : undefined, user, action, rank, source, reason: `step ${n}` };
+  const purges = purge && action === "ban" && source === "room" && model.head(room) > 0;
+  const asked = Date.now();
+  const answer = await send({ action, user, duration_ms: ms, reason: given.reason, ...(purges && { purge: true }) });
+  // A sanction that would have no effect is refused. The edge knows a token's role only while that token is in the room, and a
+  // page that was just closed may still be.
+  const isImmune = (grant) => ranks[model.role({ user, grant })] >= rank;
+  const surelyImmune = isImmune("none") || user === who?.user;
+  if (answer.refused === "forbidden" && [...(world.grantsUsed.get(user) ?? [])].some(isImmune)) return;
+  const all = () => [...refusals(), ...outranked(model, given, rank), ...(surelyImmune ? ["forbidden"] : [])];
+  if (!world.accepted(action, answer, all)) return;
+  model.impose({ ...given, ...endOf(answer, asked, ms) });
+  world.changed.push(given);
+  if (purges) expectSeq("ban with purge", answer, model.purge(room, user));
+}
+
+/** The back end takes a user out of a room, for a few seconds. */
+export async function kick(world, { room, user, n }) {
+  if (!world.model.head(room)) return unchanged; // the room may not exist yet
+  const given = { room, user, action: "ban", rank: ranks.backEnd, source: "kick", reason: `step ${n}` };
+  const asked = Date.now();
+  const answer = await world.api(world.backEnd, "DELETE", `/rooms/${room}/members/${user}?reason=step+${n}`);
+  world.accepted("kick", answer, () => []);
+  world.model.impose({ ...given, ...endOf(answer, asked, kickTime) });
+  world.changed.push(given);
+}
+
+/** Lifts one of the mutes and bans that are in force. */
+export async function lift(world, { at, by }) {
+  const { model } = world;
+  const liftable = model.sanctions.filter(({ source }) => source !== "kick");
+  const old = liftable[Math.floor(at * liftable.length)];
+  if (!old) return unchanged;
+  const ofPattern = model.sameAs({ ...old, source: "pattern" });
+  const lifted = ofPattern ?? old; // while a pattern's sanction covers a room, the room's own cannot be lifted
+  const { rank, refusals, send } = actor(world, lifted.room, ofPattern ? "pattern" : by);
+  const answer = await send({ action: `un${lifted.action}`, user: lifted.user });
+  if (!world.accepted(`un${lifted.action}`, answer, () => [...refusals(), ...outranked(model, lifted, rank)])) return;
+  model.lift(lifted);
+  world.changed.push(lifted);
+}
+
+/** Lets the short sanctions run out. */
+export async function runOut(world) {
+  const ends = world.model.sanctions.map(({ until }) => until).filter((end) => end < Date.now() + soon);
+  if (!ends[0]) return unchanged;
+  await delay(Math.max(Date.now(), ...ends) - Date.now() + 1);
+}
+
+/** Retracts a message, which may be gone already. */
+export async function retract(world, { room, at, by }) {
+  const { model } = world;
+  const candidates = model.room(room).log.filter(({ seq, retracts }) => !retracts && seq >= model.keptFrom(room));
+  const message = candidates.at(-1 - Math.floor(at ** 2 * candidates.length));
+  if (!message) return unchanged;
+  const { refusals, send } = actor(world, room, by);
+  const answer = await send({ action: "retract", seq: message.seq });
+  if (world.accepted("retract", answer, refusals)) expectSeq("retract", answer, model.retract(room, message.seq));
+}
+
+/** The back end retracts messages one by one, as far as history has them. */
+export async function retractAll(world, room, seqs) {
+  for (const seq of seqs) {
+    if (seq < world.model.keptFrom(room)) continue;
+    const answer = await actor(world, room, "backEnd").send({ action: "retract", seq });
+    expectSeq("retract", answer, world.model.retract(room, seq));
+  }
+}
+
+export async function purge(world, { room, user, by }) {
+  if (!world.model.head(room)) return unchanged; // the room may not exist yet
+  const { refusals, send } = actor(world, room, by);
+  const answer = await send({ action: "purge", user });
+  if (world.accepted("purge", answer, refusals)) expectSeq("purge", answer, world.model.purge(room, user));
+}
+
+/** Sets a slow mode that shows in the state, and is too short to hold up the sequence. */
+export async function slow(world, { room, by, ms }) {
+  const { refusals, send } = actor(world, room, by);
+  if (world.accepted("slow", await send({ action: "slow", duration_ms: ms }), refusals)) world.model.room(room).slowMode = ms;
+}
+
+/** Replaces the policy of the sequence's rooms. */
+export async function policy(world, { verbs, role, filter, retain, n, ...step }) {
+  const { model, pattern, prefix } = world;
+  const moderators = step.moderators.map((user) => prefix + user);
+  const owners = step.owners.map((user) => prefix + user);
+  const bytes = step.bytes + n; // each policy has its own size, by which a page shows that the edge uses it
+  const fields = { pattern, verbs, role, moderators, owners, filter, retain_messages: retain, message_bytes: bytes };
+  world.accepted("policy", await world.server.setPolicy(fields), () => []);
+  model.policy = { verbs, role, moderators, owners, filter, retain, bytes };
+  model.retained = Math.min(model.retained, retain);
+  world.changed.push({ user: `${prefix}witness` });
+}

@@ -1,0 +1,149 @@
+// Publishing, retrying and reading, by pages and over the server API.
+import { isDeepStrictEqual } from "node:util";
+import { differ, first, historyDiffers, show } from "./compare.mjs";
+import { nameOf } from "./model.mjs";
+import { purge, retractAll, sanction } from "./steps-moderate.mjs";
+import { reload } from "./steps-page.mjs";
+import { answerOf, Fault, until } from "./wait.mjs";
+import { unchanged } from "./world.mjs";
+
+/** Rooms remember keys for two minutes. Retries are for messages up to this age, in milliseconds. */
+const retryWithin = 60_000;
+/** The longest that the SDK allows. */
+const publishTimeout = 60_000;
+
+function expect(what, got, want) {
+  const difference = differ(what, got, want);
+  if (difference) throw new Fault(difference);
+}
+
+/** Checks the answer to a new message, and appends it to the model's log if it was accepted. */
+function record(world, room, who, draft, answer, refusals = () => []) {
+  const { model } = world;
+  if (!world.accepted("publish", answer, () => [...refusals(), ...model.publishRefusals(room, who, draft.text)])) return;
+  const seq = model.publish(room, { ...draft, user: who.user, time: answer.time ?? answer.time_ms });
+  expect("answer to publish", answer, { seq });
+}
+
+/** Publishes on a page. The user dismisses a message that has failed. */
+async function send({ room }, { text, key }) {
+  const answer = await answerOf(room.publish(text, { key, timeout: publishTimeout }));
+  for (const entry of room.messages) if (entry.status === "failed") room.discard(entry);
+  return answer;
+}
+
+const speakingAs = (user) => ({ as: user, name: nameOf(user) });
+
+/** Publishes over the server API: with the user's own token, or as the back end in the user's name. */
+function request(world, room, who, draft) {
+  const speaks = who.grant === "backEnd";
+  return world.api(speaks ? world.backEnd : who, "POST", `/rooms/${room}/messages`, {
+    ...draft,
+    ...(speaks && speakingAs(who.user)),
+  });
+}
+
+export async function publish(world, { page, room, content }) {
+  const view = world.view(page, room);
+  if (!view) return unchanged;
+  const { who } = view.page;
+  const draft = world.draft(content);
+  record(world, room, who, draft, await send(view, draft), () => world.model.refusals(room, who, "join"));
+}
+
+export async function post(world, { room, user, grant, content }) {
+  const draft = world.draft(content);
+  record(world, room, { user, grant }, draft, await request(world, room, { user, grant }, draft));
+}
+
+/** Sends a stored message again. Whatever has happened since, the answer must be that of the first copy. */
+export async function retry(world, { room, at, by }) {
+  const { model } = world;
+  const views = world.views.filter((view) => view.name === room && view.room.state.phase === "joined");
+  const viewOf = ({ sender }) => views.find((view) => view.page.who.user === sender);
+  const candidates = model.room(room).log.filter((m) => m.time > Date.now() - retryWithin && (by !== "page" || viewOf(m)));
+  // The last few are the most varied: the others are mostly from waves.
+  const message = candidates.at(-1 - Math.floor(at ** 3 * candidates.length));
+  if (!message) return unchanged;
+  const draft = { key: message.key, text: message.written };
+  const answer = await (by === "page"
+    ? send(viewOf(message), draft)
+    : request(world, room, { user: message.sender, grant: by }, draft));
+  world.accepted("retry", answer, () => []);
+  expect("answer to retry", { time: answer.time_ms, ...answer }, { duplicate: true, seq: message.seq, time: message.time });
+}
+
+/** A page's message is stored, but the answer is lost. A moderator acts `meanwhile`, and `next` makes the page send it again. */
+export async function loseAck(world, { page, room, meanwhile, next, n }) {
+  const view = world.view(page, room);
+  const { model } = world;
+  if (!view?.room.state.can?.publish) return unchanged;
+  const { who, network } = view.page;
+  const draft = world.draft("plain");
+  network.deaf = true;
+  const sending = send(view, draft);
+  let stored;
+  await until(async () => {
+    const { messages } = await world.api(world.backEnd, "GET", `/rooms/${room}/messages?reverse=true&limit=1`);
+    stored = messages?.find(({ text }) => text === draft.text);
+    return !stored && "publish: the message is not in the history";
+  });
+  const seq = model.publish(room, { ...draft, user: who.user, time: stored.time_ms });
+  const target = { room, user: who.user, by: "backEnd", n };
+  if (meanwhile === "purge") await purge(world, target);
+  else if (meanwhile !== "nothing") await sanction(world, { ...target, action: meanwhile, ms: 0 });
+  if (next === "reload") return reload(world, { page });
+  network.cut();
+  const answer = await sending;
+  world.accepted("retry", answer, () => []);
+  expect("answer to retry", answer, { duplicate: true, seq });
+}
+
+/** Many messages of one user at once. They stay, or are shadowed by the filter, retracted one by one, or purged. */
+export async function wave(world, { room, user, kind, size }) {
+  const who = { user, grant: "backEnd" };
+  const drafts = Array.from({ length: size }, () => world.draft(kind));
+  const stored = [];
+  // A message that is refused temporarily holds up those after it, and the back end sends them again.
+  await until(async () => {
+    const messages = drafts.map((draft) => ({ room, ...draft, ...speakingAs(user) }));
+    const answer = await world.api(world.backEnd, "POST", "/messages", { messages });
+    world.accepted("a batch", answer, () => []);
+    for (const result of answer.results) {
+      if (["slow_mode", "rate_limited", "out_of_order"].includes(result.error?.name)) return `answer to a batch: ${show(result)}`;
+      record(world, room, who, drafts.shift(), { ...result, refused: result.error?.name });
+      if (result.seq) stored.push(result.seq);
+    }
+  });
+  if (kind === "retracted") await retractAll(world, room, stored);
+  if (kind === "purged") await purge(world, { room, user, by: "backEnd" });
+}
+
+/** Reads the history and the members over the server API, with a user's token. */
+export async function read(world, { room, user, grant }) {
+  const { model } = world;
+  const who = { user, grant };
+  if (!model.head(room)) return unchanged; // the room may not exist yet
+  const members = await world.api(who, "GET", `/rooms/${room}/members`);
+  world.accepted("members", members, () => model.refusals(room, who, "members"));
+  const history = await world.api(who, "GET", `/rooms/${room}/messages`);
+  if (!world.accepted("history", history, () => model.refusals(room, who, "history"))) return;
+  const difference = historyDiffers(model, room, who, history);
+  if (difference) throw new Fault(difference);
+}
+
+/** Waits until the back end and the pages count exactly the pages that are in each room. */
+export async function members(world) {
+  for (const room of world.rooms) {
+    await until(async () => {
+      const views = world.views.filter((view) => view.name === room && view.room.state.phase === "joined");
+      const want = views.map((view) => view.page.who.user).sort();
+      const answer = await world.api(world.backEnd, "GET", `/rooms/${room}/members`);
+      if (answer.refused && answer.refused !== "not_found") return `members: ${show(answer)}`;
+      const got = (answer.members ?? []).flatMap(({ user, sessions }) => Array(sessions).fill(user)).sort();
+      if (!isDeepStrictEqual(got, want)) return `members: [${got}] in ${room}, but its pages are those of [${want}]`;
+      return first(views, (view) => differ("state", view.room.state, { members: want.length }));
+    });
+  }
+  return unchanged;
+}

@@ -1,0 +1,149 @@
+// The world of one sequence: its own rooms, users, policy and pages on the shared server, and the model of them.
+import { first, fromFresh, fromModel, historyDiffers, show } from "./compare.mjs";
+import { grants, Model, nameOf, words } from "./model.mjs";
+import { Page } from "./page.mjs";
+import { clockSlack, Fault, until } from "./wait.mjs";
+
+/** What a step returns if it has changed nothing, so that nothing needs to be compared again. */
+export const unchanged = Symbol("unchanged");
+
+let worlds = 0;
+
+export class World {
+  model = new Model();
+  /** The open pages, by their number. */
+  pages = new Map();
+  /** What has changed in the last step: the edge must have heard of it before the next one. Each is { room, user }. */
+  changed = [];
+  /** The prefix of this world's rooms and users. */
+  prefix = `w${++worlds}:`;
+  pattern = `${this.prefix}*`;
+  backEnd = { user: `${this.prefix}shop`, grant: "backEnd" };
+  /** For each user, the grants of the tokens so far. */
+  grantsUsed = new Map();
+  #texts = 0;
+  #tokens = new Map();
+  /** The head of each room when its history was last compared. */
+  #compared = new Map();
+
+  constructor(server) {
+    this.server = server;
+    this.rooms = [`${this.prefix}main`, `${this.prefix}side`];
+  }
+
+  sign = ({ user, grant }, seconds = 3600) => {
+    this.grantsUsed.set(user, (this.grantsUsed.get(user) ?? new Set()).add(grant));
+    const rooms = grant === "none" ? [] : [{ pattern: grant === "backEnd" ? "*" : this.pattern, ...grants[grant] }];
+    const make = () => this.server.token({ sub: user, name: nameOf(user), rooms }, seconds);
+    if (seconds < 3600) return make();
+    const key = `${user} ${grant}`;
+    if (!this.#tokens.has(key)) this.#tokens.set(key, make());
+    return this.#tokens.get(key);
+  };
+
+  /** Calls the server API. */
+  api(who, method, path, body) {
+    return this.server.api(this.sign(who), method, path, body);
+  }
+
+  newPage(settings, rooms, stored) {
+    const page = new Page(this.server.origin, this.sign, settings, stored);
+    for (const room of rooms) page.join(room, this.model.head(room));
+    return page;
+  }
+
+  get views() {
+    return [...this.pages.values()].flatMap((page) => [...page.views.values()]);
+  }
+
+  /** The room on a page, if the page is open and online and shows it. */
+  view(number, room) {
+    const page = this.pages.get(number);
+    return page?.network.down ? undefined : page?.views.get(room);
+  }
+
+  /** A new message with its key. `content` is "plain", "long", or an action of the filter. */
+  draft(content) {
+    const n = ++this.#texts;
+    return { key: `key-${n}`, text: `line ${n} ${content === "long" ? "la ".repeat(100) : (words[content] ?? "")}`.trim() };
+  }
+
+  /**
+   * Checks an answer against the codes with which the model allows a refusal, and returns whether the request was accepted.
+   * A sanction that ran out while the request was under way may count or not.
+   */
+  accepted(what, answer, refusals) {
+    do {
+      const codes = refusals();
+      if (answer.refused ? codes.includes(answer.refused) : !codes[0]) return !answer.refused;
+    } while (this.#runOut(Date.now() + clockSlack));
+    throw new Fault(`answer to ${what}: ${show(answer)}, but the model has ${refusals().join(" or ") || "no refusal"}`);
+  }
+
+  #runOut(now) {
+    const ended = this.model.runOut(now);
+    if (ended) this.changed.push(ended);
+    return ended;
+  }
+
+  /** Waits until a comparison of rooms on pages finds no difference. Sanctions run out meanwhile. */
+  #converge(views, difference) {
+    let behind = [];
+    return until(() => {
+      while (this.#runOut(Date.now()));
+      // The one that was behind comes first, so that little is compared while it still is.
+      return first(new Set([...behind, ...views]), (view) => {
+        behind = [view];
+        view.noteJoin(this.model.head(view.name));
+        const found = difference(view);
+        const number = [...this.pages].find(([, page]) => page === view.page)?.[0];
+        return found && `${found}\n    in ${view.name} on ${number ? `page ${number}` : "a new page"}, ${show(view.page.who)}`;
+      });
+    });
+  }
+
+  /** Waits until the open pages agree with the model, then with pages that are opened now, and the history with the log. */
+  async settle() {
+    const { model } = this;
+    await this.#converge(this.views, (view) => fromModel(model, view));
+    do await this.#compareWithFresh();
+    while (this.changed[0]);
+    for (const room of this.rooms) {
+      if (model.head(room) === (this.#compared.get(room) ?? 0)) continue;
+      this.#compared.set(room, model.head(room));
+      await until(async () => {
+        const answer = await this.api(this.backEnd, "GET", `/rooms/${room}/messages`);
+        return answer.refused ? `history: ${show(answer)}` : historyDiffers(model, room, this.backEnd, answer);
+      });
+    }
+  }
+
+  async #compareWithFresh() {
+    const twins = new Map();
+    const fresh = [];
+    for (const page of this.pages.values()) {
+      if (page.network.down || !page.views.size) continue;
+      const twin = this.newPage({ ...page.settings, ...page.who, shortTokens: false }, page.views.keys());
+      fresh.push(twin);
+      for (const [room, view] of page.views) twins.set(view, twin.views.get(room));
+    }
+    // A change reaches the edge a little after its answer, and no open page may be concerned. A page that is shows when it has.
+    for (const { room, user } of this.changed.splice(0))
+      fresh.push(this.newPage({ user, grant: "member", options: "small" }, room ? [room] : this.rooms));
+    const views = [...fresh.flatMap((page) => [...page.views.values()]), ...this.views];
+    try {
+      await this.#converge(views, (view) => fromModel(this.model, view) || (twins.has(view) && fromFresh(view, twins.get(view))));
+    } finally {
+      for (const page of fresh) page.close();
+    }
+  }
+
+  /** Gives back what the server has only a limited number of. */
+  async close() {
+    for (const page of this.pages.values()) page.close();
+    this.server.dropPolicy(this.pattern);
+    for (const { source, action, user } of this.model.sanctions)
+      if (source === "pattern")
+        await this.server.admin("POST", `/rooms/${this.pattern}/moderation`, { action: `un${action}`, user });
+  }
+}
