@@ -247,3 +247,17 @@ test("a retraction holds after its moderator was purged", async (t) => {
   await pass(10_000);
   assert.deepEqual(lines(room), ["gone"]);
 });
+
+test("an own shadowed line that was retracted gets its mark with the moderator's role", async (t) => {
+  const { server, client, pass } = setup(t, shadowEve);
+  const lobby = server.room("lobby");
+  const room = client("eve").room("lobby");
+  lobby.retract((await room.publish("shadowed")).seq);
+  await settle();
+  lobby.role("eve", "moderator");
+  await pass(100);
+  assert.deepEqual(
+    room.messages.map(({ status, shadow }) => [status, shadow]),
+    [["gone", true]],
+  );
+});

@@ -181,7 +181,9 @@ export class MessageList<T> {
   private correct(line: Line<T>, message: Message<T>): void {
     const known = line.entry;
     if (known.gone) {
-      if (known.name && message.gone && !message.name) this.replace(line, tombstone(message));
+      const name = known.name && message.name; // a name that a purge has removed never returns
+      const differs = name !== known.name || message.shadow !== known.shadow;
+      if (message.gone && differs) this.replace(line, tombstone({ ...message, name }));
       return;
     }
     const fields = ["gone", "name", "text", "shadow", "moderator"] as const;
