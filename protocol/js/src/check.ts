@@ -15,8 +15,13 @@ export function unknownField(what: string, value: object, known: readonly string
   return name === undefined ? undefined : `Unknown field "${name}" in ${what}; use ${known.join(", ")}`;
 }
 
-function checkFields(what: string, value: unknown, known: readonly string[]): void {
+function checkObject(what: string, value: unknown): asserts value is object {
   if (!value || typeof value !== "object") throw badArgument(`Expected an object as ${what}, but got ${describe(value)}`);
+}
+
+/** For calls that would do something else without the field, such as a ban without its duration. */
+function checkFields(what: string, value: unknown, known: readonly string[]): void {
+  checkObject(what, value);
   const problem = unknownField(what, value, known);
   if (problem) throw badArgument(problem);
 }
@@ -29,7 +34,9 @@ export function checkCount(name: string, value: unknown): void {
 
 /** `more` names the fields that this call has besides `timeout` and `signal`. */
 export function checkCallOptions(options: CallOptions, ...more: string[]): void {
-  checkFields("the options", options, [...more, "timeout", "signal"]);
+  checkObject("the options", options);
+  const problem = unknownField("the options", options, [...more, "timeout", "signal"]);
+  if (problem) warn(badArgument(problem));
   const { timeout = 0, signal } = options;
   if (typeof timeout !== "number" || !(timeout >= 0)) {
     throw badArgument(`"timeout" must be a number of milliseconds, but is ${describe(timeout)}`);
@@ -40,6 +47,7 @@ export function checkCallOptions(options: CallOptions, ...more: string[]): void 
 }
 
 export function checkHistoryOptions(options: HistoryOptions): void {
+  checkFields("the options", options, ["before", "from", "limit", "timeout", "signal"]);
   checkCallOptions(options, "before", "from", "limit");
   for (const name of ["before", "from", "limit"] as const) checkCount(name, options[name]);
   if (options.before !== undefined && options.from) throw badArgument('Pass either "before" or "from", not both');
@@ -81,7 +89,7 @@ export function checkedDraft(message: string | Draft): Draft {
   }
   const received = "seq" in message && "epoch" in message; // a message of a room, which the application forwards
   const problem = !received && unknownField("the message", message, ["text", "kind", "data", "traceparent"]);
-  if (problem) throw new BarrageError("malformed", problem, { hint: "Put your own fields into data." });
+  if (problem) warn(new BarrageError("malformed", problem, { hint: "It is not sent. Put your own fields into data." }));
 
   const draft: Draft = {};
   for (const name of ["text", "kind", "traceparent"] as const) {

@@ -74,7 +74,6 @@ test("what would be stored or done as something else is refused by name", async 
   const room = client().room("lobby");
   const mistakes = [
     [room.publish({ text: { a: 1 } }), /text must be a string/],
-    [room.publish({ text: "hi", colour: "red" }), /"colour"/],
     [room.publish({ data: Uint16Array.of(300) }), /Uint16Array/],
     [room.publish({ data: [1.5] }), /Uint8Array/],
     [room.publish(undefined), /string or an object/],
@@ -94,6 +93,16 @@ test("what would be stored or done as something else is refused by name", async 
   await Promise.all(mistakes.map(([call, message]) => assert.rejects(call, { name: "BarrageError", message })));
   await settle();
   assert.deepEqual(commands(server, "publish", "moderate", "history", "react"), []);
+});
+
+test("a message with an unknown field or option is sent, with a warning", async (t) => {
+  const { client } = setup(t);
+  const warned = t.mock.method(console, "warn", () => {});
+  const room = client().room("lobby");
+  assert.equal((await room.publish({ text: "hi", colour: "red" }, { retries: 3 })).seq, 1);
+  const warnings = warned.mock.calls.map((call) => call.arguments.join(" ")).join("\n");
+  assert.match(warnings, /"colour".*It is not sent/);
+  assert.match(warnings, /"retries"/);
 });
 
 test("a message is sent as it was when publish() was called", async (t) => {

@@ -82,7 +82,14 @@ await step("after a proxy's 502 it has every message once, and the purge", async
 });
 
 await step("after a gap it shows the recent messages", async () => {
-  await page.route("**/events?*", (route) => route.continue({ url: route.request().url().replace(/after=\w+/, "after=zzzz") }));
+  await page.route("**/events?*", (route) =>
+    route.continue({
+      url: route
+        .request()
+        .url()
+        .replace(/after=\w+/, "after=zzzz"),
+    }),
+  );
   await page.evaluate(() => window.lines.push({ text: "stale" }));
   stopRelay();
   await startRelay();
