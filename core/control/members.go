@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -108,6 +110,16 @@ func (c *Control) putEdge(actor string, e *rpc.Edge) *protocol.Error {
 		c.recordRefusals(actor, before, e)
 	}
 	return nil
+}
+
+// RenewalWait returns how long a PutEdge may wait at control's time now. It is 0 unless the command only renews a lease.
+// Operators wait for the number of sessions of a draining edge.
+func (c *Control) RenewalWait(e *rpc.Edge, now int64) time.Duration {
+	i, ok := c.findEdge(e.GetIncarnation())
+	if !ok || e.Draining || !sameEdge(c.edges[i].Edge, e) || !sameReports(c.edges[i].Filters, e.Filters) {
+		return 0
+	}
+	return machine.RenewalWait(int64(e.TtlMs), c.edges[i].until-now)
 }
 
 // sameEdge compares the fields that all readers must know, except for the reports.

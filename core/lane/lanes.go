@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -119,8 +120,18 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		l.router.cfg.SubmitTraced(shard, edge, p, done)
 		return nil
 	}
-	shard.Submit(room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
+	shard.SubmitLater(renewalWait(shard, edge, p), room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
 	return nil
+}
+
+// renewalWait returns how long a proposal may wait for other ones. It is 0 unless the proposal only renews a lease.
+func renewalWait(shard *replica.Shard, edge uint64, p *rpc.Proposal) (wait time.Duration) {
+	if command, rest, _ := rpc.NextCommand(p.GetCommands()); p.GetFirst() == 1 || len(rest) > 0 || !room.IsLease(command) {
+		return 0
+	}
+	now, _ := shard.Time()
+	shards.ViewRooms(shard, func(rooms *room.Shard) { wait = rooms.RenewalWait(edge, now) })
+	return wait
 }
 
 // removeDeadlines removes deadlines that are given by a time of day. That clock may have been wrong, and a publish

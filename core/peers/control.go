@@ -105,7 +105,12 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 		}
 		answered = c.registering.RUnlock
 	}
-	c.shards.Control().Submit(shards.ControlSection(cmd), func(i int, effects any, err error) {
+	var wait time.Duration
+	if e := cmd.GetPutEdge().GetEdge(); e != nil {
+		now, _ := c.shards.Control().Time()
+		c.shards.ViewControl(func(state *control.Control) { wait = state.RenewalWait(e, now) })
+	}
+	c.shards.Control().SubmitLater(wait, shards.ControlSection(cmd), func(i int, effects any, err error) {
 		answered()
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):

@@ -169,11 +169,11 @@ func (s *Shard) tick() {
 	}
 }
 
-// idle reports whether no section is queued or in flight, and the time since the last entry.
+// idle reports whether no section needs an entry or is in flight, and the time since the last entry.
 func (p *proposer) idle() (silent time.Duration, idle bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Since(p.last), len(p.queue) == 0 && p.inFlight == 0
+	return time.Since(p.last), !p.urgent() && p.inFlight == 0
 }
 
 // transferSeen records whether Raft refuses entries because of a transfer.

@@ -23,9 +23,12 @@ import (
 //
 // While the pacer is on, a small entry also waits until paceEvery has passed since the previous one.
 //
+// Sections from SubmitLater do not count until their wait has ended.
+//
 // Its two goroutines run from start until wait returns.
 type proposer struct {
 	shard *Shard
+	made  time.Time
 
 	mu         sync.Mutex // guards the fields below
 	wake       sync.Cond  // queue, inFlight or closed changed
@@ -37,6 +40,7 @@ type proposer struct {
 	last       time.Time // when an entry was last proposed
 	arrived    time.Time // when a section was last queued
 	pacer      pacer
+	later      waiting
 	busy       bool          // whether the last entry had busyBytes or more
 	large      bool          // whether it had paceBytes or more
 	ended      time.Time     // when the last entry had its outcome
@@ -56,7 +60,8 @@ type proposer struct {
 type section struct {
 	bytes  []byte
 	done   Done
-	traced *Traced // nil: the section has no traced messages
+	traced *Traced       // nil: the section has no traced messages
+	wait   time.Duration // see SubmitLater
 }
 
 type proposal struct {
@@ -66,7 +71,7 @@ type proposal struct {
 }
 
 func newProposer(s *Shard) *proposer {
-	p := &proposer{shard: s, flight: make(chan proposal, maxInFlight)}
+	p := &proposer{shard: s, made: time.Now(), flight: make(chan proposal, maxInFlight)}
 	p.wake.L = &p.mu
 	p.timer = time.AfterFunc(time.Hour, func() {
 		p.mu.Lock()
@@ -138,13 +143,20 @@ func (p *proposer) submit(sec section) error {
 	case p.bytes+len(sec.bytes) > maxPending:
 		return ErrOverloaded
 	}
-	if p.inFlight > 0 {
+	p.enqueue(sec)
+	return nil
+}
+
+// enqueue adds a section to the queue. mu is held.
+func (p *proposer) enqueue(sec section) {
+	if sec.wait > 0 {
+		p.delay(sec.wait)
+	} else if p.inFlight > 0 {
 		p.pacer.overlap()
 	}
 	p.queue, p.arrived = append(p.queue, sec), time.Now()
 	p.grow(len(sec.bytes))
 	p.wakeIfReady()
-	return nil
 }
 
 func (p *proposer) grow(n int) {
@@ -216,12 +228,12 @@ func (p *proposer) far() bool {
 
 // ready reports whether an entry should be proposed now.
 func (p *proposer) ready() bool {
-	return len(p.queue) > 0 && p.inFlight < maxInFlight && p.due() == 0
+	return p.urgent() && p.inFlight < maxInFlight && p.due() == 0
 }
 
-// quiet reports whether no section is queued and no entry is in flight.
+// quiet reports whether no section needs an entry, and no entry is in flight.
 func (p *proposer) quiet() bool {
-	return p.inFlight == 0 && len(p.queue) == 0 && p.leading && !p.closed
+	return p.inFlight == 0 && !p.urgent() && p.leading && !p.closed
 }
 
 // notifyDue reports whether the followers should be notified now.
@@ -238,9 +250,9 @@ func (p *proposer) wakeIfReady() (ready bool) {
 		return true
 	case !p.notifyAt.IsZero() && p.quiet():
 		p.wakeAt(p.notifyAt)
-	case len(p.queue) > 0 && p.paced() && !p.closed:
+	case p.urgent() && p.paced() && !p.closed:
 		p.wakeAt(time.Now().Add(p.due() + paceSlack))
-	case len(p.queue) > 0 && p.inFlight < maxInFlight && !p.closed:
+	case p.urgent() && p.inFlight < maxInFlight && !p.closed:
 		p.wakeAt(time.Now().Add(p.due()))
 	}
 	return false
@@ -275,6 +287,7 @@ func (p *proposer) follow(why error) {
 	p.leading = false
 	queue := p.queue
 	p.queue = nil
+	p.later.end()
 	p.grow(-p.bytes)
 	p.mu.Unlock()
 	for _, sec := range queue {
@@ -322,6 +335,7 @@ func (p *proposer) next() ([]section, bool) {
 	}
 	take := p.queue[:n:n]
 	p.queue = p.queue[n:]
+	p.later.end()
 	p.grow(-size)
 	p.inFlight++
 	p.shard.node.inFlight.Add(1)

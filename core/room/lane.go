@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -97,6 +98,21 @@ func (s *Shard) extend(l *lane) {
 		l.dirty = true
 		s.dirty = append(s.dirty, l)
 	}
+}
+
+// IsLease reports whether an encoded rpc.Command is a lease.
+func IsLease(cmd []byte) bool {
+	c, err := parseCommand(cmd)
+	return err == nil && c.op == opLease
+}
+
+// RenewalWait returns how long the renewal of an edge's lease may wait at the shard's time now.
+func (s *Shard) RenewalWait(edge uint64, now int64) time.Duration {
+	l := s.lanes[edge]
+	if l == nil {
+		return 0
+	}
+	return machine.RenewalWait(l.ttl, l.until-now)
 }
 
 // expireLeases removes the lanes whose lease has expired, and their members.

@@ -1,0 +1,45 @@
+package replica
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+func TestSectionsWaitOnlyForTheirTimeOrAnotherSection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProposer(&Shard{node: &Node{}, metrics: &shardMetrics{pending: prometheus.NewGauge(prometheus.GaugeOpts{Name: "pending"})}})
+		p.leading = true
+		submit := func(wait time.Duration) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.enqueue(section{bytes: []byte{1}, wait: wait})
+		}
+		entry := func(sections int, at time.Duration) {
+			t.Helper()
+			p.mu.Lock()
+			quiet := p.quiet()
+			p.mu.Unlock()
+			if quiet != (at > time.Since(p.made)) {
+				t.Error("waiting sections must not keep the followers from hearing of a commit")
+			}
+			if take, _ := p.next(); len(take) != sections || time.Since(p.made) != at {
+				t.Errorf("an entry with %d sections after %v, want %d after %v", len(take), time.Since(p.made), sections, at)
+			}
+			p.inFlight--
+		}
+		for range 3 {
+			time.Sleep(200 * time.Millisecond)
+			submit(time.Second)
+		}
+		entry(3, time.Second)
+		submit(time.Second)
+		submit(0)
+		entry(2, time.Second)
+		submit(time.Second)
+		submit(100 * time.Millisecond)
+		entry(2, 1100*time.Millisecond)
+	})
+}
