@@ -134,7 +134,7 @@ func (c *Client) results(r *rpc.ProposalResults) {
 		return
 	}
 	answers, fresh := l.results(r, time.Now())
-	more, held := len(l.queue) > l.sent, len(l.held) > 0
+	more, held, presence := len(l.queue) > l.sent, len(l.held) > 0, l.morePresence
 	c.mu.Unlock()
 	if more {
 		c.signal()
@@ -156,6 +156,9 @@ func (c *Client) results(r *rpc.ProposalResults) {
 	}
 	flush(answers)
 	c.answersDelivered(l)
+	if presence {
+		c.queuePresence()
+	}
 }
 
 // answersDelivered lets a lane continue after the owners of its publishes have received

@@ -102,7 +102,6 @@ type lane struct {
 	open       bool      // a generation has started on the current stream
 	resumeAt   time.Time // if not open: when the next generation may start
 	stalled    time.Time // if not open: since when
-	presence   int       // presence commands in queue
 	time       shardTime
 	reactions  laneReactions
 	// held has the rooms in which core refuses this lane's publishes temporarily, with
@@ -118,6 +117,9 @@ type lane struct {
 	// undelivered counts the answers that results and expire have returned, until their
 	// owners have received them.
 	undelivered int
+
+	presence     int  // bytes of the presence commands in queue, counted as in bytes
+	morePresence bool // further changes of members wait until there is room for them
 }
 
 func newLane(shard uint32, now time.Time) *lane {
@@ -144,7 +146,7 @@ func (l *lane) push(o *op) *protocol.Error {
 	l.queue = append(l.queue, o)
 	l.bytes += len(o.data) + opOverhead
 	if o.kind == opPresence {
-		l.presence++
+		l.presence += len(o.data) + opOverhead
 	}
 	return nil
 }
@@ -256,7 +258,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 		case opLease:
 			fresh = fresh || res.GetSeq() == 1
 		case opPresence:
-			l.presence--
+			l.presence -= len(o.data) + opOverhead
 		case opReact:
 			l.reactions.queued--
 		case opRelease:

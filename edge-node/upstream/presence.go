@@ -1,6 +1,8 @@
 package upstream
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +14,10 @@ const (
 	maxPresenceRooms = 64  // changes in more rooms are sent in several commands
 	maxPresenceUsers = 256 // about 16 KiB of names
 )
+
+// maxPresenceBytes bounds a lane's unanswered presence commands. That is about 15,000 rooms
+// with one member, and a quarter of a second at core. A publish waits for no more than these.
+const maxPresenceBytes = 1 << 20
 
 // A join of a room that does not exist waits for the presence command that creates it.
 const (
@@ -183,31 +189,39 @@ func (c *Client) markShardRooms(shard uint32) {
 	c.queuePresence()
 }
 
-// queuePresence queues presence commands for the changes. It skips lanes that are not
-// open or have an unsent presence command: a later command will include the changes.
+// queuePresence queues presence commands for all changes. It skips lanes that are not open
+// or have maxPresenceBytes: a later command will include the changes.
 func (c *Client) queuePresence() {
 	if c.link.Load() == nil {
 		return
 	}
-	now := time.Now()
+	r := &c.roster
+	r.mu.Lock()
+	shards := slices.Collect(maps.Keys(r.dirty))
+	r.mu.Unlock()
+	for _, shard := range shards {
+		for c.queueStatement(shard) {
+		}
+	}
+}
+
+// queueStatement queues one presence command, and reports whether another one should follow.
+// It holds the locks only for that one, so that joins and publishes continue.
+func (c *Client) queueStatement(shard uint32) bool {
 	r := &c.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	said := false
-	for shard, rooms := range r.dirty {
-		c.mu.Lock()
-		l := c.lane(shard, now)
-		if l.open && l.presence == 0 {
-			if statement := r.statement(shard, rooms); len(statement) > 0 {
-				_ = l.push(&op{kind: opPresence, data: encodePresence(statement)})
-				said = true
-			}
-		}
-		c.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.lane(shard, time.Now())
+	if l.morePresence = l.presence >= maxPresenceBytes; l.morePresence || !l.open {
+		return false
 	}
-	if said {
+	if statement := r.statement(shard, r.dirty[shard]); len(statement) > 0 {
+		_ = l.push(&op{kind: opPresence, data: encodePresence(statement)}) // only clients' commands are refused
 		c.signal()
 	}
+	return len(r.dirty[shard]) > 0
 }
 
 // statement returns the changes in one shard, up to the limits of one command. Caller

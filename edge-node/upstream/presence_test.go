@@ -143,11 +143,31 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 		time.Sleep(2 * gatherRooms)
 		c.Enter("d", "ann", "")
 		time.Sleep(3 * gatherRooms)
-		answer("another before core has answered", 2)
-		time.Sleep(gatherRooms)
-		answer("after the answer", 3)
+		answer("another before core has answered", 3)
 		c.Enter("d", "ben", "")
 		time.Sleep(3 * gatherRooms)
 		answer("a second member", 3)
 	})
+}
+
+func TestPresenceIsBoundedAndContinuesWithTheAnswers(t *testing.T) {
+	c := &Client{cfg: Config{TTL: time.Hour, Hold: time.Hour}, lanes: map[uint32]*lane{}}
+	c.roster.init()
+	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
+	for i := range 30_000 {
+		c.Enter(fmt.Sprintf("room-%040d", i), "ann", "")
+	}
+	c.link.Store(&link{})
+	c.queuePresence()
+	l := c.lanes[1]
+	if l.bytes < maxPresenceBytes || l.bytes > maxPresenceBytes+maxProposalBytes {
+		t.Fatalf("%d bytes are queued", l.bytes)
+	}
+	for len(l.queue) > 0 {
+		p, _ := l.take(time.Now())
+		c.results(&rpc.ProposalResults{Shard: 1, Generation: p.GetGeneration(), First: p.GetFirst(), Results: make([]*rpc.Result, l.sent)})
+	}
+	if left := len(c.roster.dirty[1]); left > 0 || l.presence != 0 {
+		t.Errorf("%d rooms were not sent, %d bytes are counted", left, l.presence)
+	}
 }
