@@ -22,7 +22,9 @@ type edge struct {
 	lanes  *lane.Edge
 	hellos chan *rpc.Edge
 
-	mostProblems *uint32 // from the first hello; set before that is passed on
+	// From the first hello; set before that is passed on.
+	mostProblems *uint32
+	stateChanges bool
 }
 
 // Attach serves one edge until its stream ends.
@@ -62,14 +64,12 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	lease := duty.StartLease(s.ctx, s.control, s.log, hello, call.Actor(ctx))
 	defer lease.Stop()
 
-	state, changed := s.shards.ForEdges()
+	state := stateCursor{changes: e.stateChanges}
+	state.sent, state.moved = s.shards.ForEdges()
 	err = stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
-		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: s.shards.PlacementSurvives(state),
+		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state.sent.State, Survive: s.shards.PlacementSurvives(state.sent.State),
 		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.shards.Times(), Health: problems,
 	}}})
-	moved := changed // nil until stateEvery has passed since the last state was sent
-	pause := time.NewTimer(stateEvery)
-	defer pause.Stop()
 	sent := disconnectCursor{moved: ready}
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
@@ -83,13 +83,10 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			err = s.reportHealth(stream, &told)
 		case <-e.lanes.Answered():
 			err = e.lanes.Flush(stream)
-		case <-moved:
-			state, changed = s.shards.ForEdges()
-			err = stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: state}})
-			moved = nil
-			pause.Reset(stateEvery)
-		case <-pause.C:
-			moved = changed
+		case <-state.moved:
+			err = s.sendState(stream, &state)
+		case <-state.pause:
+			state.moved = state.changed
 		case <-sent.moved:
 			err = s.sendDisconnects(stream, &sent)
 		case h := <-e.hellos:
@@ -123,7 +120,7 @@ func (e *edge) read(ctx context.Context, recv func() (*rpc.AttachRequest, error)
 				return err
 			}
 			if incarnation == 0 {
-				e.mostProblems = m.MostProblems
+				e.mostProblems, e.stateChanges = m.MostProblems, m.GetStateChanges()
 			}
 			incarnation = f.Hello.GetIncarnation()
 			select { // a newer hello replaces one that has not been read

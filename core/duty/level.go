@@ -207,7 +207,7 @@ func (l *Level) Starting() bool {
 	var first uint32
 	l.shards.ViewControl(func(c *control.Control) { first = min(c.FirstLevel(), control.LevelAllowed(c.State())) })
 	state, _ := l.shards.ForEdges()
-	return rpc.AsLevel(state.GetLevel()) < first
+	return rpc.AsLevel(state.State.GetLevel()) < first
 }
 
 // raiseLevel raises the level of the cluster when every node and edge has understood the next one for long enough.

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"sync"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -13,13 +11,15 @@ import (
 type state struct {
 	mu      sync.Mutex // guards the fields below
 	current *rpc.ControlState
-	brief   *rpc.ControlState // current in the form for edges; nil: not built yet
-	reached uint32            // the level that all shards have reached on this node
-	changed chan struct{}     // closed at the next change
+	reached uint32        // the level that all shards have reached on this node
+	changed chan struct{} // closed at the next change
+
+	brief      *EdgeState // built when an edge asks for it
+	briefStale bool
 }
 
 func newState() *state {
-	return &state{current: &rpc.ControlState{}, changed: make(chan struct{})}
+	return &state{current: &rpc.ControlState{}, changed: make(chan struct{}), brief: &EdgeState{State: &rpc.ControlState{}}}
 }
 
 // State returns the newest control state that this node has applied.
@@ -35,30 +35,6 @@ func (s *state) Watch() (*rpc.ControlState, <-chan struct{}) {
 	return s.current, s.changed
 }
 
-// ForEdges is Watch without the edges' filter reports and the webhooks. Those are for operators and federation processes.
-// Otherwise every edge would receive the reports of all others, and the webhooks' addresses.
-func (s *state) ForEdges() (*rpc.ControlState, <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.brief == nil {
-		s.brief = &rpc.ControlState{}
-		s.current.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-			s.brief.ProtoReflect().Set(field, value) // shared, because it is never changed
-			return true
-		})
-		s.brief.Webhooks = nil
-		s.brief.Level = min(s.brief.GetLevel(), s.reached)
-		s.brief.Edges = make([]*rpc.Edge, 0, len(s.current.GetEdges()))
-		for _, e := range s.current.GetEdges() {
-			s.brief.Edges = append(s.brief.Edges, &rpc.Edge{
-				Incarnation: e.GetIncarnation(), Name: e.GetName(), Region: e.GetRegion(), Endpoints: e.GetEndpoints(),
-				TtlMs: e.GetTtlMs(), Draining: e.GetDraining(), Sessions: e.GetSessions(),
-			})
-		}
-	}
-	return s.brief, s.changed
-}
-
 // SetLevelReached stores the level that all shards have reached. Edges may use it only then.
 func (s *state) SetLevelReached(level uint32) {
 	s.mu.Lock()
@@ -71,7 +47,7 @@ func (s *state) SetLevelReached(level uint32) {
 
 // renew wakes all goroutines that wait for a newer state. mu is held.
 func (s *state) renew() {
-	s.brief = nil
+	s.briefStale = true
 	close(s.changed)
 	s.changed = make(chan struct{})
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Edges receive the whole control state, except for the edges' filter reports and the webhooks. The test fails if a new field is
-// missing here.
+// Edges receive the whole control state, except for the edges' filter reports and sessions, and the webhooks. The test
+// fails if a new field is missing here.
 func TestEdgesGetTheWholeState(t *testing.T) {
 	full := &rpc.ControlState{
 		Cluster: "c", Version: 1, Placements: []*rpc.Placement{{Name: "default"}}, Nodes: []*rpc.Node{{Id: "n"}}, Policies: &rpc.Policies{Version: 2},
@@ -25,15 +25,15 @@ func TestEdgesGetTheWholeState(t *testing.T) {
 	}
 	reported := proto.CloneOf(full)
 	reported.Edges[0].Filters = []*rpc.FilterReport{{Name: "f"}}
-	full.Webhooks = nil
+	full.Webhooks, full.Edges[0].Sessions = nil, 0
 	s := newState()
 	s.put(reported)
-	if got, _ := s.ForEdges(); got.GetLevel() > 1 {
+	if got, _ := s.ForEdges(); got.State.GetLevel() > 1 {
 		t.Error("edges receive the level before all shards have reached it")
 	}
 	s.SetLevelReached(2)
-	if got, _ := s.ForEdges(); !proto.Equal(got, full) {
-		t.Errorf("edges receive %v", got)
+	if got, _ := s.ForEdges(); !proto.Equal(got.State, full) {
+		t.Errorf("edges receive %v", got.State)
 	}
 	if all := s.State(); len(all.Edges[0].Filters) != 1 || all.Webhooks == nil {
 		t.Errorf("operators receive %v", all)

@@ -106,20 +106,20 @@ func (c *Client) receiveLanes(l *link) error {
 		case *rpc.AttachResponse_Reset_:
 			c.reset(f.Reset_)
 		case *rpc.AttachResponse_State:
-			if err := c.accept(f.State); err != nil {
-				return err
-			}
-			c.learn(f.State)
+			err = c.receiveState(l, f.State)
+		case *rpc.AttachResponse_Changes:
+			err = c.receiveChanges(l, f.Changes)
 		case *rpc.AttachResponse_Health:
 			l.hearsHealth(f.Health, time.Now())
 		case *rpc.AttachResponse_Disconnects:
 			c.disconnects.add(f.Disconnects)
 		case *rpc.AttachResponse_Welcome:
-			if err := c.accept(f.Welcome.GetState()); err != nil {
-				return err
+			if err = c.receiveState(l, f.Welcome.GetState()); err == nil {
+				c.welcome.Store(f.Welcome)
 			}
-			c.welcome.Store(f.Welcome)
-			c.learn(f.Welcome.GetState())
+		}
+		if err != nil {
+			return err
 		}
 	}
 }

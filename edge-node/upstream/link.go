@@ -52,10 +52,11 @@ type link struct {
 	feed     grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse]
 	cancel   context.CancelFunc // ends the streams
 	welcome  *rpc.Welcome
-	hello    chan struct{} // has a value when hello must be sent again
-	since    time.Time     // when it was opened
-	welcomed time.Time     // when welcome arrived
-	heard    atomic.Int64  // when the newest frame arrived, in nanoseconds after since
+	state    *rpc.ControlState // the newest one of this link; owned by receiveLanes
+	hello    chan struct{}     // has a value when hello must be sent again
+	since    time.Time         // when it was opened
+	welcomed time.Time         // when welcome arrived
+	heard    atomic.Int64      // when the newest frame arrived, in nanoseconds after since
 
 	problems atomic.Pointer[[]problem] // what the node has reported
 	leave    chan struct{}             // has a value when a better node should be looked for
@@ -187,6 +188,7 @@ func (c *Client) attach(ctx context.Context, l *link, mostProblems int) (err err
 		return err
 	}
 	hello := c.edge()
+	hello.StateChanges = true
 	if mostProblems != anyProblems {
 		hello.MostProblems = proto.Uint32(uint32(mostProblems))
 	}
@@ -208,7 +210,7 @@ func (c *Client) attach(ctx context.Context, l *link, mostProblems int) (err err
 		return err
 	}
 	l.hears()
-	l.welcomed = time.Now()
+	l.state, l.welcomed = l.welcome.GetState(), time.Now()
 	l.hearsHealth(l.welcome.GetHealth(), l.welcomed)
 	return nil
 }
@@ -323,27 +325,6 @@ func (c *Client) edge() *rpc.AttachRequest {
 		TtlMs: uint32(c.cfg.TTL.Milliseconds()), Draining: c.draining.Load() || c.redirecting.Load(), Sessions: uint32(c.cfg.Sessions()),
 		Filters: c.reports(), Level: rpc.Level,
 	}}}
-}
-
-// accept returns an error if a state is of another cluster than this edge's. The rooms,
-// cursors and lanes that the edge holds mean nothing there.
-func (c *Client) accept(state *rpc.ControlState) error {
-	if state.GetCluster() == "" {
-		return nil
-	}
-	return c.cluster.Accept(state.GetCluster(), state.GetRenewedFrom())
-}
-
-// learn stores a control state, unless it is older than the current one.
-func (c *Client) learn(state *rpc.ControlState) {
-	if state == nil {
-		return
-	}
-	if old := c.state.Load(); old != nil && old.GetCluster() == state.GetCluster() && old.GetVersion() > state.GetVersion() {
-		return
-	}
-	c.state.Store(state)
-	c.watchers.wake()
 }
 
 // watch returns an error if the node sends nothing, or leaves commands unanswered. If the

@@ -1,0 +1,54 @@
+package upstream
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// receiveState handles a whole control state from a link.
+func (c *Client) receiveState(l *link, state *rpc.ControlState) error {
+	if err := c.accept(state); err != nil {
+		return err
+	}
+	l.state = state
+	c.learn(state)
+	return nil
+}
+
+// receiveChanges applies changes to the link's own state. That may be older than State, which
+// may be from another node.
+func (c *Client) receiveChanges(l *link, changes *rpc.StateChanges) error {
+	state := l.state
+	for _, encoded := range changes.GetChanges() {
+		change := &rpc.StateChange{}
+		if err := proto.Unmarshal(encoded, change); err != nil {
+			return fmt.Errorf("decode a change of the cluster's state: %w", err)
+		}
+		state = change.ApplyTo(state)
+	}
+	return c.receiveState(l, state)
+}
+
+// accept returns an error if a state is of another cluster than this edge's. The rooms,
+// cursors and lanes that the edge holds mean nothing there.
+func (c *Client) accept(state *rpc.ControlState) error {
+	if state.GetCluster() == "" {
+		return nil
+	}
+	return c.cluster.Accept(state.GetCluster(), state.GetRenewedFrom())
+}
+
+// learn stores a control state, unless it is older than the current one.
+func (c *Client) learn(state *rpc.ControlState) {
+	if state == nil {
+		return
+	}
+	if old := c.state.Load(); old != nil && old.GetCluster() == state.GetCluster() && old.GetVersion() > state.GetVersion() {
+		return
+	}
+	c.state.Store(state)
+	c.watchers.wake()
+}
