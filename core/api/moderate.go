@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -133,27 +132,6 @@ func explainRefusal(code protocol.Code, m *rpc.Moderate) string {
 		return "the leader's disk is nearly full"
 	}
 	return "refused: " + code.Name()
-}
-
-// RoomModeration returns the moderation of a room's name, with the sanctions of patterns that cover it, from this node's
-// replica. For a pattern, it returns the sanctions of all patterns that it matches.
-func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest) (*rpc.Moderation, error) {
-	patterns := o.s.shards.State().GetSanctions()
-	if rpc.IsPattern(req.GetRoom()) {
-		return sanctionsOfPatterns(patterns, req.GetRoom()), nil
-	}
-	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
-		return nil, status.Error(codes.InvalidArgument, err.Error())
-	}
-	shard := o.s.shards.OfRoom(req.GetRoom())
-	if shard == nil {
-		return nil, status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
-	}
-	var out *rpc.Moderation
-	shards.ViewRooms(shard, func(rooms *room.Shard) { out = rooms.Moderation(req.GetRoom()) })
-	out = patterns.In(req.GetRoom(), out)
-	listed := slices.DeleteFunc(slices.Clone(out.GetSanctions()), func(x *rpc.Sanction) bool { return x.GetAction() == rpc.ActionOut })
-	return &rpc.Moderation{Sanctions: listed, SlowModeMs: out.GetSlowModeMs()}, nil
 }
 
 // ban returns the ban that keeps a reader out of a room, or nil. An empty user is never banned.

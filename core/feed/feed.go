@@ -33,6 +33,8 @@ type cursor struct {
 	updated     time.Time     // when the last update was sent
 	heldUntil   time.Time     // do not send an update before this time
 	corrupt     int           // consecutive reads that found damaged records
+	members uint64 // as last sent
+	moderation moderationCursor
 
 	// Guarded by tails.mu. The sender writes epoch and next, the tail cache writes update.
 	epoch  uint64
@@ -52,6 +54,7 @@ type feed struct {
 
 	// From the hello; set before the sender starts.
 	packs       bool
+	moderationChanges bool
 	incarnation uint64
 
 	mu      sync.Mutex // guards the fields below, and dirty and gone of every cursor
@@ -87,6 +90,7 @@ func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct
 				return status.Error(codes.InvalidArgument, "send exactly one hello, with the edge's incarnation")
 			}
 			hello, f.packs, f.incarnation = true, r.Hello.GetPacks(), r.Hello.GetIncarnation()
+			f.moderationChanges = r.Hello.GetModerationChanges()
 			close(greeted)
 		case *rpc.FeedRequest_Subscribe:
 			if !hello {
@@ -115,6 +119,7 @@ func (f *feed) subscribe(ask *rpc.Subscribe) error {
 	}
 	c := &cursor{feed: f, shard: shard, tails: f.s.tails[shard.ID()], room: name}
 	c.ask.Epoch, c.ask.After, c.ask.Recent = ask.GetEpoch(), ask.GetAfter(), min(ask.GetRecent(), protocol.MaxRecent)
+	c.ask.Resume, c.ask.Sanctions = ask.GetResume(), ask.GetSanctions()
 	f.unsubscribe(name)
 	f.mu.Lock()
 	full := len(f.cursors) >= maxSubscriptions

@@ -19,6 +19,8 @@ const (
 	updateEvery = 250 * time.Millisecond
 	// maxUpdateUsers bounds the user names in one update; above it, the update has only the counts.
 	maxUpdateUsers = 256
+	// maxPageSanctions bounds the sanctions in one frame, to about 15 KB, and 130 KB with the longest reasons.
+	maxPageSanctions = 256
 	// maxStoreReads bounds the concurrent reads of cursors that are behind, so that they do not slow down live messages
 	// on the disk.
 	maxStoreReads = 4

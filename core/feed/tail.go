@@ -226,7 +226,7 @@ type update struct {
 	members      uint64
 	joined, left []*rpc.UserPresence
 	policy       *rpc.Policy
-	moderation   *rpc.Moderation
+	moderation   *rpc.ModerationState
 	reactions    []*rpc.ReactionCount
 	all          bool // the changes are unknown: send the room's current values
 }

@@ -115,15 +115,15 @@ func TestUpdatesAddUp(t *testing.T) {
 	for i, u := range []room.Update{
 		{Joined: users("ann", "bob")},
 		{Left: users("ann"), Policy: &rpc.Policy{Pattern: "x"}},
-		{Moderation: &rpc.Moderation{SlowModeMs: 5}},
-		{Moderation: &rpc.Moderation{SlowModeMs: 6}},
+		{Moderation: new(rpc.ModerationState).WithSlowMode(5)},
+		{Moderation: new(rpc.ModerationState).WithSlowMode(6)},
 		{Joined: users("cid")},
 	} {
 		u.Room, u.Epoch, u.Members = "r", 9, uint64(i)
 		h.applied(&room.Effects{Updates: []room.Update{u}})
 	}
 	u, ok := h.takeUpdate(c)
-	if !ok || u.members != 4 || u.all || u.moderation.GetSlowModeMs() != 6 || u.policy.GetPattern() != "x" || fmt.Sprint(names(u.joined), names(u.left)) != "[bob cid] [ann]" {
+	if !ok || u.members != 4 || u.all || u.moderation.SlowModeMs() != 6 || u.policy.GetPattern() != "x" || fmt.Sprint(names(u.joined), names(u.left)) != "[bob cid] [ann]" {
 		t.Fatalf("%+v", u)
 	}
 	if _, ok := h.takeUpdate(c); ok {

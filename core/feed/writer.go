@@ -91,12 +91,19 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	case ask.GetEpoch() != info.Epoch, start < info.First-1:
 		start = info.First - 1
 	}
-	c.answered, c.updated = true, time.Time{}
+	c.answered, c.updated, c.members = true, time.Time{}, info.Members
 	c.tails.place(c, info.Epoch, start+1, info.Head)
-	err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: &rpc.Subscribed{
+	m := &rpc.Subscribed{
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members,
-		Policy: info.Policy, Survive: w.s.shards.Survives(c.shard), Start: start, Moderation: info.Moderation, Reactions: info.Reactions,
-	}}})
+		Policy: info.Policy, Survive: w.s.shards.Survives(c.shard), Start: start, Reactions: info.Reactions,
+	}
+	if c.feed.moderationChanges {
+		m.ModerationChanges = c.moderation.start(info.Moderation, ask.GetSanctions())
+		ask.Sanctions = 0 // it says nothing about a later epoch
+	} else if info.Moderation != nil {
+		m.Moderation = info.Moderation.Whole()
+	}
+	err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: m}})
 	if err != nil || ask.GetEpoch() == 0 {
 		return err
 	}
@@ -213,11 +220,26 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 			return false, nil // the room was dropped meanwhile; the tail cache has marked the cursor
 		}
 		u.epoch, u.members, u.policy, u.reactions = info.Epoch, info.Members, info.Policy, info.Reactions
-		u.moderation = cmp.Or(info.Moderation, &rpc.Moderation{})
+		u.moderation = cmp.Or(info.Moderation, &rpc.ModerationState{})
 	}
 	c.updated = now
-	return false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: &rpc.RoomUpdate{
+	m := &rpc.RoomUpdate{
 		Room: c.room, Epoch: u.epoch, Members: u.members, Joined: u.joined, Left: u.left, Policy: u.policy,
-		Survive: w.s.shards.Survives(c.shard), Moderation: u.moderation, Reactions: u.reactions,
-	}}})
+		Survive: w.s.shards.Survives(c.shard), Reactions: u.reactions,
+	}
+	switch {
+	case u.moderation == nil:
+	case c.feed.moderationChanges:
+		m.ModerationChanges = c.moderation.change(u.moderation)
+	default:
+		m.Moderation = u.moderation.Whole()
+	}
+	c.members = u.members
+	return false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: m}})
+}
+
+// sendSanctions sends the next page of an unfinished series.
+func (w *feedWriter) sendSanctions(c *cursor) error {
+	m := &rpc.RoomUpdate{Room: c.room, Epoch: c.epoch, Members: c.members, ModerationChanges: c.moderation.next()}
+	return w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: m}})
 }

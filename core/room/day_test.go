@@ -39,7 +39,7 @@ func TestPeopleSeeTheTimeOfDay(t *testing.T) {
 	if after.Time != tomorrow+1 {
 		t.Errorf("the shard's time is %d", after.Time)
 	}
-	if got := r.Moderation("a").Sanctions[0].UntilMs; got != today+10*minute {
+	if got := r.Moderation("a").Whole().Sanctions[0].UntilMs; got != today+10*minute {
 		t.Errorf("the mute ends at %s", time.UnixMilli(got).UTC())
 	}
 	if log := r.Audit(0, 0); log[0].TimeMs != today {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/machine/machinetest"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol"
 )
 
@@ -142,15 +143,16 @@ func (s *Shard) checkRoom(r *room, store machine.Reader) error {
 func (s *Shard) checkModeration(store machine.Reader) error {
 	all, timed := 0, 0
 	for name, m := range s.moderated {
-		if len(m.now.Sanctions) == 0 && m.now.SlowModeMs == 0 || len(m.now.Sanctions) > s.limits.sanctions || m.name != name {
+		list := m.now.Whole().Sanctions
+		if len(list) == 0 && m.slow() == 0 || len(list) != m.now.Len() || len(list) > s.maxSanctions() || m.name != name {
 			return fmt.Errorf("moderation of %s: %v", name, m.now)
 		}
 		due := never
-		for i, x := range m.now.Sanctions {
+		for _, x := range list {
 			if x.UntilMs != 0 {
-				due = min(due, overAt(x))
+				due = min(due, x.End())
 			}
-			if j, ok := m.find(x.User, x.Action); !ok || i != j {
+			if rpc.FindSanction(m.now, x.User, x.Action) != x {
 				return fmt.Errorf("moderation of %s is not in order: %v", name, m.now)
 			}
 			if _, ok, _ := store.Get(sanctionKey(name, x)); !ok {
@@ -166,7 +168,7 @@ func (s *Shard) checkModeration(store machine.Reader) error {
 		if r := s.rooms[name]; r != nil && r.mod != m {
 			return fmt.Errorf("room %s does not have its moderation", name)
 		}
-		all += len(m.now.Sanctions)
+		all += len(list)
 	}
 	for name, r := range s.rooms {
 		if r.mod != s.moderated[name] {

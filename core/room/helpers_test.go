@@ -166,8 +166,8 @@ func describeResult(r *rpc.Result) string {
 }
 
 // describeModeration returns sanctions as action:user, the end, and the actor and rank.
-func describeModeration(m *rpc.Moderation) string {
-	out := ""
+func describeModeration(state *rpc.ModerationState) string {
+	out, m := "", state.Whole()
 	for _, s := range m.GetSanctions() {
 		out += fmt.Sprintf(" %s:%s", s.Action, s.User)
 		if s.UntilMs != 0 {

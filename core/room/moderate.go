@@ -2,7 +2,6 @@ package room
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -107,9 +106,7 @@ func (s *Shard) takeOut(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if r == nil {
 		return protocol.NotFound
 	}
-	if r.mod != nil {
-		_, res.Duplicate = r.mod.find(m.User, protocol.Ban)
-	}
+	res.Duplicate = rpc.FindSanction(r.mod.current(), m.User, protocol.Ban) != nil
 	if Refusal(s.patterns.sanctioned([]byte(m.Room), []byte(m.User), 0)) == protocol.Banned {
 		res.Duplicate = true
 	}
@@ -127,31 +124,20 @@ func (s *Shard) sanction(m *rpc.Moderate) protocol.Code {
 		}
 	}
 	mod := s.moderated[m.Room]
-	i, found := 0, false
-	if mod != nil {
-		if i, found = mod.find(m.User, m.Action); found {
-			before := mod.now.Sanctions[i]
-			switch {
-			case rpc.Outranks(before.Rank, m.Rank):
-				return protocol.Forbidden
-			case proto.Equal(before, x):
-				return protocol.OK
-			}
+	switch before := rpc.FindSanction(mod.current(), m.User, m.Action); {
+	case before == nil:
+		if s.sanctions >= s.limits.allSanctions || mod.current().Len() >= s.maxSanctions() {
+			return protocol.Overloaded
 		}
-	}
-	if !found && (s.sanctions >= s.limits.allSanctions || mod != nil && len(mod.now.Sanctions) >= s.limits.sanctions) {
-		return protocol.Overloaded
+	case rpc.Outranks(before.Rank, m.Rank):
+		return protocol.Forbidden
+	case proto.Equal(before, x):
+		return protocol.OK
 	}
 	if mod = s.moderationOf(m.Room); mod == nil {
 		return protocol.Overloaded
 	}
-	list := make([]*rpc.Sanction, 0, len(mod.now.Sanctions)+1)
-	list = append(append(list, mod.now.Sanctions[:i]...), x)
-	if found {
-		i++
-	}
-	list = append(list, mod.now.Sanctions[i:]...)
-	s.setModeration(mod, &rpc.Moderation{Sanctions: list, SlowModeMs: mod.now.SlowModeMs})
+	s.setModeration(mod, mod.now.With(x))
 	s.storeSanction(m.Room, x)
 	s.noteSanction(m.Room, x, true, m.Actor, m.Reason)
 	s.record(m)
@@ -165,19 +151,14 @@ func (s *Shard) lift(m *rpc.Moderate) protocol.Code {
 		action = protocol.Ban
 	}
 	mod := s.moderated[m.Room]
-	if mod == nil {
+	x := rpc.FindSanction(mod.current(), m.User, action)
+	if x == nil {
 		return protocol.OK
 	}
-	i, found := mod.find(m.User, action)
-	if !found {
-		return protocol.OK
-	}
-	x := mod.now.Sanctions[i]
 	if rpc.Outranks(x.Rank, m.Rank) {
 		return protocol.Forbidden
 	}
-	list := slices.Delete(slices.Clone(mod.now.Sanctions), i, i+1)
-	s.setModeration(mod, &rpc.Moderation{Sanctions: list, SlowModeMs: mod.now.SlowModeMs})
+	s.setModeration(mod, mod.now.Without(x))
 	s.batch.Delete(sanctionKey(m.Room, x))
 	s.noteSanction(m.Room, x, false, m.Actor, m.Reason)
 	s.record(m)
@@ -193,7 +174,7 @@ func (s *Shard) slow(m *rpc.Moderate) protocol.Code {
 	if mod == nil {
 		return protocol.Overloaded
 	}
-	s.setModeration(mod, &rpc.Moderation{Sanctions: mod.now.Sanctions, SlowModeMs: uint32(m.DurationMs)})
+	s.setModeration(mod, mod.now.WithSlowMode(uint32(m.DurationMs)))
 	if m.DurationMs == 0 {
 		s.batch.Delete(slowKey(m.Room))
 	} else {

@@ -73,13 +73,13 @@ func TestAStoreWithoutATombstoneIsNotLoaded(t *testing.T) {
 }
 
 func TestSanctionedDoesNotAllocate(t *testing.T) {
-	m := &rpc.Moderation{}
+	var m *rpc.ModerationState
 	for i := range 1000 {
 		for _, action := range []string{"ban", "mute"} {
-			m.Sanctions = append(m.Sanctions, &rpc.Sanction{User: fmt.Sprintf("a-user-with-a-rather-long-name-%04d", i), Action: action, Rank: 1, UntilMs: 5000})
+			m = m.With(&rpc.Sanction{User: fmt.Sprintf("a-user-with-a-rather-long-name-%04d", i), Action: action, Rank: 1, UntilMs: 5000})
 		}
 	}
-	m.Sanctions = m.Sanctions[1:] // the first user is only muted
+	m = m.Without(m.Whole().Sanctions[0]) // the first user is only muted
 	for user, want := range map[string]protocol.Code{
 		"a-user-with-a-rather-long-name-0000": protocol.Muted, "a-user-with-a-rather-long-name-0999": protocol.Banned,
 		"a-user-with-a-rather-long-name-": protocol.OK, "z": protocol.OK,
@@ -98,7 +98,7 @@ func TestSanctionedDoesNotAllocate(t *testing.T) {
 			t.Errorf("%s after the end of the sanction: %s", user, code)
 		}
 	}
-	if code := room.Refusal(room.Sanctioned((*rpc.Moderation)(nil), "u", 0, 0)); code != protocol.OK {
+	if code := room.Refusal(room.Sanctioned(nil, "u", 0, 0)); code != protocol.OK {
 		t.Error(code)
 	}
 }
@@ -106,13 +106,13 @@ func TestSanctionedDoesNotAllocate(t *testing.T) {
 // The returned moderation is shared, so a later change must not modify it.
 func TestReturnedModerationNeverChanges(t *testing.T) {
 	r := newReplica()
-	var returned []*rpc.Moderation
+	var returned []*rpc.ModerationState
 	var copies []proto.Message
 	act := func(m *rpc.Moderate) {
 		m.Room, m.Actor, m.Rank = "a", "m", 1
 		r.must(1000, section(0, 0, 0, moderate(m)))
 		returned = append(returned, r.Moderation("a"))
-		copies = append(copies, proto.Clone(r.Moderation("a")))
+		copies = append(copies, proto.Clone(r.Moderation("a").Whole()))
 	}
 	act(&rpc.Moderate{Action: "mute", User: "b"})
 	act(&rpc.Moderate{Action: "mute", User: "d"})
@@ -122,7 +122,7 @@ func TestReturnedModerationNeverChanges(t *testing.T) {
 	act(&rpc.Moderate{Action: "unmute", User: "b"})
 	act(&rpc.Moderate{Action: "slow", DurationMs: 5})
 	for i := range returned {
-		if !proto.Equal(returned[i], copies[i]) {
+		if !proto.Equal(returned[i].Whole(), copies[i]) {
 			t.Errorf("%v became %v", copies[i], returned[i])
 		}
 	}
@@ -157,5 +157,24 @@ func TestPoliciesOfModerationReachTheirRooms(t *testing.T) {
 	}
 	if reported(&rpc.Policy{}) {
 		t.Error("the same policy was reported as a change")
+	}
+}
+
+// Edges of 0.2.0 get all sanctions of a room in one message.
+func TestARoomHasManySanctionsOnlyFromTheirLevelOn(t *testing.T) {
+	r := newReplica()
+	ban := func(i int) protocol.Code {
+		e := r.must(1000, section(0, 0, 0, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "ban", User: fmt.Sprint("u", i)})))
+		return protocol.Code(e.Sections[0].Results[0].Code)
+	}
+	for i := range 4096 {
+		ban(i)
+	}
+	if code := ban(4096); code != protocol.Overloaded {
+		t.Errorf("below the level: %s", code)
+	}
+	r.must(1000, section(0, 0, 0, raiseLevel(rpc.LevelManySanctions)))
+	if code := ban(4096); code != protocol.OK || r.Moderation("a").Len() != 4097 {
+		t.Errorf("at the level: %s", code)
 	}
 }

@@ -53,7 +53,7 @@ func (s *Shard) sanctioned(mod *moderation, p *rpc.PublishView) (x *rpc.Sanction
 	case x.Rooms != "": // control ends it, by the time of day
 		return x, max(x.UntilMs-s.day.Of(s.time), 1)
 	}
-	return x, overAt(x) - s.time
+	return x, x.End() - s.time
 }
 
 // PatternsVersion returns the version of the sanctions of patterns in the log, or 0 if there are none yet.

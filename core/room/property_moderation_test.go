@@ -224,8 +224,8 @@ func (o *observer) left(at string, first uint64, log []string) string {
 // compareModeration compares the model with the shard.
 func (o *observer) compareModeration(r *replica) error {
 	for _, name := range roomNames {
-		got := r.Moderation(name)
-		if info, ok := r.Info(name); ok && info.Moderation != got {
+		got := r.Moderation(name).Whole()
+		if info, ok := r.Info(name); ok && info.Moderation != r.Moderation(name) {
 			return fmt.Errorf("the info of room %s has another moderation", name)
 		}
 		if got.GetSlowModeMs() != o.slow[name] {

@@ -60,7 +60,7 @@ type Update struct {
 	Members      uint64
 	Joined, Left []*rpc.UserPresence  // only if the policy enables presence events; at most MaxPresenceEvents each
 	Policy       *rpc.Policy          // effective, with the moderators' slow mode; nil unless it changed
-	Moderation   *rpc.Moderation      // complete; nil unless it changed, empty if there is none left
+	Moderation   *rpc.ModerationState      // complete; nil unless it changed, empty if there is none left
 	Reactions    []*rpc.ReactionCount // all totals; nil unless one changed; shared, read only
 }
 
@@ -83,6 +83,6 @@ type Info struct {
 	TrimmedMS int64       // time of day of message First-1; 0: unknown, or there is none
 	Policy    *rpc.Policy // effective, with defaults and the moderators' slow mode; shared, read only
 	// Moderation has the sanctions and the slow mode of the room's name; nil: none. It is shared and read only.
-	Moderation *rpc.Moderation
+	Moderation *rpc.ModerationState
 	Reactions  []*rpc.ReactionCount // the totals; shared, read only
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"container/heap"
 	"encoding/binary"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,9 +13,10 @@ import (
 
 // Limits of moderation. A command that would exceed one is refused (overloaded).
 const (
-	// MaxSanctions bounds the sanctions on one room's name. They are all sent, in one message of at most 2 MiB, to
-	// every edge that has the room.
-	MaxSanctions = 4096
+	// MaxSanctions bounds the sanctions on one room's name. Every edge that has the room keeps them, in about 30 MB.
+	MaxSanctions = 100_000
+	// maxWholeSanctions is that limit below rpc.LevelManySanctions, where edges may need them all in one message.
+	maxWholeSanctions = 4096
 	// MaxShardSanctions bounds the sanctions of a shard, to about 300 MB of memory.
 	MaxShardSanctions = 1 << 20
 	// MaxModerated bounds the room names of a shard that have sanctions or their own slow mode.
@@ -27,46 +27,35 @@ const (
 // A name without either has no moderation.
 type moderation struct {
 	name  string
-	now   *rpc.Moderation // replaced, never changed, because readers and edges share it
+	now   *rpc.ModerationState // replaced, never changed, because readers and edges share it
 	due   int64           // when the next sanction ends; never: none ends by itself
 	place int             // index in expiries; -1: none
 }
 
-// find searches for a user's sanction of a kind. The sanctions are sorted as in rpc.Moderation.
-func (m *moderation) find(user, action string) (int, bool) {
-	return slices.BinarySearchFunc(m.now.Sanctions, user, func(s *rpc.Sanction, user string) int {
-		return cmp.Or(cmp.Compare(s.User, user), cmp.Compare(s.Action, action))
-	})
-}
-
-// holds reports whether a sanction applies to a user with a rank.
+// holds reports whether a sanction applies to a user with a rank. s may be nil.
 func holds(s *rpc.Sanction, rank uint32, now int64) bool {
-	return rank < s.Rank && (s.UntilMs == 0 || now < overAt(s))
+	return rank < s.GetRank() && (s.End() == 0 || now < s.End())
 }
-
-// overAt returns the shard's time at which a limited sanction ends.
-func overAt(s *rpc.Sanction) int64 { return cmp.Or(s.OverMs, s.UntilMs) }
 
 // Sanctioned returns the strongest sanction that applies to a user with a rank, or nil. m may be nil.
-func Sanctioned[T string | []byte](m *rpc.Moderation, user T, rank uint32, now int64) (found *rpc.Sanction) {
+func Sanctioned[T string | []byte](m *rpc.ModerationState, user T, rank uint32, now int64) *rpc.Sanction {
 	if m == nil {
 		return nil
 	}
-	list := m.Sanctions
-	lo, hi := 0, len(list)
-	for lo < hi { // not sort.Search: this allocates no copy of a user in the payload
-		if mid := (lo + hi) / 2; list[mid].User < string(user) {
-			lo = mid + 1
-		} else {
-			hi = mid
+	for _, action := range [...]string{protocol.Ban, rpc.ActionOut, protocol.Mute} {
+		if s := rpc.FindSanction(m, user, action); holds(s, rank, now) {
+			return s
 		}
 	}
-	for ; lo < len(list) && list[lo].User == string(user); lo++ {
-		if s := list[lo]; holds(s, rank, now) && Refusal(found) != protocol.Banned {
-			found = s
-		}
+	return nil
+}
+
+// maxSanctions returns how many sanctions a room's name may have.
+func (s *Shard) maxSanctions() int {
+	if s.Level() < rpc.LevelManySanctions {
+		return min(s.limits.sanctions, maxWholeSanctions)
 	}
-	return found
+	return s.limits.sanctions
 }
 
 // Refusal returns the code for a user under a sanction: Muted or Banned, or OK if x is nil.
@@ -81,15 +70,10 @@ func Refusal(x *rpc.Sanction) protocol.Code {
 }
 
 // slow returns how long a user must wait between two messages, in ms; 0: the policy decides.
-func (m *moderation) slow() uint32 {
-	if m == nil {
-		return 0
-	}
-	return m.now.SlowModeMs
-}
+func (m *moderation) slow() uint32 { return m.current().SlowModeMs() }
 
 // current returns the shared, read-only value; nil if there is none.
-func (m *moderation) current() *rpc.Moderation {
+func (m *moderation) current() *rpc.ModerationState {
 	if m == nil {
 		return nil
 	}
@@ -106,7 +90,7 @@ func (s *Shard) moderationOf(name string) *moderation {
 }
 
 func (s *Shard) makeModeration(name string) *moderation {
-	m := &moderation{name: name, now: &rpc.Moderation{}, due: never, place: -1}
+	m := &moderation{name: name, now: &rpc.ModerationState{}, due: never, place: -1}
 	s.moderated[name] = m
 	if r := s.rooms[name]; r != nil {
 		r.mod = m
@@ -116,13 +100,13 @@ func (s *Shard) makeModeration(name string) *moderation {
 
 // setModeration replaces the moderation of a name, and reports the change to the room. It removes a moderation that
 // has become empty.
-func (s *Shard) setModeration(m *moderation, now *rpc.Moderation) {
-	s.sanctions += len(now.Sanctions) - len(m.now.Sanctions)
-	slow := now.SlowModeMs != m.now.SlowModeMs
+func (s *Shard) setModeration(m *moderation, now *rpc.ModerationState) {
+	s.sanctions += now.Len() - m.now.Len()
+	slow := now.SlowModeMs() != m.slow()
 	m.now = now
 	s.expiries.set(m)
 	r := s.rooms[m.name]
-	if len(now.Sanctions) == 0 && now.SlowModeMs == 0 {
+	if now.Len() == 0 && now.SlowModeMs() == 0 {
 		s.expiries.remove(m)
 		delete(s.moderated, m.name)
 		if r != nil {
@@ -141,14 +125,11 @@ func (s *Shard) expire(m *moderation) {
 	if s.time < m.due {
 		return
 	}
-	now := &rpc.Moderation{SlowModeMs: m.now.SlowModeMs}
-	for _, x := range m.now.Sanctions {
-		if x.UntilMs != 0 && overAt(x) <= s.time {
-			s.batch.Delete(sanctionKey(m.name, x))
-			s.noteSanction(m.name, x, false, "", "")
-		} else {
-			now.Sanctions = append(now.Sanctions, x)
-		}
+	now := m.now
+	for _, x := range now.Ended(s.time) {
+		s.batch.Delete(sanctionKey(m.name, x))
+		s.noteSanction(m.name, x, false, "", "")
+		now = now.Without(x)
 	}
 	s.setModeration(m, now)
 }
@@ -175,7 +156,7 @@ func policyOf(p *rpc.Policy, m *moderation) *rpc.Policy {
 
 // Moderation returns the moderation of a room's name, whether or not the room exists; nil: none. It is shared and
 // never changed.
-func (s *Shard) Moderation(name string) *rpc.Moderation { return s.moderated[name].current() }
+func (s *Shard) Moderation(name string) *rpc.ModerationState { return s.moderated[name].current() }
 
 // expiries is a heap of the names, by the time when their next sanction ends.
 type expiries []*moderation
@@ -207,12 +188,7 @@ func (e *expiries) Pop() any {
 
 // set moves a name to its position after its sanctions have changed.
 func (e *expiries) set(m *moderation) {
-	m.due = never
-	for _, s := range m.now.Sanctions {
-		if s.UntilMs != 0 {
-			m.due = min(m.due, overAt(s))
-		}
-	}
+	m.due = cmp.Or(m.now.NextEnd(), never)
 	switch {
 	case m.due == never:
 		e.remove(m)
@@ -273,11 +249,10 @@ func (s *Shard) loadSanction(k, v []byte) bool {
 		return false
 	}
 	m := s.loadModeration(name)
-	i, found := m.find(x.User, x.Action)
-	if found || f.bad {
+	if rpc.FindSanction(m.now, x.User, x.Action) != nil || f.bad {
 		return false
 	}
-	m.now.Sanctions = slices.Insert(m.now.Sanctions, i, x)
+	m.now = m.now.With(x)
 	s.sanctions++
 	return true
 }
@@ -285,6 +260,6 @@ func (s *Shard) loadSanction(k, v []byte) bool {
 func (s *Shard) loadSlow(k, v []byte) bool {
 	f := fields{b: v}
 	m := s.loadModeration(string(k))
-	m.now.SlowModeMs = uint32(f.uvarint())
-	return !f.bad && m.now.SlowModeMs != 0
+	m.now = m.now.WithSlowMode(uint32(f.uvarint()))
+	return !f.bad && m.slow() != 0
 }

@@ -29,7 +29,7 @@ func (h *Hub) Join(m *Member, name string) {
 		h.core.Subscribe(name, r)
 	}
 	r.mu.Lock()
-	if !r.live || r.tail.head < r.joinHead {
+	if !r.joinable() {
 		if len(r.waiters) == 0 {
 			r.since = h.now()
 		}
@@ -116,7 +116,7 @@ func (r *Room) reply() *wire.Joined {
 // admit adds m to the room with its cursor at start, and passes the reply to its owner.
 func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Joined, records []byte) {
 	r := m.room
-	if err := barred(m, r.Moderation()); err != nil {
+	if err := barred(m); err != nil {
 		h.fail(m, err)
 		return
 	}

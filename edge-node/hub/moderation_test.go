@@ -7,7 +7,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func decided(list ...*rpc.Sanction) *rpc.Moderation { return &rpc.Moderation{Sanctions: list} }
+func decided(list ...*rpc.Sanction) *rpc.ModerationState {
+	return rpc.NewModerationState(&rpc.Moderation{Sanctions: list})
+}
+
+func roomWith(m *rpc.ModerationState) *Room {
+	r := &Room{name: "r", hub: &Hub{}}
+	r.moderation.Store(m)
+	return r
+}
 
 func TestSanctionsReachLowerRanks(t *testing.T) {
 	m := decided(
@@ -28,11 +36,11 @@ func TestSanctionsReachLowerRanks(t *testing.T) {
 		{protocol.Mute, "bob", 0, false},
 		{protocol.Ban, "zoe", 0, false},
 	} {
-		if got := Sanction(m, c.action, c.user, c.rank); (got != nil) != c.under {
+		if got := roomWith(m).Sanction(c.action, c.user, c.rank); (got != nil) != c.under {
 			t.Errorf("%s of %s with rank %v: %v", c.action, c.user, c.rank, got)
 		}
 	}
-	if Sanction(nil, protocol.Ban, "ann", 0) != nil {
+	if roomWith(nil).Sanction(protocol.Ban, "ann", 0) != nil {
 		t.Error("found a sanction without any moderation")
 	}
 }
@@ -42,7 +50,7 @@ func TestChangesAreToldOnce(t *testing.T) {
 	longer := &rpc.Sanction{User: "ann", Action: protocol.Mute, Rank: 1, UntilMs: 5}
 	ban := &rpc.Sanction{User: "bob", Action: protocol.Ban, Rank: 1}
 	for why, c := range map[string]struct {
-		was, is *rpc.Moderation
+		was, is *rpc.ModerationState
 		want    map[string]string
 	}{
 		"nothing":  {decided(mute, ban), decided(mute, ban), nil},
@@ -50,7 +58,7 @@ func TestChangesAreToldOnce(t *testing.T) {
 		"lifted":   {decided(mute, ban), nil, map[string]string{"ann": "unmute", "bob": "unban"}},
 		"extended": {decided(mute), decided(longer), map[string]string{"ann": "mute"}},
 	} {
-		got := changes(c.was, c.is)
+		got := roomWith(c.is).changesSince(c.was)
 		if len(got) != len(c.want) {
 			t.Errorf("%s: %v", why, got)
 		}

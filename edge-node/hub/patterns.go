@@ -1,28 +1,28 @@
 package hub
 
-import "github.com/barrage-im/barrage/protocol/rpc"
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
 
 // SetSanctions applies the operators' sanctions for all rooms of a pattern to every room,
 // and notifies the members that they affect.
-func (h *Hub) SetSanctions(p *rpc.PatternSanctions) {
-	if h.sanctions.Swap(p).GetVersion() == p.GetVersion() {
+func (h *Hub) SetSanctions(is *rpc.PatternSanctions) {
+	was := h.sanctions.Swap(is)
+	if was.GetVersion() == is.GetVersion() {
 		return
 	}
+	given, ended := rpc.DiffPatternSanctions(was, is)
+	changed := slices.Concat(given, ended)
 	for _, r := range h.allRooms() {
-		r.mu.Lock()
-		var was, is *rpc.Moderation
-		if r.live { // otherwise Subscribed decides
-			was, is = r.chooseModeration()
+		own, byUser := r.moderation.Load(), changes{}
+		for _, s := range changed {
+			if protocol.MatchPattern(s.GetRooms(), r.name) {
+				byUser.add(was.InForce(r.name, s.GetUser(), s.GetAction(), own), is.InForce(r.name, s.GetUser(), s.GetAction(), own))
+			}
 		}
-		r.mu.Unlock()
-		r.sanction(was, is)
+		r.notify(byUser)
 	}
-}
-
-// chooseModeration combines the room's own moderation with the sanctions of patterns, and
-// returns the result before and now. Caller holds mu, and calls sanction after releasing
-// it.
-func (r *Room) chooseModeration() (was, is *rpc.Moderation) {
-	is = r.hub.sanctions.Load().In(r.name, r.moderated)
-	return r.moderation.Swap(is), is
 }

@@ -70,7 +70,7 @@ func (r *Room) choosePolicy(fromFeed *rpc.Policy) (before *rpc.Policy) {
 	is := fromFeed
 	if t := r.hub.policies.Load(); t != nil {
 		is = t.Of(r.name)
-		if slow := r.Moderation().GetSlowModeMs(); slow != 0 && slow != is.GetSlowModeMs() {
+		if slow := r.moderation.Load().SlowModeMs(); slow != 0 && slow != is.GetSlowModeMs() {
 			is = proto.CloneOf(is)
 			is.SlowModeMs = slow
 		}

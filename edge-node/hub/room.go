@@ -23,7 +23,7 @@ type Room struct {
 	empty time.Time // since when refs is 0
 
 	policy     atomic.Pointer[rpc.Policy]
-	moderation atomic.Pointer[rpc.Moderation] // with the sanctions of patterns that cover the room; nil: none
+	moderation atomic.Pointer[rpc.ModerationState] // of the room's name, replaced under mu; nil: none
 	state      atomic.Pointer[wire.RoomState] // replaced under mu, never changed
 	announced  atomic.Pointer[wire.RoomState] // the state that was last pushed
 
@@ -55,7 +55,7 @@ type Room struct {
 	lastPresence time.Time
 	joined, gone []*wire.Member
 
-	moderated *rpc.Moderation // of this room's name only, from the feed; nil: none
+	moderationFeed moderationFeed
 
 	reactions reactions
 
@@ -107,9 +107,10 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		r.presence = true
 	}
 	r.first, r.members, r.survive = s.GetFirst(), s.GetMembers(), s.GetSurvive()
-	r.moderated = s.GetModeration()
 	r.reactions.totals = s.GetReactions()
-	was, is := r.chooseModeration()
+	was, known := r.moderation.Load(), r.moderationFeed.known
+	r.moderationFeed.pages = nil
+	fits := r.takeModeration(s.GetModeration(), s.GetModerationChanges())
 	before := r.choosePolicy(s.GetPolicy())
 	r.scheduleReactions()
 	// The blocks up to the head follow immediately. Joins wait for them, so that the tail
@@ -124,7 +125,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.mu.Unlock()
 	r.announcePolicy(before)
 	r.reportCrowded()
-	r.sanction(was, is)
+	r.moderated(was, known, fits)
 	r.hub.answerJoins(waiters)
 	r.pushPresence(r.hub.now())
 }
@@ -137,10 +138,13 @@ func (r *Room) restartTail(start uint64) {
 	r.flushed, r.sweep = start, true
 }
 
+// joinable reports whether the room knows enough to answer joins. Caller holds mu.
+func (r *Room) joinable() bool { return r.live && r.tail.head >= r.joinHead && r.moderationFeed.known }
+
 // ready removes and returns the waiting joins, if they can be answered now. Caller holds
 // mu.
 func (r *Room) ready() []*Member {
-	if !r.live || r.tail.head < r.joinHead {
+	if !r.joinable() {
 		return nil
 	}
 	waiters := r.waiters
@@ -250,18 +254,18 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	if s := u.GetSurvive(); s != "" {
 		r.survive = s
 	}
-	was := r.moderation.Load()
-	is := was
-	if u.GetModeration() != nil {
-		r.moderated = u.GetModeration()
-		was, is = r.chooseModeration()
+	was, known, fits := r.moderation.Load(), r.moderationFeed.known, true
+	if u.GetModeration() != nil || u.GetModerationChanges() != nil {
+		fits = r.takeModeration(u.GetModeration(), u.GetModerationChanges())
 	}
+	waiters := r.ready()
 	before := r.choosePolicy(u.GetPolicy())
 	r.scheduleReactions()
 	r.mu.Unlock()
 	r.announcePolicy(before)
 	r.reportCrowded()
-	r.sanction(was, is)
+	r.moderated(was, known, fits)
+	r.hub.answerJoins(waiters)
 	r.pushPresence(r.hub.now())
 }
 

@@ -83,7 +83,7 @@ func (s *Service) askBan(ctx context.Context, claims *auth.Claims, room string) 
 // knownBan is askBan without a request. It finds a ban only if the room has members on this edge.
 func (s *Service) knownBan(claims *auth.Claims, room string) *protocol.Error {
 	if r := s.hub.Room(room); r != nil {
-		if ban := hub.Sanction(r.Moderation(), protocol.Ban, claims.User, s.rankIn(claims, room)); ban != nil {
+		if ban := r.Sanction(protocol.Ban, claims.User, s.rankIn(claims, room)); ban != nil {
 			return hub.Refusal(protocol.FeedRoom(room), ban)
 		}
 	}

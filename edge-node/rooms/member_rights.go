@@ -36,11 +36,10 @@ func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, moderatedRoom strin
 	if err != nil {
 		return hub.Rights{}, err
 	}
-	moderation := r.Moderation()
-	if ban := hub.Sanction(moderation, protocol.Ban, claims.User, may.Rank); ban != nil {
+	if ban := r.Sanction(protocol.Ban, claims.User, may.Rank); ban != nil {
 		return hub.Rights{}, hub.Refusal(r.Name(), ban)
 	}
-	rights := hub.Rights{Rank: may.Rank, Mute: hub.Sanction(moderation, protocol.Mute, claims.User, may.Rank)}
+	rights := hub.Rights{Rank: may.Rank, Mute: r.Sanction(protocol.Mute, claims.User, may.Rank)}
 	if may.Name == protocol.RoleMuted { // it outlasts a moderator's mute
 		rights.Mute = hub.MuteByRole
 	}

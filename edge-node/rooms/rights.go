@@ -136,9 +136,8 @@ func (s *Service) checkSanctions(user, room string, rank rpc.Rank) *protocol.Err
 	if r == nil {
 		return nil
 	}
-	moderation := r.Moderation()
 	for _, action := range []string{protocol.Ban, protocol.Mute} {
-		if sanction := hub.Sanction(moderation, action, user, rank); sanction != nil {
+		if sanction := r.Sanction(action, user, rank); sanction != nil {
 			return hub.Refusal(room, sanction)
 		}
 	}

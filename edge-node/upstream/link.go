@@ -165,7 +165,7 @@ func (c *Client) openStreams(ctx context.Context, l *link, mostProblems int) (er
 	if l.feed, err = l.core.Feed(ctx); err != nil {
 		return fmt.Errorf("feed: %w", err)
 	}
-	if err := l.feed.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Incarnation: c.cfg.Incarnation, Packs: true}}}); err != nil {
+	if err := l.feed.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Incarnation: c.cfg.Incarnation, Packs: true, ModerationChanges: true}}}); err != nil {
 		return fmt.Errorf("feed: %w", err)
 	}
 	if mesh.Target(l.node) { // the attach stream may reach another node than this stream

@@ -127,13 +127,21 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) 
 	return (*historyPage)(history), err
 }
 
-func (a *API) moderation(ctx context.Context, in *roomIn) (*view.Moderation, error) {
-	res, err := a.core.RoomModeration(ctx, &rpc.HeadRequest{Room: in.Room})
+type moderationIn struct {
+	Room   string `path:"room"`
+	Cursor string `query:"cursor" doc:"cursor of the previous page"`
+	Limit  uint32 `query:"limit" doc:"500 at most; a page ends after all sanctions of its last user; absent: all sanctions"`
+}
+
+func (a *API) moderation(ctx context.Context, in *moderationIn) (*view.Moderation, error) {
+	if in.Limit == 0 {
+		return view.ReadModeration(ctx, a.core, in.Room, in.Cursor)
+	}
+	res, err := a.core.RoomModeration(ctx, &rpc.HeadRequest{Room: in.Room, Cursor: in.Cursor, Limit: page(in.Limit)})
 	if err != nil {
 		return nil, err
 	}
-	v := view.OfModeration(in.Room, res)
-	return &v, nil
+	return new(view.OfModeration(in.Room, res)), nil
 }
 
 type moderateIn struct {

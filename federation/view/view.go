@@ -48,6 +48,7 @@ type Moderation struct {
 	Room       string     `json:"room"`
 	SlowModeMS uint32     `json:"slow_mode_ms" doc:"0: the value of the room's policy"`
 	Sanctions  []Sanction `json:"sanctions"`
+	Cursor string `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
 }
 
 // Sanction is a mute or a ban of a user in a room.
@@ -63,7 +64,7 @@ type Sanction struct {
 
 // OfModeration converts a core node's moderation of a room.
 func OfModeration(room string, m *rpc.Moderation) Moderation {
-	v := Moderation{Room: room, SlowModeMS: m.GetSlowModeMs(), Sanctions: []Sanction{}}
+	v := Moderation{Room: room, SlowModeMS: m.GetSlowModeMs(), Sanctions: []Sanction{}, Cursor: m.GetCursor()}
 	for _, s := range m.GetSanctions() {
 		one := Sanction{User: s.GetUser(), Action: s.GetAction(), By: s.GetActor(), Rank: rankName(s.GetRank()), Reason: s.GetReason(), Rooms: s.GetRooms()}
 		if s.GetUntilMs() != 0 {

@@ -49,6 +49,20 @@ func (p *PatternSanctions) Covering(room, user, action string) (found *Sanction)
 	return found
 }
 
+// InForce returns the sanction that In lists for a user and an action, or nil.
+func (p *PatternSanctions) InForce(room, user, action string, own *ModerationState) *Sanction {
+	wide, s := p.Covering(room, user, action), FindSanction(own, user, action)
+	if wide == nil || s != nil && replaces(s, wide) {
+		return s
+	}
+	return wide
+}
+
+// replaces reports whether a sanction counts in place of an earlier one of the same kind.
+func replaces(s, earlier *Sanction) bool {
+	return !Outranks(earlier.GetRank(), s.GetRank()) && endsLater(s, earlier)
+}
+
 func endsLater(a, b *Sanction) bool {
 	return b.GetUntilMs() != 0 && (a.GetUntilMs() == 0 || a.GetUntilMs() > b.GetUntilMs())
 }
@@ -67,16 +81,14 @@ func (p *PatternSanctions) In(room string, own *Moderation) *Moderation {
 		return own
 	}
 	all = append(all, own.GetSanctions()...)
-	slices.SortStableFunc(all, func(a, b *Sanction) int {
-		return cmp.Or(cmp.Compare(a.GetUser(), b.GetUser()), cmp.Compare(a.GetAction(), b.GetAction()))
-	})
+	slices.SortStableFunc(all, compareKeys)
 	out := &Moderation{SlowModeMs: own.GetSlowModeMs()}
 	for _, s := range all {
 		last := len(out.Sanctions) - 1
 		switch {
 		case last < 0 || out.Sanctions[last].GetUser() != s.GetUser() || out.Sanctions[last].GetAction() != s.GetAction():
 			out.Sanctions = append(out.Sanctions, s)
-		case !Outranks(out.Sanctions[last].GetRank(), s.GetRank()) && endsLater(s, out.Sanctions[last]):
+		case replaces(s, out.Sanctions[last]):
 			out.Sanctions[last] = s
 		}
 	}

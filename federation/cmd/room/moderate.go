@@ -171,15 +171,14 @@ func sanctions(ctx context.Context, c operator.Call, _ *operator.Options) error 
 	if _, err := protocol.CanonicalRoom(room); err != nil && !rpc.IsPattern(room) {
 		return &ops.UsageError{Err: err}
 	}
-	m, err := c.Core.RoomModeration(ctx, &rpc.HeadRequest{Room: room})
+	shown, err := view.ReadModeration(ctx, c.Core, room, "")
 	if err != nil {
 		return err
 	}
-	shown := view.OfModeration(room, m)
 	if c.JSON {
 		return ops.WriteJSON(c.Out, shown)
 	}
-	return writeSanctions(c.Out, shown)
+	return writeSanctions(c.Out, *shown)
 }
 
 func writeSanctions(w io.Writer, m view.Moderation) error {

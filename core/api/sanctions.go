@@ -1,0 +1,54 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// RoomModeration returns the moderation of a room's name, with the sanctions of patterns that cover it, from this node's
+// replica. For a pattern, it returns the sanctions of all patterns that it matches. The cursor of a page is its last
+// user.
+func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest) (*rpc.Moderation, error) {
+	patterns := o.s.shards.State().GetSanctions()
+	if rpc.IsPattern(req.GetRoom()) {
+		return pageOf(sanctionsOfPatterns(patterns, req.GetRoom()), req), nil
+	}
+	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	shard := o.s.shards.OfRoom(req.GetRoom())
+	if shard == nil {
+		return nil, status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
+	}
+	var state *rpc.ModerationState
+	shards.ViewRooms(shard, func(rooms *room.Shard) { state = rooms.Moderation(req.GetRoom()) })
+	own := &rpc.Moderation{SlowModeMs: state.SlowModeMs()}
+	for _, x := range state.Since(nil, &rpc.Sanction{User: req.GetCursor()}) {
+		if limit := int(req.GetLimit()); limit > 0 && len(own.Sanctions) > limit+1 { // enough to complete the last user, and to know of more
+			break
+		}
+		if x.GetUser() != req.GetCursor() && x.GetAction() != rpc.ActionOut {
+			own.Sanctions = append(own.Sanctions, x)
+		}
+	}
+	return pageOf(patterns.In(req.GetRoom(), own), req), nil
+}
+
+// pageOf cuts a page out of sanctions that are sorted by user. All sanctions of a user are on the same page.
+func pageOf(m *rpc.Moderation, req *rpc.HeadRequest) *rpc.Moderation {
+	m.Sanctions = slices.DeleteFunc(m.Sanctions, func(x *rpc.Sanction) bool { return x.GetUser() <= req.GetCursor() })
+	for n := int(req.GetLimit()); n > 0 && n < len(m.Sanctions); n++ {
+		if last := m.Sanctions[n-1].GetUser(); m.Sanctions[n].GetUser() != last {
+			m.Sanctions, m.Cursor = m.Sanctions[:n], last
+		}
+	}
+	return m
+}

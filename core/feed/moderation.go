@@ -1,0 +1,46 @@
+package feed
+
+import (
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A moderationCursor is what one edge has of a room's moderation. The feed's sender owns it.
+type moderationCursor struct {
+	sent *rpc.ModerationState // what the edge has, apart from the pages of an unfinished series
+
+	// While a series of pages is unfinished.
+	more   bool
+	target *rpc.ModerationState
+	last   *rpc.Sanction // of the previous page
+}
+
+// start returns the first page for a new subscription, or nil if the room has no moderation. digest is of the
+// sanctions that the edge has already.
+func (m *moderationCursor) start(now *rpc.ModerationState, digest uint64) *rpc.ModerationChanges {
+	*m = moderationCursor{}
+	if now == nil {
+		return nil
+	}
+	known := digest != 0 && digest == now.Digest()
+	if known {
+		m.sent = now
+	}
+	page := m.change(now)
+	page.Replace = !known
+	return page
+}
+
+// change returns the first page of the changes up to a newer state. No series may be unfinished.
+func (m *moderationCursor) change(now *rpc.ModerationState) *rpc.ModerationChanges {
+	m.target, m.last = now, nil
+	return m.next()
+}
+
+// next returns the next page of a series.
+func (m *moderationCursor) next() (page *rpc.ModerationChanges) {
+	page, m.last = m.target.Page(m.sent, m.last, maxPageSanctions)
+	if m.more = page.GetMore(); !m.more {
+		*m = moderationCursor{sent: m.target}
+	}
+	return page
+}

@@ -1,0 +1,101 @@
+package hub
+
+import (
+	"cmp"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// moderationFeed collects the pages in which the changes of a room's moderation arrive.
+// Room.mu guards it.
+type moderationFeed struct {
+	pages []*rpc.ModerationChanges // of an unfinished series
+	known bool                     // a series was complete: joins wait for that, because of bans
+}
+
+// takeModeration handles the moderation in a frame of the feed. Core nodes of 0.2.0 send it
+// whole. It returns false if the changes do not fit the room's state. Caller holds mu, and
+// calls moderated after releasing it.
+func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges) bool {
+	f := &r.moderationFeed
+	var is *rpc.ModerationState
+	if page == nil {
+		is = rpc.NewModerationState(whole)
+	} else {
+		if f.pages = append(f.pages, page); page.GetMore() {
+			return true
+		}
+		var ok bool
+		if is, ok = r.moderation.Load().Apply(f.pages); !ok {
+			f.pages = nil
+			return false
+		}
+	}
+	if *f = (moderationFeed{known: true}); is.Len() == 0 && is.SlowModeMs() == 0 {
+		is = nil
+	}
+	r.moderation.Store(is)
+	return true
+}
+
+// A change is a sanction that was given, changed or lifted; action says which.
+type change struct {
+	sanction *rpc.Sanction
+	action   string
+}
+
+// changes are the changes of sanctions in one room, by user.
+type changes map[string][]change
+
+// add notes that the sanction in force was replaced, if its user would see a difference.
+// Either may be nil.
+func (c changes) add(was, is *rpc.Sanction) {
+	switch {
+	case is != nil && (was == nil || was.GetUntilMs() != is.GetUntilMs() || was.GetReason() != is.GetReason() || was.GetRank() != is.GetRank()):
+		c[is.GetUser()] = append(c[is.GetUser()], change{is, is.GetAction()})
+	case is == nil && was != nil:
+		c[was.GetUser()] = append(c[was.GetUser()], change{was, "un" + was.GetAction()})
+	}
+}
+
+// changesSince returns the changes of the room's own sanctions since an earlier state.
+func (r *Room) changesSince(was *rpc.ModerationState) changes {
+	is, patterns, byUser := r.moderation.Load(), r.hub.sanctions.Load(), changes{}
+	for before, now := range is.Since(was, nil) {
+		s := cmp.Or(now, before)
+		byUser.add(patterns.InForce(r.name, s.GetUser(), s.GetAction(), was), patterns.InForce(r.name, s.GetUser(), s.GetAction(), is))
+	}
+	return byUser
+}
+
+// moderated follows takeModeration. was is the state from before, and members says whether
+// the room could have any then. fits is the result of takeModeration.
+func (r *Room) moderated(was *rpc.ModerationState, members, fits bool) {
+	switch {
+	case !fits:
+		r.hub.met.dropped.WithLabelValues("sanctions").Inc()
+		r.hub.log.Warn("the changes of a room's sanctions do not fit those on this edge; subscribing again")
+		r.hub.core.Resubscribe(r.name)
+	case members:
+		r.notify(r.changesSince(was))
+	}
+}
+
+// notify tells the members that are affected by changes.
+func (r *Room) notify(byUser changes) {
+	if len(byUser) == 0 {
+		return
+	}
+	for _, m := range r.matching(func(m *Member) bool { return byUser[m.user] != nil }) {
+		for _, c := range byUser[m.user] {
+			if appliesTo(c.sanction, m.Rank()) && c.sanction.GetAction() != rpc.ActionOut {
+				r.hub.met.sanctions.WithLabelValues(c.action).Inc()
+			}
+		}
+		m.owner.RefreshRights(m)
+	}
+	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil { // a ban applies there too
+		feed.refreshRights(func(m *Member) bool { return byUser[m.user] != nil })
+	}
+}
