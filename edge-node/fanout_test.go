@@ -102,8 +102,8 @@ func fanout(b *testing.B, members, rate int) {
 func drained(b *testing.B, e *Edge, core *coretest.Core) {
 	head := core.Append("lobby")
 	await.True(b, "all messages have been sent", func() bool {
-		epoch, at, _ := e.hub.Room("lobby").Position()
-		return epoch > 0 && at == head
+		at := e.hub.Room("lobby").Subscription()
+		return at.GetEpoch() > 0 && at.GetAfter() == head
 	})
 	time.Sleep(2 * 50 * time.Millisecond) // the last flush window
 }

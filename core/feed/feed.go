@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -10,9 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -33,8 +32,10 @@ type cursor struct {
 	updated     time.Time     // when the last update was sent
 	heldUntil   time.Time     // do not send an update before this time
 	corrupt     int           // consecutive reads that found damaged records
-	members uint64 // as last sent
-	moderation moderationCursor
+	members     uint64        // as last sent
+	moderation  moderationCursor
+	postponed   bool // it is in feedWriter.bulk
+	behind      bool // it is in feedWriter.behind, or its page is being read
 
 	// Guarded by tails.mu. The sender writes epoch and next, the tail cache writes update.
 	epoch  uint64
@@ -53,12 +54,13 @@ type feed struct {
 	wake chan struct{} // capacity 1: dirty is not empty
 
 	// From the hello; set before the sender starts.
-	packs       bool
+	packs             bool
 	moderationChanges bool
-	incarnation uint64
+	incarnation       uint64
 
 	mu      sync.Mutex // guards the fields below, and dirty and gone of every cursor
 	cursors map[string]*cursor
+	peak    shrink.Peak // of cursors
 	dirty   []*cursor
 }
 
@@ -140,7 +142,7 @@ func (f *feed) unsubscribe(name string) {
 	f.mu.Lock()
 	c := f.cursors[name]
 	if c != nil {
-		delete(f.cursors, name)
+		shrink.Delete(&f.cursors, &f.peak, name)
 		c.gone = true
 	}
 	f.mu.Unlock()
@@ -166,70 +168,17 @@ func (f *feed) take(empty []*cursor) []*cursor {
 	defer f.mu.Unlock()
 	taken := f.dirty
 	f.dirty = empty[:0]
-	kept := taken[:0]
-	for _, c := range taken {
+	return slices.DeleteFunc(taken, func(c *cursor) bool {
 		c.dirty = false
-		if !c.gone {
-			kept = append(kept, c)
-		}
-	}
-	return kept
+		return c.gone
+	})
 }
 
-// send owns the sending side of the stream. In each round it serves every dirty cursor once.
-func (f *feed) send(ctx context.Context, stream rpc.Core_FeedServer, broken <-chan error) error {
-	w := &feedWriter{s: f.s, stream: feedPacker{send: stream.Send, packs: f.packs}}
-	var round []*cursor
-	var later []*cursor // delayed cursors, in the order in which they were delayed; no delay is longer than updateEvery
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	for {
-		now := time.Now()
-		for len(later) > 0 && !later[0].heldUntil.After(now) {
-			f.mark(later[0])
-			later = later[1:]
-		}
-		round = f.take(round)
-		for _, c := range round {
-			again, hold, err := w.serve(ctx, c)
-			if err != nil {
-				return err
-			}
-			if again {
-				f.mark(c)
-			}
-			if hold {
-				later = append(later, c)
-			}
-		}
-		if err := w.stream.flush(); err != nil {
-			return err
-		}
-		if len(round) > 0 {
-			clear(round)
-			select {
-			case err := <-broken:
-				return call.StreamStatus(err)
-			case <-f.s.ctx.Done():
-				return call.ErrClosing
-			default:
-			}
-			continue
-		}
-		wait := time.Hour
-		if len(later) > 0 {
-			wait = time.Until(later[0].heldUntil)
-		}
-		timer.Reset(wait)
-		select {
-		case <-f.wake:
-		case <-timer.C:
-		case err := <-broken:
-			return call.StreamStatus(err)
-		case <-f.s.ctx.Done():
-			return call.ErrClosing
-		}
-	}
+// isGone reports whether a cursor must send nothing more.
+func (f *feed) isGone(c *cursor) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return c.gone
 }
 
 // signal wakes the goroutine that waits on c, which has capacity 1. It never blocks.

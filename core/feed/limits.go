@@ -13,6 +13,15 @@ const (
 	maxTailsBytes = 16 << 20
 	// feedRound is the number of bytes that a feed sends for one room before it continues with the next room.
 	feedRound = 256 << 10
+	// bulkRound is the number of new subscriptions that a feed answers before it serves the live rooms again: about a
+	// millisecond of work. A page of sanctions counts as sanctionsCost more.
+	bulkRound     = 64
+	sanctionsCost = 16
+	// A room that minPacedFeeds edges of this node have is sent to them once per paceEvery, after a burst of paceBurst.
+	// An edge's flush window is longer at that rate. With fewer edges, there is little to save.
+	minPacedFeeds = 4
+	paceEvery     = 25 * time.Millisecond
+	paceBurst     = 4
 	// maxBlock is the size up to which blocks are merged, in bytes.
 	maxBlock = 64 << 10
 	// updateEvery is the shortest time between two updates of a room on one feed.

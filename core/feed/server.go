@@ -102,7 +102,8 @@ func (s *Server) Serve(stream rpc.Core_FeedServer) error {
 	}
 	s.metrics.feeds.Inc()
 	defer s.metrics.feeds.Dec()
-	return f.send(ctx, stream, broken)
+	w := &feedWriter{s: s, feed: f, stream: feedPacker{send: stream.Send, packs: f.packs}, read: make(chan storeRead, 1)}
+	return w.send(ctx, broken)
 }
 
 // A watchedFeed is an open feed that Sweep may end.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -16,7 +17,8 @@ import (
 type tailCache struct {
 	mu    sync.Mutex // guards the fields below, and the epoch, next and update of every cursor
 	rooms map[string]*tail
-	bytes int // size of all tails
+	peak  shrink.Peak // of rooms
+	bytes int         // size of all tails
 }
 
 // A tail holds the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.
@@ -26,6 +28,8 @@ type tail struct {
 	bytes  int
 	head   uint64 // newest known seq of epoch; the blocks may end before it
 	subs   map[*cursor]struct{}
+	woken  int // cursors that were woken and have not reached the head since, roughly
+	pace   pace
 }
 
 func newTailCache() *tailCache { return &tailCache{rooms: map[string]*tail{}} }
@@ -51,9 +55,11 @@ func (tc *tailCache) unwatch(c *cursor) {
 		return
 	}
 	delete(t.subs, c)
+	t.woken--
 	if len(t.subs) == 0 {
 		tc.bytes -= t.bytes
-		delete(tc.rooms, c.room)
+		t.pace.stop()
+		shrink.Delete(&tc.rooms, &tc.peak, c.room)
 	}
 }
 
@@ -77,16 +83,18 @@ func (tc *tailCache) applied(e *room.Effects) {
 		b := &e.Blocks[i]
 		if t := tc.rooms[b.Room]; t != nil {
 			tc.appendLocked(t, b)
-			t.wakeLocked()
+			tc.offerLocked(t, b)
 		}
 	}
 	for i := range e.Updates {
 		u := &e.Updates[i]
 		if t := tc.rooms[u.Room]; t != nil {
 			for c := range t.subs {
-				c.update.add(u)
+				waits := c.update.pending && c.update.epoch == u.Epoch // then the sender will come back to it
+				if c.update.add(u); !waits {
+					c.feed.mark(c)
+				}
 			}
-			t.wakeLocked()
 		}
 	}
 }
@@ -108,6 +116,7 @@ func (tc *tailCache) restored() {
 // beginLocked empties a tail and sets its epoch; 0: unknown.
 func (tc *tailCache) beginLocked(t *tail, epoch uint64) {
 	tc.bytes -= t.bytes
+	t.pace.stop()
 	clear(t.blocks)
 	t.blocks, t.bytes, t.head, t.epoch = t.blocks[:0], 0, 0, epoch
 }
@@ -130,6 +139,7 @@ func (tc *tailCache) appendLocked(t *tail, b *room.Block) {
 }
 
 func (t *tail) wakeLocked() {
+	t.woken = len(t.subs)
 	for c := range t.subs {
 		c.feed.mark(c)
 	}
@@ -157,8 +167,10 @@ func (tc *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPositio
 	switch {
 	case t == nil || t.epoch != c.epoch:
 		return to, otherEpoch
-	case c.next > t.head:
-		tc.passLocked(t)
+	case c.next > t.head || t.pace.hides(c.next):
+		if t.woken--; t.woken <= 0 && len(t.blocks) > 0 { // it looks at all cursors, so only the last one does it
+			tc.passLocked(t)
+		}
 		return to, atHead
 	case len(t.blocks) == 0 || c.next < t.blocks[0].First || c.next >= end(&t.blocks[len(t.blocks)-1]):
 		return to, belowTail
@@ -169,7 +181,7 @@ func (tc *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPositio
 		if end(b) <= c.next {
 			continue
 		}
-		if left <= 0 {
+		if left <= 0 || t.pace.hides(b.First) {
 			break
 		}
 		to = append(to, *b)
@@ -217,70 +229,6 @@ func (tc *tailCache) advance(c *cursor, next uint64) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	c.next = next
-}
-
-// update holds the changes of a room, apart from messages, that were not sent to a cursor yet.
-type update struct {
-	pending      bool
-	epoch        uint64
-	members      uint64
-	joined, left []*rpc.UserPresence
-	policy       *rpc.Policy
-	moderation   *rpc.ModerationState
-	reactions    []*rpc.ReactionCount
-	all          bool // the changes are unknown: send the room's current values
-}
-
-// add merges a newer update into u. Joined and left users accumulate.
-func (u *update) add(n *room.Update) {
-	if u.epoch != n.Epoch {
-		*u = update{all: u.all}
-	}
-	u.pending, u.epoch, u.members = true, n.Epoch, n.Members
-	if n.Policy != nil {
-		u.policy = n.Policy
-	}
-	if n.Moderation != nil {
-		u.moderation = n.Moderation
-	}
-	if n.Reactions != nil {
-		u.reactions = n.Reactions
-	}
-	for _, p := range n.Joined {
-		u.left = without(u.left, p.GetUser())
-		u.joined = append(without(u.joined, p.GetUser()), p)
-	}
-	for _, p := range n.Left {
-		u.joined = without(u.joined, p.GetUser())
-		u.left = append(without(u.left, p.GetUser()), p)
-	}
-	if len(u.joined)+len(u.left) > maxUpdateUsers {
-		u.joined, u.left = nil, nil // the update has only the counts then
-	}
-}
-
-func without(users []*rpc.UserPresence, user string) []*rpc.UserPresence {
-	for i, p := range users {
-		if p.GetUser() == user {
-			return append(users[:i:i], users[i+1:]...)
-		}
-	}
-	return users
-}
-
-// takeUpdate returns a cursor's pending update and clears it.
-func (tc *tailCache) takeUpdate(c *cursor) (update, bool) {
-	tc.mu.Lock()
-	defer tc.mu.Unlock()
-	u := c.update
-	c.update = update{}
-	return u, u.pending && (u.all || u.epoch == c.epoch)
-}
-
-func (tc *tailCache) hasUpdate(c *cursor) bool {
-	tc.mu.Lock()
-	defer tc.mu.Unlock()
-	return c.update.pending
 }
 
 // message encodes a block for a feed, without the messages before a seq.

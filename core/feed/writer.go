@@ -2,7 +2,6 @@ package feed
 
 import (
 	"cmp"
-	"context"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -14,16 +13,26 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// feedWriter sends the data of one cursor at a time.
+// feedWriter sends the data of one cursor at a time. The feed's sender owns it.
 type feedWriter struct {
 	s      *Server
+	feed   *feed
 	stream feedPacker
 	blocks []room.Block
+
+	later   line // cursors that wait for heldUntil, in the order in which they were delayed; no delay is longer than updateEvery
+	bulk    line // cursors that wait for their answer, or for their next page of sanctions
+	behind  line // cursors that wait for a read from the store
+	reading bool
+	read    chan storeRead // capacity 1: the read has ended
 }
 
 // serve sends the next part of one cursor's data. again: there is more to send. hold: an update has to wait until
 // heldUntil.
-func (w *feedWriter) serve(ctx context.Context, c *cursor) (again, hold bool, err error) {
+func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
+	if c.behind {
+		return false, false, nil
+	}
 	blocks, r := c.tails.read(c, w.blocks[:0])
 	w.blocks = blocks
 	if c.answered && (r == inTail || r == atHead) {
@@ -31,7 +40,7 @@ func (w *feedWriter) serve(ctx context.Context, c *cursor) (again, hold bool, er
 			return false, false, err
 		}
 		clear(blocks)
-		if r == atHead {
+		if r == atHead && !c.moderation.more {
 			hold, err = w.sendUpdate(c)
 		}
 		return r == inTail, hold, err
@@ -39,9 +48,9 @@ func (w *feedWriter) serve(ctx context.Context, c *cursor) (again, hold bool, er
 	if !c.answered {
 		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
 	}
-	info, exists, index := w.roomInfo(c)
+	info, exists, index := roomInfo(c)
 	if !c.answered && c.ask.Epoch > index && c.origin == originUnknown {
-		if c.origin = w.s.originOf(c); c.origin == originUnknown { //nolint:contextcheck // the request is for all feeds, so it must not end with this one
+		if c.origin = w.s.originOf(c); c.origin == originUnknown {
 			c.heldUntil = time.Now().Add(updateEvery)
 			return false, true, nil
 		}
@@ -67,14 +76,19 @@ func (w *feedWriter) serve(ctx context.Context, c *cursor) (again, hold bool, er
 		return false, false, nil // the tail cache marks the cursor when the room is created
 	}
 	c.tails.place(c, c.epoch, c.next, info.Head)
-	if c.next > info.Head {
+	switch first := c.next; {
+	case first > info.Head:
 		return c.tails.hasUpdate(c), false, nil
+	case first < info.First:
+		c.tails.advance(c, info.First)
+		return true, false, w.sendGap(c, info.Epoch, first, info.First-1, "trimmed")
 	}
-	return true, false, w.sendHistory(ctx, c, info)
+	c.behind, w.behind = true, append(w.behind, c)
+	return false, false, nil
 }
 
 // roomInfo reads the room's info from this replica.
-func (w *feedWriter) roomInfo(c *cursor) (info room.Info, exists bool, index uint64) {
+func roomInfo(c *cursor) (info room.Info, exists bool, index uint64) {
 	shards.ViewRooms(c.shard, func(rooms *room.Shard) { info, exists = rooms.Info(c.room) })
 	return info, exists, c.shard.AppliedIndex()
 }
@@ -87,7 +101,11 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	case c.early:
 		start = info.First - 1
 	case ask.GetEpoch() == 0:
-		start = max(info.Head-min(info.Head, uint64(ask.GetRecent())), info.First-1)
+		recent := uint64(ask.GetRecent())
+		if r := ask.GetResume(); r != nil && (r.GetEpoch() == 0 || r.GetEpoch() == info.Epoch) {
+			recent = max(recent, min(info.Head-min(info.Head, r.GetAfter()), protocol.MaxRecent))
+		}
+		start = max(info.Head-min(info.Head, recent), info.First-1)
 	case ask.GetEpoch() != info.Epoch, start < info.First-1:
 		start = info.First - 1
 	}
@@ -162,41 +180,6 @@ func (w *feedWriter) sendBlock(c *cursor, m *rpc.Block) error {
 	return nil
 }
 
-// maxCorruptReads is the number of consecutive reads that may find damaged records. Then the feed ends, so that the
-// edge connects to another replica.
-const maxCorruptReads = 3
-
-// sendHistory sends messages that are older than the tail, from the store.
-func (w *feedWriter) sendHistory(ctx context.Context, c *cursor, info room.Info) error {
-	if c.next < info.First {
-		first := c.next
-		c.tails.advance(c, info.First)
-		return w.sendGap(c, info.Epoch, first, info.First-1, "trimmed")
-	}
-	if err := w.stream.flush(); err != nil { // other rooms do not wait for the disk
-		return err
-	}
-	page, perr, err := shards.ReadHistory(ctx, w.s.reads, c.shard, info, c.next, protocol.MaxHistory, feedRound, false)
-	switch {
-	case err != nil:
-		return err
-	case perr != nil && perr.Code == protocol.Trimmed:
-		return nil // trimmed meanwhile; the next round sends the gap
-	case perr != nil:
-		if c.corrupt++; c.corrupt >= maxCorruptReads {
-			return status.Errorf(codes.DataLoss, "feed of a room from %d: %v", c.next, perr)
-		}
-		return nil
-	case page.Count == 0:
-		return nil
-	}
-	c.corrupt = 0
-	w.s.metrics.fedFromStore.Add(float64(page.Count))
-	return w.sendBlock(c, &rpc.Block{
-		Room: c.room, Epoch: info.Epoch, First: page.Start, Count: page.Count, Records: page.Records, Crc: page.CRC,
-	})
-}
-
 // sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery.
 func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 	if !c.tails.hasUpdate(c) {
@@ -215,7 +198,7 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 		return false, nil
 	}
 	if u.all {
-		info, exists, _ := w.roomInfo(c)
+		info, exists, _ := roomInfo(c)
 		if !exists || info.Epoch != c.epoch {
 			return false, nil // the room was dropped meanwhile; the tail cache has marked the cursor
 		}

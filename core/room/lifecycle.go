@@ -59,7 +59,7 @@ type room struct {
 
 // roomEntry holds the changes of a room by the entry that is being applied.
 type roomEntry struct {
-	moderation *rpc.ModerationState      // nil unless it changed
+	moderation *rpc.ModerationState // nil unless it changed
 	reactions  []*rpc.ReactionCount // nil unless they changed
 	members    uint64               // before the entry
 	was        map[string]uint64    // sessions before the entry, of the users that the entry has set

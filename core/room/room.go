@@ -60,7 +60,7 @@ type Update struct {
 	Members      uint64
 	Joined, Left []*rpc.UserPresence  // only if the policy enables presence events; at most MaxPresenceEvents each
 	Policy       *rpc.Policy          // effective, with the moderators' slow mode; nil unless it changed
-	Moderation   *rpc.ModerationState      // complete; nil unless it changed, empty if there is none left
+	Moderation   *rpc.ModerationState // complete; nil unless it changed, empty if there is none left
 	Reactions    []*rpc.ReactionCount // all totals; nil unless one changed; shared, read only
 }
 

@@ -28,8 +28,8 @@ const (
 type moderation struct {
 	name  string
 	now   *rpc.ModerationState // replaced, never changed, because readers and edges share it
-	due   int64           // when the next sanction ends; never: none ends by itself
-	place int             // index in expiries; -1: none
+	due   int64                // when the next sanction ends; never: none ends by itself
+	place int                  // index in expiries; -1: none
 }
 
 // holds reports whether a sanction applies to a user with a rank. s may be nil.

@@ -49,7 +49,7 @@ func (*venue) Unsubscribe(string) {}
 // post appends a message to a room.
 func (v *venue) post(room, text string) {
 	r := v.hub.Room(room)
-	_, head, _ := r.Position()
+	head := r.Subscription().GetAfter()
 	record := protocol.AppendRecord(nil, head+1, time.Now().UnixMilli(), protocol.AppendBody(nil, "eve", "", "", text, nil))
 	r.Block(&rpc.Block{Epoch: 1, First: head + 1, Count: 1, Records: record, Crc: protocol.CRC(record)})
 }
@@ -66,10 +66,12 @@ type guest struct {
 
 // seat lets n guests join a room, and returns the last one.
 func (v *venue) seat(room string, n int, like guest) (g *guest) {
-	for range n {
+	for i := range n {
 		g = &guest{venue: v, info: like.info, onWrite: like.onWrite}
 		g.member = NewMember(g, g, new(atomic.Int64), JoinRequest{})
-		v.hub.Join(g.member, room)
+		if v.hub.Join(g.member, room); i == 0 {
+			synctest.Wait() // a worker answers the first join
+		}
 	}
 	return g
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -49,7 +50,7 @@ type Config struct {
 	Behind         int           `yaml:"behind" help:"a member that falls more than this many messages behind gets a gap"`
 	Linger         time.Duration `yaml:"linger" help:"how long an empty room keeps its tail"`
 	JoinTimeout    time.Duration `yaml:"join_timeout" help:"how long a join waits for core"`
-	Readers        int           `yaml:"readers" help:"history pages that are read concurrently for members that have fallen behind"`
+	Readers        int           `yaml:"readers" help:"history pages that are read concurrently for members that have fallen behind; up to 32 times as many if core is far away"`
 	Workers        int           `yaml:"workers" help:"goroutines that write to connections; 0: one for each CPU"`
 }
 
@@ -78,17 +79,18 @@ type Hub struct {
 	log  *slog.Logger
 	met  *metrics
 
-	clock atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
-	tails atomic.Int64 // bytes of all tails
-	work  *queue[task]
-	reads *queue[job]
+	clock  atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
+	tails  atomic.Int64 // bytes of all tails
+	work   *queue[task]
+	reads  *queue[job]
+	window readWindow
 
 	policies  atomic.Pointer[PolicyTable]          // nil: rooms use the policies from their feeds
 	sanctions atomic.Pointer[rpc.PatternSanctions] // for all rooms of a pattern; nil: none
 
 	mu    sync.Mutex // guards the fields below, and refs and empty of each room
 	rooms map[string]*Room
-	peak  int // most rooms since the map was made
+	peak  shrink.Peak // of rooms
 
 	lateMu sync.Mutex // guards the fields below
 	late   map[*Room]struct{}
@@ -108,7 +110,7 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &Hub{
 		cfg: cfg, core: core, log: log, cancel: cancel,
-		work: newQueue[task](), reads: newQueue[job](),
+		work: newQueue[task](), reads: newQueue[job](), window: readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
 		rooms: make(map[string]*Room), late: make(map[*Room]struct{}),
 	}
 	met, err := newMetrics(reg, h)
@@ -121,9 +123,7 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	for range cfg.Workers {
 		h.done.Go(func() { h.work.run(task.run) })
 	}
-	for range cfg.Readers {
-		h.done.Go(func() { h.reads.run(func(j job) { h.serve(ctx, j) }) })
-	}
+	h.done.Go(func() { h.runReads(ctx) })
 	h.done.Go(func() { h.runTimers(ctx) })
 	return h, nil
 }
@@ -237,11 +237,10 @@ func (h *Hub) pushLate(now time.Time) {
 func (h *Hub) sweep(now time.Time) {
 	overdue := h.overdue(now)
 	h.mu.Lock()
-	h.peak = max(h.peak, len(h.rooms))
 	for name, r := range h.rooms {
 		if r.refs == 0 {
 			if now.Sub(r.empty) >= h.cfg.Linger {
-				delete(h.rooms, name)
+				shrink.Delete(&h.rooms, &h.peak, name)
 				r.close()
 				h.core.Unsubscribe(name)
 			}
@@ -253,9 +252,6 @@ func (h *Hub) sweep(now time.Time) {
 			r.waiters = nil
 		}
 		r.mu.Unlock()
-	}
-	if len(h.rooms) < h.peak/4 { // a map never shrinks, and each sweep visits all its slots
-		h.rooms, h.peak = maps.Collect(maps.All(h.rooms)), len(h.rooms)
 	}
 	h.mu.Unlock()
 	for _, m := range overdue {

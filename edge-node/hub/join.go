@@ -25,20 +25,21 @@ func (h *Hub) Join(m *Member, name string) {
 	h.mu.Unlock()
 
 	h.core.Enter(name, user, display)
-	if begin {
-		h.core.Subscribe(name, r)
-	}
 	r.mu.Lock()
-	if !r.joinable() {
+	waits := !r.joinable()
+	if waits {
 		if len(r.waiters) == 0 {
 			r.since = h.now()
 		}
 		r.waiters = append(r.waiters, m)
-		r.mu.Unlock()
-		return
 	}
 	r.mu.Unlock()
-	h.answer(m)
+	if begin { // now, so that the subscription asks for the messages that m wants
+		h.core.Subscribe(name, r)
+	}
+	if !waits {
+		h.answer(m)
+	}
 }
 
 // answerJoins queues the answers to joins that have waited. There may be thousands, so
@@ -49,9 +50,16 @@ func (h *Hub) answerJoins(waiters []*Member) {
 	}
 }
 
-// answer answers a join from the room's tail. Joins that need history, or that are ahead
-// of this edge, go to the readers.
+// answer answers a join to a room whose feed has started, now or later.
 func (h *Hub) answer(m *Member) {
+	if !h.awaitEarlier(m) {
+		h.answerFromTail(m)
+	}
+}
+
+// answerFromTail answers a join from the room's tail. Joins that need history, or that are
+// ahead of this edge, go to the readers.
+func (h *Hub) answerFromTail(m *Member) {
 	r, req := m.room, &m.Join
 	r.mu.Lock()
 	reply := r.reply()

@@ -53,7 +53,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 	for _, reason := range []string{"trimmed", "slow", "epoch"} {
 		m.gaps.WithLabelValues(reason)
 	}
-	for _, reason := range []string{"crc", "damaged", "hole", "corrupt", "history_retry", "push_busy"} {
+	for _, reason := range []string{"crc", "damaged", "hole", "corrupt", "history_retry", "push_busy", "recent", "sanctions"} {
 		m.dropped.WithLabelValues(reason)
 	}
 	for _, result := range []string{"head", "tail", "history", "ahead", "epoch", "failed"} {

@@ -19,11 +19,14 @@ func TestTailPurges(t *testing.T) {
 		gone   func(dst, record []byte) ([]byte, error) // nil: it is not gone
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		var tl tail
+		var tl, older tail
 		var log []message
 		users := rapid.SampledFrom([]string{"u", "v", "w"})
 		for range rapid.IntRange(1, 12).Draw(t, "blocks") {
 			first, n := uint64(len(log))+1, rapid.IntRange(1, 4).Draw(t, "n")
+			if older.head == 0 && rapid.Bool().Draw(t, "the blocks so far are read later") {
+				older, tl = tl, tail{base: tl.head, head: tl.head}
+			}
 			var block []byte
 			for i := range uint64(n) {
 				m, seq := message{sender: users.Draw(t, "sender")}, first+i
@@ -42,6 +45,7 @@ func TestTailPurges(t *testing.T) {
 				t.Fatalf("add: %t, %v", ok, err)
 			}
 		}
+		tl.prepend(&older)
 		for i, m := range log {
 			if m.mark.Retracts != 0 && m.mark.Retracts != uint64(i)+1 && log[m.mark.Retracts-1].gone == nil {
 				log[m.mark.Retracts-1].gone = protocol.AppendTombstone

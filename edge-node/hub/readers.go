@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -15,8 +16,9 @@ import (
 const pageMessages = protocol.MaxHistory
 
 // A job is a read from core for a member: a page of history after its cursor or, if ahead
-// is set, the newest seq of the room.
+// is set, the newest seq of the room. A job with a room reads the messages before its tail.
 type job struct {
+	room   *Room
 	member *Member
 	ahead  bool
 }
@@ -27,13 +29,17 @@ type waitingJoin struct {
 	since  time.Time
 }
 
-// readFor queues a read for a join. sweep refuses the join if core does not answer in
-// time.
+// readFor queues a read for a join.
 func (h *Hub) readFor(j job) {
-	h.lateMu.Lock()
-	h.asking = append(h.asking, waitingJoin{j.member, h.now()})
-	h.lateMu.Unlock()
+	h.await(j.member)
 	h.reads.put(j)
+}
+
+// await notes that a join waits for a read. sweep refuses it if core does not answer in time.
+func (h *Hub) await(m *Member) {
+	h.lateMu.Lock()
+	h.asking = append(h.asking, waitingJoin{m, h.now()})
+	h.lateMu.Unlock()
 }
 
 // overdue removes and returns the joins that have waited for the readers for too long. It
@@ -53,7 +59,7 @@ func (h *Hub) overdue(now time.Time) (list []*Member) {
 		}
 	}
 	clear(h.asking[len(kept):])
-	h.asking = kept
+	h.asking = shrink.Slice(kept)
 	return list
 }
 
@@ -76,6 +82,8 @@ func (h *Hub) readAgain() {
 
 func (h *Hub) serve(ctx context.Context, j job) {
 	switch m := j.member; {
+	case j.room != nil:
+		h.readEarlier(ctx, j.room)
 	case m.answered.Load() && m.group == nil: // the join was refused, because it had waited for too long
 	case j.ahead:
 		h.joinAhead(ctx, m)
@@ -86,14 +94,16 @@ func (h *Hub) serve(ctx context.Context, j job) {
 	}
 }
 
-// page reads the history after seq.
-func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64) (*rpc.HistoryPage, error) {
+// page reads at most limit messages of the history after seq.
+func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit uint32) (*rpc.HistoryPage, error) {
+	began := time.Now()
 	h.met.reads.Inc()
-	page, err := h.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, Epoch: epoch, From: seq + 1, Limit: pageMessages, MaxBytes: maxBatch})
+	page, err := h.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, Epoch: epoch, From: seq + 1, Limit: limit, MaxBytes: maxBatch})
 	h.failing.Store(err != nil)
 	if err != nil {
 		return nil, err
 	}
+	h.window.succeeded(began)
 	switch code := protocol.Code(page.GetCode()); code {
 	case protocol.OK:
 		records, _, count, err := protocol.SplitAtSize(page.GetRecords(), maxBatch)
@@ -115,7 +125,7 @@ func (h *Hub) joinBehind(ctx context.Context, m *Member) {
 	r.mu.Lock()
 	epoch := r.epoch
 	r.mu.Unlock()
-	page, err := h.page(ctx, r.name, epoch, req.Since)
+	page, err := h.page(ctx, r.name, epoch, req.Since, pageMessages)
 	if err != nil {
 		h.fail(m, refusal(err))
 		return
@@ -212,7 +222,7 @@ func (h *Hub) catchUp(ctx context.Context, m *Member) {
 	if !want {
 		return
 	}
-	page, err := h.page(ctx, r.name, epoch, cursor)
+	page, err := h.page(ctx, r.name, epoch, cursor, pageMessages)
 	if err != nil {
 		h.met.dropped.WithLabelValues("history_retry").Inc()
 		h.retry(m)

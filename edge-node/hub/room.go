@@ -24,8 +24,8 @@ type Room struct {
 
 	policy     atomic.Pointer[rpc.Policy]
 	moderation atomic.Pointer[rpc.ModerationState] // of the room's name, replaced under mu; nil: none
-	state      atomic.Pointer[wire.RoomState] // replaced under mu, never changed
-	announced  atomic.Pointer[wire.RoomState] // the state that was last pushed
+	state      atomic.Pointer[wire.RoomState]      // replaced under mu, never changed
+	announced  atomic.Pointer[wire.RoomState]      // the state that was last pushed
 
 	// mu guards the fields below. It is held only briefly. It may be taken while a
 	// group's lock is held, but not the other way round.
@@ -44,6 +44,8 @@ type Room struct {
 	waiters  []*Member // joins that wait for the feed
 	since    time.Time // when the first of them started to wait
 	joinHead uint64    // the room's head when the feed started: joins wait until the tail has reached it
+
+	earlier earlier
 
 	rate      rateMeter
 	flushing  bool // a flush is under way, or queued
@@ -76,16 +78,6 @@ func (r *Room) Survive() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.survive
-}
-
-// Position implements upstream.Feed.
-func (r *Room) Position() (epoch, after uint64, recent uint32) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.live {
-		return 0, 0, protocol.MaxRecent
-	}
-	return r.epoch, r.tail.head, 0
 }
 
 // Subscribed implements upstream.Feed. The feed has started, or has started again on
@@ -134,6 +126,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 func (r *Room) restartTail(start uint64) {
 	r.hub.tails.Add(-int64(r.tail.bytes))
 	r.tail.reset(start)
+	r.earlier.base = start
 	r.sampling.restart()
 	r.flushed, r.sweep = start, true
 }
@@ -184,11 +177,7 @@ func (r *Room) Block(b *rpc.Block) {
 	if r.sampling != nil {
 		r.sampling.remember(r.epoch, r.tail.head-uint64(added), b.GetRecords())
 	}
-	limit := r.hub.cfg.TailBytes
-	if r.hub.tails.Load() > r.hub.cfg.TotalTailBytes {
-		limit = min(limit, max(size/2, minTailBytes))
-	}
-	r.tail.trim(limit, r.hub.cfg.TailMessages, r.flushedToAll())
+	r.tail.trim(r.tailLimit(size), r.hub.cfg.TailMessages, r.flushedToAll())
 	r.hub.tails.Add(int64(r.tail.bytes - size))
 	r.rate.add(added, now)
 	waiters := r.ready()
@@ -197,6 +186,14 @@ func (r *Room) Block(b *rpc.Block) {
 	}
 	r.mu.Unlock()
 	r.hub.answerJoins(waiters)
+}
+
+// tailLimit returns the bytes that the tail may keep when it grows from size.
+func (r *Room) tailLimit(size int) int {
+	if r.hub.tails.Load() > r.hub.cfg.TotalTailBytes {
+		return min(r.hub.cfg.TailBytes, max(size/2, minTailBytes))
+	}
+	return r.hub.cfg.TailBytes
 }
 
 // reject subscribes again, because a block from the feed cannot be used.

@@ -9,16 +9,16 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A Feed receives the committed messages of one room from core. One goroutine calls all
-// methods except Position, in the order in which core sent the events. They must not
+// methods except Subscription, in the order in which core sent the events. They must not
 // block for long.
 type Feed interface {
-	// Position returns where to continue: the epoch and the newest seq that the feed has.
-	// With epoch 0, the feed starts before the head, by the number of messages in recent.
-	Position() (epoch, after uint64, recent uint32)
+	// Subscription returns the request for the room: where to start, or to continue.
+	Subscription() *rpc.Subscribe
 	Subscribed(*rpc.Subscribed)
 	Block(*rpc.Block)
 	Gap(*rpc.FeedGap)
@@ -30,7 +30,8 @@ type Feed interface {
 type feeds struct {
 	mu   sync.Mutex // guards the fields below
 	subs map[string]Feed
-	ask  []string // rooms whose subscription core has to be sent, in order
+	peak shrink.Peak // of subs
+	ask  []string    // rooms whose subscription core has to be sent, in order
 	wake chan struct{}
 }
 
@@ -67,7 +68,7 @@ func (c *Client) Resubscribe(room string) {
 func (c *Client) Unsubscribe(room string) {
 	f := &c.feeds
 	f.mu.Lock()
-	delete(f.subs, room)
+	shrink.Delete(&f.subs, &f.peak, room)
 	f.ask = append(f.ask, room)
 	f.mu.Unlock()
 	notify(f.wake)
@@ -86,7 +87,7 @@ func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.Fe
 	var ask []string
 	for {
 		f.mu.Lock()
-		ask, f.ask = f.ask, ask[:0]
+		ask, f.ask = f.ask, shrink.Buffer(ask)
 		f.mu.Unlock()
 		for _, room := range ask {
 			if err := stream.Send(f.request(room)); err != nil {
@@ -111,8 +112,7 @@ func (f *feeds) request(room string) *rpc.FeedRequest {
 	if feed == nil {
 		return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Unsubscribe{Unsubscribe: &rpc.Unsubscribe{Room: room}}}
 	}
-	epoch, after, recent := feed.Position()
-	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: &rpc.Subscribe{Room: room, Epoch: epoch, After: after, Recent: recent}}}
+	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: feed.Subscription()}}
 }
 
 // receive passes the events of a feed stream to the feeds.

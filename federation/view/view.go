@@ -48,7 +48,7 @@ type Moderation struct {
 	Room       string     `json:"room"`
 	SlowModeMS uint32     `json:"slow_mode_ms" doc:"0: the value of the room's policy"`
 	Sanctions  []Sanction `json:"sanctions"`
-	Cursor string `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
+	Cursor     string     `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
 }
 
 // Sanction is a mute or a ban of a user in a room.

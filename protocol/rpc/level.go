@@ -35,12 +35,12 @@ const (
 	LevelWebhookHeaders = 3 // webhooks have headers and a body limit
 	LevelEraseName      = 3 // the shards erase names in the events of members
 
-	LevelChecksums  = 3 // log entries ask the replicas for a checksum of their state
-	LevelClusterID  = 3 // core nodes and edges that do not name their cluster are refused
-	LevelLinkDrills = 3 // drills cut or delay the link between two regions
-	LevelSlowMode   = 3 // the shards enforce slow mode
-	LevelLookUp     = 3 // edges ask whether a message that they refuse is stored
-	LevelBackEnd    = 3 // back ends have a rank of their own, and take users out without a ban
+	LevelChecksums     = 3 // log entries ask the replicas for a checksum of their state
+	LevelClusterID     = 3 // core nodes and edges that do not name their cluster are refused
+	LevelLinkDrills    = 3 // drills cut or delay the link between two regions
+	LevelSlowMode      = 3 // the shards enforce slow mode
+	LevelLookUp        = 3 // edges ask whether a message that they refuse is stored
+	LevelBackEnd       = 3 // back ends have a rank of their own, and take users out without a ban
 	LevelManySanctions = 3 // a room has more sanctions than an edge can be sent at once
 )
 

@@ -1,0 +1,112 @@
+package feed
+
+import (
+	"context"
+	"time"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+)
+
+// send owns the sending side of the stream. Each round serves all cursors that have new messages in their tails, and
+// then a small part of the bulk work: new subscriptions and pages of sanctions. The store is read beside the rounds. So
+// a live room never waits for more than that part.
+func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
+	f := w.feed
+	var round []*cursor
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for {
+		for now := time.Now(); len(w.later) > 0 && !w.later[0].heldUntil.After(now); {
+			f.mark(w.later.pop())
+		}
+		round = f.take(round)
+		if err := w.serveRound(round); err != nil {
+			return err
+		}
+		round = shrink.Buffer(round)
+		w.readNext(ctx)
+		if err := w.stream.flush(); err != nil {
+			return err
+		}
+		var due <-chan time.Time
+		if len(w.bulk) > 0 {
+			signal(f.wake)
+		} else if len(w.later) > 0 {
+			timer.Reset(time.Until(w.later[0].heldUntil))
+			due = timer.C
+		}
+		select {
+		case <-f.wake:
+		case <-due:
+		case r := <-w.read:
+			if err := w.sendHistory(r); err != nil {
+				return err
+			}
+		case err := <-broken:
+			return call.StreamStatus(err)
+		case <-f.s.ctx.Done():
+			return call.ErrClosing
+		}
+	}
+}
+
+func (w *feedWriter) serveRound(round []*cursor) error {
+	for _, c := range round {
+		if !c.answered {
+			w.postpone(c)
+		} else if err := w.step(c); err != nil {
+			return err
+		}
+	}
+	for left := bulkRound; left > 0 && len(w.bulk) > 0; left-- {
+		c := w.bulk.pop()
+		c.postponed = false
+		var err error
+		switch {
+		case w.feed.isGone(c):
+		case c.answered && c.moderation.more:
+			left -= sanctionsCost
+			err = w.sendSanctions(c)
+			w.feed.mark(c) // its step postpones the next page
+		default:
+			err = w.step(c)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step serves a cursor once, and queues it for what is left.
+func (w *feedWriter) step(c *cursor) error {
+	again, hold, err := w.serve(c)
+	if again {
+		w.feed.mark(c)
+	}
+	if hold {
+		w.later = append(w.later, c)
+	}
+	if c.answered && c.moderation.more {
+		w.postpone(c)
+	}
+	return err
+}
+
+func (w *feedWriter) postpone(c *cursor) {
+	if !c.postponed {
+		c.postponed, w.bulk = true, append(w.bulk, c)
+	}
+}
+
+// A line is a first-in first-out list of cursors.
+type line []*cursor
+
+func (l *line) pop() *cursor {
+	c := (*l)[0]
+	if (*l)[0], *l = nil, (*l)[1:]; len(*l) == 0 {
+		*l = nil
+	}
+	return c
+}

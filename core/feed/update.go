@@ -1,0 +1,70 @@
+package feed
+
+import (
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// update holds the changes of a room, apart from messages, that were not sent to a cursor yet.
+type update struct {
+	pending      bool
+	epoch        uint64
+	members      uint64
+	joined, left []*rpc.UserPresence
+	policy       *rpc.Policy
+	moderation   *rpc.ModerationState
+	reactions    []*rpc.ReactionCount
+	all          bool // the changes are unknown: send the room's current values
+}
+
+// add merges a newer update into u. Joined and left users accumulate.
+func (u *update) add(n *room.Update) {
+	if u.epoch != n.Epoch {
+		*u = update{all: u.all}
+	}
+	u.pending, u.epoch, u.members = true, n.Epoch, n.Members
+	if n.Policy != nil {
+		u.policy = n.Policy
+	}
+	if n.Moderation != nil {
+		u.moderation = n.Moderation
+	}
+	if n.Reactions != nil {
+		u.reactions = n.Reactions
+	}
+	for _, p := range n.Joined {
+		u.left = without(u.left, p.GetUser())
+		u.joined = append(without(u.joined, p.GetUser()), p)
+	}
+	for _, p := range n.Left {
+		u.joined = without(u.joined, p.GetUser())
+		u.left = append(without(u.left, p.GetUser()), p)
+	}
+	if len(u.joined)+len(u.left) > maxUpdateUsers {
+		u.joined, u.left = nil, nil // the update has only the counts then
+	}
+}
+
+func without(users []*rpc.UserPresence, user string) []*rpc.UserPresence {
+	for i, p := range users {
+		if p.GetUser() == user {
+			return append(users[:i:i], users[i+1:]...)
+		}
+	}
+	return users
+}
+
+// takeUpdate returns a cursor's pending update and clears it.
+func (tc *tailCache) takeUpdate(c *cursor) (update, bool) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	u := c.update
+	c.update = update{}
+	return u, u.pending && (u.all || u.epoch == c.epoch)
+}
+
+func (tc *tailCache) hasUpdate(c *cursor) bool {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	return c.update.pending
+}

@@ -1,0 +1,146 @@
+package hub
+
+import (
+	"context"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A room's tail begins with the oldest message that its first joins have asked for. If a later
+// join asks for older ones, up to protocol.MaxRecent, they are read once and put in front of the
+// tail. All joins that come meanwhile wait for the same read.
+
+// earlier is the state of that. Room.mu guards it.
+type earlier struct {
+	base    uint64    // of the tail, until it is trimmed: then it has no space for older messages
+	waiters []*Member // not empty while a read is queued or under way
+}
+
+// Subscription implements upstream.Feed.
+func (r *Room) Subscription() *rpc.Subscribe {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ask := &rpc.Subscribe{Room: r.name, Sanctions: r.moderation.Load().Digest()}
+	if r.live {
+		ask.Epoch, ask.After = r.epoch, r.tail.head
+		return ask
+	}
+	for _, m := range r.waiters {
+		ask.Recent = max(ask.Recent, m.Join.Recent)
+		if m.Join.Resume && (ask.Resume == nil || m.Join.Since < ask.Resume.GetAfter()) {
+			ask.Resume = &rpc.Resume{Epoch: m.Join.Epoch, After: m.Join.Since}
+		}
+	}
+	return ask
+}
+
+// wantedBase returns where the tail should begin for a join. Caller holds mu.
+func (r *Room) wantedBase(m *Member) uint64 {
+	req := &m.Join
+	after := r.flushed - min(r.flushed, uint64(req.Recent))
+	if req.Resume && (req.Epoch == 0 || req.Epoch == r.epoch) {
+		after = req.Since
+	}
+	if r.tail.base != r.earlier.base || r.flushed-min(r.flushed, after) > protocol.MaxRecent {
+		return r.tail.base // a member that is further behind reads history by itself
+	}
+	return min(max(after, max(r.first, 1)-1), r.tail.base)
+}
+
+// awaitEarlier reports whether a join needs older messages than the tail has. Then it is
+// answered after they have been read.
+func (h *Hub) awaitEarlier(m *Member) bool {
+	r := m.room
+	r.mu.Lock()
+	if r.wantedBase(m) == r.tail.base {
+		r.mu.Unlock()
+		return false
+	}
+	r.earlier.waiters = append(r.earlier.waiters, m)
+	first := len(r.earlier.waiters) == 1
+	r.mu.Unlock()
+	h.await(m)
+	if first {
+		h.reads.put(job{room: r})
+	}
+	return true
+}
+
+// readEarlier extends a room's tail, and answers the joins that have waited for it. If core
+// cannot be asked, they get what the tail has.
+func (h *Hub) readEarlier(ctx context.Context, r *Room) {
+	r.mu.Lock()
+	epoch, base, served := r.epoch, r.tail.base, len(r.earlier.waiters)
+	from := base
+	for _, m := range r.earlier.waiters {
+		from = min(from, r.wantedBase(m))
+	}
+	r.mu.Unlock()
+	older, first := h.readTail(ctx, r.name, epoch, from, base)
+
+	r.mu.Lock()
+	if !r.closed && r.epoch == epoch {
+		r.first = max(r.first, first)
+		if older != nil && older.head == r.tail.base {
+			size := r.tail.bytes
+			r.tail.prepend(older)
+			if r.earlier.base = r.tail.base; older.base > max(from, max(first, 1)-1) {
+				r.earlier.base-- // readTail has trimmed it
+			}
+			r.tail.trim(r.tailLimit(size), h.cfg.TailMessages, min(base, r.flushedToAll()))
+			h.tails.Add(int64(r.tail.bytes - size))
+		}
+	}
+	waiters := r.earlier.waiters
+	r.earlier.waiters = nil
+	r.mu.Unlock()
+	h.answerJoins(waiters[served:]) // they may want more
+	for _, m := range waiters[:served] {
+		h.answerFromTail(m)
+	}
+}
+
+// readTail reads the messages in (after, to] that history still has, or the newest ones of them
+// that fit into a tail; nil if that fails. first is the oldest seq in history; 0: unknown.
+func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64) (t *tail, first uint64) {
+	t = &tail{base: after, head: after}
+	for t.head < to {
+		page, err := h.page(ctx, room, epoch, t.head, uint32(to-t.head))
+		if err != nil {
+			h.met.dropped.WithLabelValues("recent").Inc()
+			return nil, first
+		}
+		if code := protocol.Code(page.GetCode()); code == protocol.Trimmed && page.GetFirst() > t.head+1 {
+			first = page.GetFirst()
+			t.reset(min(first-1, to))
+			continue
+		}
+		if added, _, _ := t.add(page.GetStart(), int(page.GetCount()), page.GetRecords()); added == 0 { // this replica is behind, or the epoch has ended
+			h.met.dropped.WithLabelValues("recent").Inc()
+			return nil, first
+		}
+		t.trim(h.cfg.TailBytes, h.cfg.TailMessages, t.head)
+	}
+	return t, first
+}
+
+// prepend puts a tail in front that ends at t's base. It may have been read before retractions
+// that t has, so they are applied to it.
+func (t *tail) prepend(older *tail) {
+	retract := func(seq uint64, mark protocol.RecordMark, _ []byte) bool {
+		older.retract(mark.Retracts)
+		if mark.Purge != "" {
+			older.purge(purge{mark.Purge, seq})
+		}
+		return true
+	}
+	for i := range t.chunks { // errors cannot occur: the records were checked when they arrived
+		_ = protocol.ForEachMarkedRecord(t.chunks[i].records, retract)
+		for _, s := range t.chunks[i].shadows {
+			_ = protocol.ForEachMarkedRecord(s.record, retract)
+		}
+	}
+	t.base, t.chunks = older.base, append(older.chunks, t.chunks...)
+	t.bytes, t.count = t.bytes+older.bytes, t.count+older.count
+}
