@@ -71,11 +71,12 @@ type Edge struct {
 	draining   atomic.Bool
 	secure     *pki.Credentials // for core; nil for plaintext
 	verifier   *auth.Verifier
+	revoked    auth.Revocations
 	listeners  *listeners
 	once       sync.Once
 
 	outage    *outage.Switch
-	cancel    context.CancelFunc // stops the goroutine that follows drills; nil until it has started
+	cancel    context.CancelFunc // stops the goroutines that follow drills and sweep; nil until they have started
 	following sync.WaitGroup
 }
 
@@ -257,6 +258,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
 		e.outage.Follow(life, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
+	e.following.Go(func() { e.sweep(life) })
 	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
 	return e, nil
 }
@@ -282,16 +284,15 @@ func (e *Edge) startServices(opts Options) (err error) {
 	if cfg.Anonymous {
 		verifier = anonymous{e.verifier}
 	}
-	revoked := &auth.Revocations{}
 	if e.sessions, err = session.New(limits, session.Options{
 		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain,
 		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router,
-		Verifier: verifier, Revoked: revoked, Admission: e.admission, Outage: e.outage,
+		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage,
 		Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err
 	}
-	e.api, err = api.New(e.rooms.Backend(), e.verifier, revoked, e.readyForRequests, opts.Registry)
+	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.readyForRequests, opts.Registry)
 	return err
 }
 

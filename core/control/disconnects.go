@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -35,7 +36,8 @@ type disconnects struct {
 
 	// Derived.
 	of      map[string]*rpc.Disconnect // by user
-	revoked int                        // entries with before_ms
+	peak    shrink.Peak
+	revoked int // entries with before_ms
 }
 
 func (d *disconnects) add(e *rpc.Disconnect) {
@@ -73,7 +75,7 @@ func (d *disconnects) forget(e *rpc.Disconnect) {
 }
 
 func (d *disconnects) unindex(e *rpc.Disconnect) {
-	delete(d.of, e.User)
+	shrink.Delete(&d.of, &d.peak, e.User)
 	if e.BeforeMs != 0 {
 		d.revoked--
 	}

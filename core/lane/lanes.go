@@ -3,6 +3,7 @@ package lane
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -38,6 +39,7 @@ type pendingProposal struct {
 type lane struct {
 	pending          []pendingProposal // oldest first, without gaps
 	closedGeneration uint64            // the highest generation that was reset or replaced; its answers no longer count
+	used             time.Time         // when it last had a proposal
 }
 
 // lanes are all lanes of one stream: of an edge's attach, or of another node's relay. Only the stream's reader may
@@ -50,6 +52,7 @@ type lanes struct {
 
 	mu    sync.Mutex // guards the fields below
 	byKey map[laneKey]*lane
+	swept time.Time     // when idle lanes were last forgotten
 	bytes int           // cost of pending proposals and of answers in out; <= limit, unless it is a single proposal
 	freed chan struct{} // capacity 1: bytes has decreased
 }
@@ -196,18 +199,18 @@ func (l *lanes) release(cost int) {
 }
 
 func (l *lanes) laneLocked(key laneKey) *lane {
-	ln := l.byKey[key]
+	ln, now := l.byKey[key], time.Now()
+	if full := ln == nil && len(l.byKey) >= maxLanes; full || now.Sub(l.swept) > laneLasts {
+		l.swept = now
+		maps.DeleteFunc(l.byKey, func(k laneKey, old *lane) bool {
+			return k != key && len(old.pending) == 0 && (full || now.Sub(old.used) > laneLasts)
+		})
+	}
 	if ln == nil {
-		if len(l.byKey) >= maxLanes {
-			for k, idle := range l.byKey {
-				if len(idle.pending) == 0 {
-					delete(l.byKey, k)
-				}
-			}
-		}
 		ln = &lane{}
 		l.byKey[key] = ln
 	}
+	ln.used = now
 	return ln
 }
 

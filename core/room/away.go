@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
 // A client that loses its connection is usually back within a second, through another edge. That is not reported to
@@ -26,6 +27,7 @@ type roomEvents struct {
 	from uint64
 
 	away map[string]absence // by user, or everybody
+	peak shrink.Peak        // of away
 }
 
 type absence struct {
@@ -69,7 +71,7 @@ func (s *Shard) cameBack(r *room, user string) bool {
 	if _, ok := r.events.away[user]; !ok {
 		return false
 	}
-	delete(r.events.away, user)
+	shrink.Delete(&r.events.away, &r.events.peak, user)
 	s.batch.Delete(r.awayKey(user))
 	return true
 }

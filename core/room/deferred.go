@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
 // deferred holds the writes that nearly every entry has, until WriteDeferred. Then a room's record is written once
@@ -42,6 +43,19 @@ func (d *deferred) of(r *room) *deferredRoom {
 		r.deferred = int32(len(d.rooms))
 	}
 	return &d.rooms[r.deferred-1]
+}
+
+// drop notes that a room is gone. Unless it has blocks to delete, it is forgotten now: an idle shard may not write for
+// a long time.
+func (d *deferred) drop(r *room) {
+	changed := d.of(r)
+	if changed.dropped = true; changed.first != 0 {
+		return
+	}
+	last := len(d.rooms) - 1
+	*changed = d.rooms[last]
+	changed.room.deferred, d.rooms[last] = r.deferred, deferredRoom{}
+	d.rooms, r.deferred = shrink.Slice(d.rooms[:last]), 0
 }
 
 // setBlock notes the block that begins with seq. Its value, still without the checksum, is values[from:].

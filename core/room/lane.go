@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -36,6 +37,7 @@ type lane struct {
 	held         map[string]struct{} // rooms in which a publish was refused temporarily, and users in rooms (slow mode)
 
 	rooms map[*room]struct{} // rooms in which the edge has sessions
+	peak  shrink.Peak        // of rooms
 	dirty bool
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -38,6 +39,7 @@ type room struct {
 	members    uint64            // sum of edges
 	named      uint64            // sum of users' sessions
 	countsOnly bool              // whether the roster limit was exceeded
+	peak       shrink.Peak       // of users
 
 	deferred int32 // position in deferred.rooms; 0: everything is written
 
@@ -208,10 +210,10 @@ func (s *Shard) info(r *room) Info {
 
 // drop removes an idle room. It has no members, no blocks and no keys.
 func (s *Shard) drop(r *room) {
-	delete(s.rooms, r.name)
+	shrink.Delete(&s.rooms, &s.peaks.rooms, r.name)
 	s.order.remove(r)
 	s.timers.remove(r)
-	s.deferred.of(r).dropped = true
+	s.deferred.drop(r)
 	if r.reactions != nil {
 		s.batch.Delete(r.reactionsKey())
 	}

@@ -3,6 +3,8 @@ package room
 import (
 	"cmp"
 	"slices"
+
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
 // names keeps the rooms sorted by name, for paging. It is a list of short sorted runs, so adding a room costs only a
@@ -43,7 +45,7 @@ func (n *names) insert(r *room) {
 func (n *names) remove(r *room) {
 	i := n.run(r.name)
 	at, _ := slices.BinarySearchFunc(n.runs[i], r.name, byName)
-	n.runs[i] = slices.Delete(n.runs[i], at, at+1)
+	n.runs[i] = shrink.Slice(slices.Delete(n.runs[i], at, at+1))
 	if len(n.runs[i]) == 0 {
 		n.runs = slices.Delete(n.runs, i, i+1)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -137,7 +138,7 @@ func (s *Shard) leave(r *room, l *lane) {
 	r.active = s.time
 	r.members -= uint64(n)
 	delete(r.edges, l.edge)
-	delete(l.rooms, r)
+	shrink.Delete(&l.rooms, &l.peak, r)
 	s.batch.Delete(r.edgeKey(l.edge))
 	for _, id := range r.usersOn(l.edge) {
 		s.setSessions(r, l.edge, id, "", 0)
@@ -189,7 +190,7 @@ func (s *Shard) setSessions(r *room, edge uint64, id, name string, sessions uint
 		return
 	}
 	if len(u.byEdge) == 0 {
-		delete(r.users, id)
+		shrink.Delete(&r.users, &r.peak, id)
 	} else {
 		if r.users == nil {
 			r.users = make(map[string]*user)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -108,7 +109,7 @@ func (s *Shard) setModeration(m *moderation, now *rpc.ModerationState) {
 	r := s.rooms[m.name]
 	if now.Len() == 0 && now.SlowModeMs() == 0 {
 		s.expiries.remove(m)
-		delete(s.moderated, m.name)
+		shrink.Delete(&s.moderated, &s.peaks.moderated, m.name)
 		if r != nil {
 			r.mod = nil
 		}
@@ -181,7 +182,7 @@ func (e *expiries) Pop() any {
 	last := len(*e) - 1
 	m := (*e)[last]
 	(*e)[last] = nil
-	*e = (*e)[:last]
+	*e = shrink.Slice((*e)[:last])
 	m.place = -1
 	return m
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -51,6 +52,7 @@ type Shard struct {
 	reacted map[uint64]edgeReactions // by edge incarnation; at most limits.lanes
 
 	// Derived.
+	peaks        struct{ rooms, moderated shrink.Peak }
 	order        names
 	timers       timers
 	nextLeaseEnd int64 // no lease expires before this; <= the least until
@@ -288,10 +290,8 @@ func (s *Shard) finish() *Effects {
 	}
 
 	effects := s.effects
-	clear(s.touched)
-	clear(s.appended)
 	clear(s.commands) // their slices refer to the payload
-	s.touched, s.appended = s.touched[:0], s.appended[:0]
+	s.touched, s.appended = shrink.Buffer(s.touched), shrink.Buffer(s.appended)
 	s.batch, s.effects, s.pub, s.last = nil, nil, rpc.PublishView{}, nil
 	return effects
 }

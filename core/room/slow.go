@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -28,6 +29,7 @@ type pause struct {
 // pauses are those of a shard. Some may have ended, and wait to be removed.
 type pauses struct {
 	byKey map[string]*pause
+	peak  shrink.Peak // of byKey
 	byEnd pauseHeap
 }
 
@@ -105,10 +107,9 @@ func (p *pauses) add(x *pause) {
 }
 
 func (p *pauses) remove(x *pause) {
-	delete(p.byKey, x.key)
-	if heap.Remove(&p.byEnd, x.place); len(p.byEnd) == 0 {
-		*p = pauses{} // a map does not shrink
-	}
+	shrink.Delete(&p.byKey, &p.peak, x.key)
+	heap.Remove(&p.byEnd, x.place)
+	p.byEnd = shrink.Slice(p.byEnd)
 }
 
 // due returns the first full second after the next pause ends, so that one tick removes many.

@@ -1,6 +1,10 @@
 package room
 
-import "container/heap"
+import (
+	"container/heap"
+
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+)
 
 // timers is a heap of the rooms, by the time when they are due.
 type timers []*room
@@ -31,7 +35,7 @@ func (t *timers) Pop() any {
 	last := len(*t) - 1
 	r := (*t)[last]
 	(*t)[last] = nil
-	*t = (*t)[:last]
+	*t = shrink.Slice((*t)[:last])
 	r.timer = -1
 	return r
 }

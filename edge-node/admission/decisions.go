@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
 // Every connect and every join is a new question. Other commands are far more frequent, so they
@@ -88,6 +89,7 @@ func (c *Check) askFor(ctx context.Context, policy string, q Question) {
 type decisions struct {
 	mu      sync.Mutex // guards the fields below
 	latest  map[subject]decision
+	peak    shrink.Peak // of latest
 	pending map[subject]*request
 }
 
@@ -132,6 +134,19 @@ func (d *decisions) remember(q Question, reason string, until time.Time) {
 		}
 	}
 	d.latest[subject{q.User, q.Room}] = decision{reason, until}
+}
+
+// Sweep forgets the decisions and the rate limits that have ended.
+func (c *Check) Sweep(now time.Time) {
+	c.users.Sweep(now)
+	d := &c.decisions
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for key, x := range d.latest {
+		if now.After(x.until) {
+			shrink.Delete(&d.latest, &d.peak, key)
+		}
+	}
 }
 
 // await returns the request for a question. If first is true, the caller has to make it, and

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -14,8 +15,9 @@ const tokenTime = time.Second
 // Revocations are the users that core has disconnected recently, and whose tokens may be
 // revoked. The zero value is ready to use.
 type Revocations struct {
-	mu sync.RWMutex // guards the field below
-	of map[string]revocation
+	mu   sync.RWMutex // guards the fields below
+	of   map[string]revocation
+	peak shrink.Peak
 }
 
 type revocation struct {
@@ -30,11 +32,7 @@ type revocation struct {
 func (r *Revocations) Learn(news *rpc.Disconnects, now time.Time) map[string]*rpc.Disconnect {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for user, old := range r.of {
-		if now.After(old.until) {
-			delete(r.of, user)
-		}
-	}
+	r.forgetEnded(now)
 	fresh := make(map[string]*rpc.Disconnect)
 	for _, d := range news.GetDisconnects() {
 		if old := r.of[d.GetUser()]; d.GetMadeMs() < old.made || d.GetMadeMs() == old.made && d.GetVersion() <= old.version {
@@ -50,6 +48,21 @@ func (r *Revocations) Learn(news *rpc.Disconnects, now time.Time) map[string]*rp
 		r.of[d.GetUser()], fresh[d.GetUser()] = e, d
 	}
 	return fresh
+}
+
+// Sweep forgets the entries that have ended.
+func (r *Revocations) Sweep(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forgetEnded(now)
+}
+
+func (r *Revocations) forgetEnded(now time.Time) {
+	for user, old := range r.of {
+		if now.After(old.until) {
+			shrink.Delete(&r.of, &r.peak, user)
+		}
+	}
 }
 
 // Refuses reports whether the token that gave these claims is revoked. A token that does

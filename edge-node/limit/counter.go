@@ -1,6 +1,10 @@
 package limit
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+)
 
 // Counter bounds how many things each key may hold at the same time, for example
 // connections per address.
@@ -16,8 +20,9 @@ type Counter struct {
 }
 
 type counterStripe struct {
-	mu   sync.Mutex       // guards held
+	mu   sync.Mutex       // guards the fields below
 	held map[string]int32 // > 0
+	peak shrink.Peak      // of held
 	_    [64]byte
 }
 
@@ -60,7 +65,7 @@ func (c *Counter) Release(key string) {
 	case 0:
 		panic("limit: Release without Acquire for " + key)
 	case 1:
-		delete(s.held, key)
+		shrink.Delete(&s.held, &s.peak, key)
 	default:
 		s.held[key] = n - 1
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
@@ -44,9 +45,10 @@ type Table struct {
 type tableStripe struct {
 	mu      sync.Mutex // guards the fields below
 	index   map[string]int32
-	buckets []bucket // dense; index points into it
-	hand    int      // where the next search for an idle bucket starts
-	_       [64]byte // keeps neighbours' locks off this cache line
+	peak    shrink.Peak // of index
+	buckets []bucket    // dense; index points into it
+	hand    int         // where the next search for an idle bucket starts
+	_       [64]byte    // keeps neighbours' locks off this cache line
 }
 
 type bucket struct {

@@ -2,6 +2,8 @@ package rooms
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,6 +39,17 @@ func newRates(l Limits) *rates {
 		services:  limit.NewTable(float64(l.ServiceRate), l.ServiceBurst, maxRateKeys),
 		reactions: limit.NewTable(reactionRate, reactionBurst, maxRateKeys),
 		tables:    make(map[rate]*limit.Table),
+	}
+}
+
+// Sweep forgets the users and rooms that no rate limit holds back any more.
+func (s *Service) Sweep(now time.Time) {
+	r := s.rates
+	r.mu.Lock()
+	tables := slices.Collect(maps.Values(r.tables))
+	r.mu.Unlock()
+	for _, t := range append(tables, r.pages, r.services, r.reactions, s.moderationFeed.rates) {
+		t.Sweep(now)
 	}
 }
 

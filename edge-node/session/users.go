@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
@@ -18,8 +19,9 @@ const answerTime = 2 * time.Second
 type users struct {
 	limit int // connections of one user; 0: no limit, and of stays empty
 
-	mu sync.Mutex // guards the field below
-	of map[string][]*Session
+	mu   sync.Mutex // guards the fields below
+	of   map[string][]*Session
+	peak shrink.Peak
 }
 
 func newUsers(limit int) *users { return &users{limit: limit, of: make(map[string][]*Session)} }
@@ -64,7 +66,7 @@ func (u *users) leave(user string, s *Session) {
 	switch {
 	case at < 0:
 	case len(list) == 1:
-		delete(u.of, user)
+		shrink.Delete(&u.of, &u.peak, user)
 	default:
 		u.of[user] = slices.Delete(list, at, at+1)
 	}

@@ -32,6 +32,7 @@ type feeds struct {
 	subs map[string]Feed
 	peak shrink.Peak // of subs
 	ask  []string    // rooms whose subscription core has to be sent, in order
+	open bool        // there is a link; without one, ask stays empty
 	wake chan struct{}
 }
 
@@ -46,7 +47,7 @@ func (c *Client) Subscribe(room string, feed Feed) {
 	f := &c.feeds
 	f.mu.Lock()
 	f.subs[room] = feed
-	f.ask = append(f.ask, room)
+	f.queue(room)
 	f.mu.Unlock()
 	notify(f.wake)
 }
@@ -57,7 +58,7 @@ func (c *Client) Resubscribe(room string) {
 	f := &c.feeds
 	f.mu.Lock()
 	if _, ok := f.subs[room]; ok {
-		f.ask = append(f.ask, room)
+		f.queue(room)
 	}
 	f.mu.Unlock()
 	notify(f.wake)
@@ -69,15 +70,29 @@ func (c *Client) Unsubscribe(room string) {
 	f := &c.feeds
 	f.mu.Lock()
 	shrink.Delete(&f.subs, &f.peak, room)
-	f.ask = append(f.ask, room)
+	f.queue(room)
 	f.mu.Unlock()
 	notify(f.wake)
+}
+
+// queue notes that core has to be sent a room's subscription, or its end. Caller holds mu.
+func (f *feeds) queue(room string) {
+	if f.open {
+		f.ask = append(f.ask, room)
+	}
+}
+
+// stop is called when the last link has ended.
+func (f *feeds) stop() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ask, f.open = nil, false
 }
 
 // restart subscribes to every room again, because a new link has no subscriptions.
 func (f *feeds) restart() {
 	f.mu.Lock()
-	f.ask = slices.AppendSeq(f.ask[:0], maps.Keys(f.subs))
+	f.ask, f.open = slices.AppendSeq(f.ask[:0], maps.Keys(f.subs)), true
 	f.mu.Unlock()
 	notify(f.wake)
 }

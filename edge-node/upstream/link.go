@@ -314,6 +314,7 @@ func (c *Client) end() {
 		ln.stop(time.Time{}, now)
 	}
 	c.mu.Unlock()
+	c.feeds.stop()
 	l.conn.release()
 	c.met.connected.Set(0)
 }

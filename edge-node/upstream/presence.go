@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -36,6 +37,7 @@ type roster struct {
 
 	mu     sync.Mutex // guards everything below
 	rooms  map[string]*roomRoster
+	peak   shrink.Peak                       // of rooms
 	dirty  map[uint32]map[string]*roomRoster // rooms with changes that core has not been sent, by shard
 	unsent int                               // number of rooms that core has not been sent yet
 	newest time.Time                         // when the last room was added
@@ -47,6 +49,7 @@ type roomRoster struct {
 	stated   uint32 // the number of sessions that was last sent to core
 	users    map[string]*userRoster
 	changed  map[string]*userRoster
+	peaks    struct{ users, changed shrink.Peak }
 	unsent   bool // no presence command has considered this room yet
 	full     bool // core knows nothing of this room: send all users
 	// countsOnly: the room is above its roster limit, so core ignores names.
@@ -126,9 +129,26 @@ func (c *Client) Exit(room, user string) {
 	}
 	u.sessions--
 	rr.sessions--
-	rr.changed[user] = u
-	if known {
+	// What core has never heard of is forgotten at once, so nothing piles up while core is away.
+	if rr.changed[user] = u; u.sessions == 0 && u.stated == 0 {
+		rr.settle(user, u)
+	}
+	if rr.sessions == 0 && rr.stated == 0 {
+		if rr.unsent {
+			r.unsent--
+		}
+		delete(r.dirty[shard], room)
+		shrink.Delete(&r.rooms, &r.peak, room)
+	} else if known {
 		r.mark(shard, rr)
+	}
+}
+
+// settle notes that core needs no news of a user, and forgets a user who has left.
+func (rr *roomRoster) settle(name string, u *userRoster) {
+	shrink.Delete(&rr.changed, &rr.peaks.changed, name)
+	if u.sessions == 0 {
+		shrink.Delete(&rr.users, &rr.peaks.users, name)
 	}
 }
 
@@ -233,6 +253,10 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 		if len(out) == maxPresenceRooms || users >= maxPresenceUsers {
 			return out
 		}
+		if r.rooms[name] != rr { // forgotten while a new policy had moved it to another shard
+			delete(rooms, name)
+			continue
+		}
 		if rr.unsent {
 			rr.unsent = false
 			r.unsent--
@@ -245,7 +269,7 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 		if all {
 			delete(rooms, name)
 			if rr.sessions == 0 {
-				delete(r.rooms, name)
+				shrink.Delete(&r.rooms, &r.peak, name)
 			}
 		}
 	}
@@ -268,11 +292,8 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 	if rr.countsOnly {
 		rr.named = false
 		for name, u := range rr.changed {
-			if u.sessions == 0 {
-				delete(rr.users, name)
-			}
+			rr.settle(name, u)
 		}
-		clear(rr.changed)
 	} else {
 		rr.named = true
 	}
@@ -285,10 +306,7 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 			u.stated = u.sessions
 			changed = true
 		}
-		delete(rr.changed, name)
-		if u.sessions == 0 {
-			delete(rr.users, name)
-		}
+		rr.settle(name, u)
 	}
 	rr.full, rr.stated = false, rr.sessions
 	if !changed {

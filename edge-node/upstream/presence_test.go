@@ -171,3 +171,24 @@ func TestPresenceIsBoundedAndContinuesWithTheAnswers(t *testing.T) {
 		t.Errorf("%d rooms were not sent, %d bytes are counted", left, l.presence)
 	}
 }
+
+func TestNothingPilesUpWhileCoreIsAway(t *testing.T) {
+	c := &Client{}
+	c.roster.init()
+	c.feeds.init()
+	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
+	c.Enter("lobby", "host", "")
+	for i := range 100 {
+		name := fmt.Sprint("n", i)
+		c.Enter(name, name, "")
+		c.Enter("lobby", name, "")
+		c.Subscribe(name, nil)
+		c.Exit(name, name)
+		c.Exit("lobby", name)
+		c.Unsubscribe(name)
+	}
+	r, lobby := &c.roster, c.roster.rooms["lobby"]
+	if got := []int{len(r.rooms), len(r.dirty[1]), r.unsent, len(lobby.users), len(lobby.changed), len(c.feeds.ask)}; !slices.Equal(got, []int{1, 1, 1, 1, 1, 0}) {
+		t.Errorf("the sizes are %v", got)
+	}
+}
