@@ -1,0 +1,154 @@
+package edges_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	edgenode "github.com/barrage-im/barrage/edge-node"
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+func TestCostsWithManyEdges(t *testing.T) {
+	t.Parallel()
+	manyEdges(t, 1, 30, 0)
+}
+
+func TestLongCostsWithManyEdges(t *testing.T) {
+	for _, edges := range []int{30, 300} {
+		for _, roundTrip := range []time.Duration{0, far} {
+			t.Run(fmt.Sprint(edges, " edges at ", roundTrip), func(t *testing.T) { manyEdges(t, 3, edges, roundTrip) })
+		}
+	}
+}
+
+// The bounds are the same for every number of edges and every distance.
+func manyEdges(t *testing.T, nodes, n int, roundTrip time.Duration) {
+	const (
+		renewal     = 5 * time.Second // of leases
+		idleEntries = 2 * 2           // per second: two for control, and two for the rooms' shard
+		changeBytes = 600
+		busyBlocks  = 40 // per second
+	)
+	c := startCluster(t, nodes)
+	policies := []*rpc.Policy{{Pattern: "busy", PublishRate: 100_000, PublishBurst: 100_000}}
+	for i := range 200 {
+		policies = append(policies, &rpc.Policy{Pattern: fmt.Sprintf("channel-%d:*", i), Moderators: []string{"ann", "bob"}})
+	}
+	c.setPolicies(policies...)
+	e := c.startEdge(roundTrip)
+	var edges []*lightEdge
+	var feeds []*countingFeed
+	spread := time.NewTicker(renewal / time.Duration(n)) // edges renew their leases at different times
+	defer spread.Stop()
+	for i := range n {
+		<-spread.C
+		edges, feeds = append(edges, c.startLight(i, roundTrip)), append(feeds, &countingFeed{room: "busy"})
+		edges[i].Enter("busy", "ann", "")
+		edges[i].Subscribe("busy", feeds[i])
+	}
+	allKnow := func(count int) {
+		await.True(t, "all edges know each other", func() bool {
+			return !slices.ContainsFunc(edges, func(e *lightEdge) bool { return len(e.State().GetEdges()) != count })
+		})
+	}
+	allKnow(n + 1)
+	await.True(t, "all edges have the room", func() bool {
+		return c.members() == uint64(n) && !slices.ContainsFunc(feeds, func(f *countingFeed) bool { return !f.started.Load() })
+	})
+
+	began := time.Now()
+	before, _ := c.totals()
+	<-time.After(renewal)
+	after, _ := c.totals()
+	seconds := time.Since(began).Seconds()
+	t.Logf("idle: %.1f log entries a second", float64(after-before)/seconds)
+	if most := idleEntries * (seconds + 2); float64(after-before) > most {
+		t.Errorf("idle edges have caused %d log entries in %.1f s, want at most %.0f", after-before, seconds, most)
+	}
+
+	viewer := e.connect("viewer")
+	edges[0].banMany("lobby", 1000)
+	viewer.join(&wire.Join{Room: "lobby"})
+	cheap := func(what string, f func()) {
+		all, beyondIdle := e.link.cost(f)
+		if t.Logf("%s: %d bytes to an edge", what, all); beyondIdle > changeBytes {
+			t.Errorf("%s costs an edge %d bytes, want at most %d", what, beyondIdle, changeBytes)
+		}
+	}
+	muted := func(f *wire.ServerFrame) bool { return f.GetRoom().GetRights().GetMute() != nil }
+	cheap("a mute", func() {
+		edges[0].moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, User: "viewer"})
+		viewer.next(muted)
+	})
+	cheap("an edge that comes and goes", func() {
+		another := c.startLight(n, 0)
+		allKnow(n + 2)
+		another.Close()
+		allKnow(n + 1)
+	})
+
+	const messages = 200
+	began = time.Now()
+	for i := range messages {
+		edges[0].publish("busy", "ann", i)
+		<-time.After(2 * time.Millisecond)
+	}
+	var blocks uint64
+	for _, f := range feeds {
+		await.True(t, "the edge has all messages", func() bool { return f.head.Load() == messages })
+		blocks = max(blocks, f.blocks.Load())
+	}
+	seconds = time.Since(began).Seconds()
+	t.Logf("a busy room: %d blocks to an edge in %.1f s", blocks, seconds)
+	if most := busyBlocks*seconds + 5; float64(blocks) > most {
+		t.Errorf("a busy room has sent %d blocks to an edge in %.1f s, want at most %.0f", blocks, seconds, most)
+	}
+}
+
+func TestARoomWithManySanctions(t *testing.T) {
+	t.Parallel()
+	manySanctions(t, 5000)
+}
+
+func TestLongARoomWithManySanctions(t *testing.T) { manySanctions(t, 99_999) }
+
+func manySanctions(t *testing.T, n int) {
+	c := startCluster(t, 1)
+	moderator := c.startLight(0, 0).connected()
+	moderator.banMany("lobby", n)
+	e := c.startEdge(0, func(cfg *edgenode.Config) { cfg.CoreAge = 2 * time.Second })
+
+	last := e.connect(fmt.Sprintf("spammer-%06d", n-1))
+	last.sendJoin(&wire.Join{Room: "lobby"})
+	if f := last.reply(); protocol.Code(f.GetError().GetCode()) != protocol.Banned {
+		t.Errorf("the first join is of the user on the last page, and gets %v", f)
+	}
+	viewer := e.connect("viewer")
+	all, _ := e.link.cost(func() {
+		viewer.join(&wire.Join{Room: "lobby"})
+		links := e.metric("core_handovers_total")
+		await.True(t, "the edge has renewed its link twice", func() bool { return e.metric("core_handovers_total") >= links+2 })
+		moderator.moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, User: "viewer"})
+		viewer.next(func(f *wire.ServerFrame) bool { return f.GetRoom().GetRights().GetMute() != nil })
+	})
+	if t.Logf("a join, two new links and a mute: %d bytes", all); all > 100_000 { // the list has 30 bytes for each sanction
+		t.Errorf("a join, two new links and a mute have cost %d bytes", all)
+	}
+
+	wide := &rpc.Moderate{Room: "lob*", Action: protocol.Mute, User: "spammer-001999"} // the last user of the first page
+	if res := must(c.operator.ModerateRoom(t.Context(), wide))(t); res.GetResult().GetCode() != 0 {
+		t.Fatal(res)
+	}
+	await.True(t, "the pages list every sanction", func() bool {
+		return len(must(view.ReadModeration(t.Context(), c.operator, "lobby", ""))(t).Sanctions) == n+2
+	})
+	if page := must(c.operator.RoomModeration(t.Context(), &rpc.HeadRequest{Room: "lobby", Limit: 10}))(t); len(page.GetSanctions()) != 10 || page.GetCursor() != "spammer-000009" {
+		t.Errorf("the first page is %v", page)
+	}
+}
