@@ -186,3 +186,18 @@ func TestDeliverRateIsCheckedFromLevel2(t *testing.T) {
 	set(7, "bad_argument")
 	set(20, "ok")
 }
+
+func TestFlushWindowIsCheckedFromLevel3(t *testing.T) {
+	r := beforeLevel2(t)
+	set := func(value, want string) {
+		t.Helper()
+		if got := r.setPolicy(t, &rpc.Policy{FlushWindow: value}); got != want {
+			t.Errorf("%q: %s, want %s", value, got, want)
+		}
+	}
+	r.must(t, 1000, raiseLevel(2))
+	set("long", "ok")
+	r.must(t, 1000, putNode(levelNode("n1", 3, &rpc.LevelDecision{Revision: 2, Level: 3})), raiseLevel(3))
+	set("long", "bad_argument")
+	set("short", "ok")
+}

@@ -18,7 +18,7 @@ const maxBatch = 128 << 10
 // schedule flushes the room now, or when its flush window ends. Caller holds mu, and
 // flushing is false.
 func (r *Room) schedule(now time.Time) {
-	window := r.rate.window()
+	window := r.rate.window(r.count, r.policy.Load().GetFlushWindow())
 	wait := r.lastFlush.Add(window).Sub(now)
 	if wait <= 0 {
 		r.queueFlush()

@@ -36,7 +36,7 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		bytes:      counter("sent_bytes_total", "Bytes written to connections on behalf of rooms."),
 		flushes:    counter("flushes_total", "Flushes of rooms."),
 		window: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "barrage_edge_flush_window_seconds", Help: "How long flushes were delayed to batch messages.", Buckets: []float64{.005, .01, .02, .03, .04, .05},
+			Name: "barrage_edge_flush_window_seconds", Help: "How long flushes were delayed to batch messages.", Buckets: []float64{.005, .01, .02, .03, .04, .05, .1, .15, .2},
 		}),
 		lagged:    counter("members_lagged_total", "Members whose connection was busy during a flush; they get the missed messages later."),
 		feedGaps:  counter("feed_gaps_total", "Gaps in the feeds from core."),

@@ -162,7 +162,7 @@ func (s *spectator) Send(image []byte) error {
 func (s *spectator) has(least, most int, seqs ...uint64) {
 	t := s.arena.t
 	t.Helper()
-	time.Sleep(sampleEvery + MaxWindow)
+	time.Sleep(sampleEvery + maxWindow)
 	synctest.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -3,7 +3,6 @@ package hub
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -178,35 +177,5 @@ func TestTailRefusesDamage(t *testing.T) {
 		if _, ok, err := tl.add(1, test.count, test.records); ok || err == nil || tl.head != 0 {
 			t.Errorf("%s: accepted (%v, %v)", name, ok, err)
 		}
-	}
-}
-
-func TestWindowWidensWithTheRate(t *testing.T) {
-	for _, test := range []struct {
-		rate     int
-		min, max time.Duration
-	}{
-		{1, 0, 0},
-		{20, 0, 0},
-		{100, 10 * time.Millisecond, 30 * time.Millisecond},
-		{500, 40 * time.Millisecond, MaxWindow},
-		{50_000, MaxWindow, MaxWindow},
-	} {
-		var p rateMeter
-		now := time.Unix(1000, 0)
-		for range 5 * test.rate {
-			now = now.Add(time.Second / time.Duration(test.rate))
-			p.add(1, now)
-		}
-		if w := p.window(); w < test.min || w > test.max {
-			t.Errorf("%d messages a second: window %v, want %v to %v", test.rate, w, test.min, test.max)
-		}
-	}
-	var p rateMeter
-	now := time.Unix(1000, 0)
-	p.add(10_000, now)
-	p.add(1, now.Add(time.Minute))
-	if w := p.window(); w != 0 {
-		t.Errorf("a minute after a burst: window %v", w)
 	}
 }

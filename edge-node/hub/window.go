@@ -5,17 +5,26 @@ import (
 	"time"
 )
 
-// The flush window of a room grows with its message rate. A write costs about 7 µs,
+// The flush window of a room is the least time between two flushes. A write costs about 7 µs,
 // however many messages it has. With r messages per second and a window of w seconds, one
-// write replaces r·w writes. Below quietRate this saves nothing, so messages are not
-// delayed.
+// write replaces r·w writes, to every member. See docs/adr/0050-crowds-get-a-longer-flush-window.md.
 const (
-	// MaxWindow is how long a message may wait for others. People do not notice this
-	// delay.
-	MaxWindow = 50 * time.Millisecond
-	quietRate = 30  // up to this many messages per second, each is flushed immediately
-	busyRate  = 200 // messages per second from which the window is MaxWindow
-	rateTime  = 250 * time.Millisecond
+	// shortWindow is the limit for small rooms. People do not notice this delay.
+	shortWindow = 50 * time.Millisecond
+	quietRate   = 30  // up to this many messages per second, shortWindow would save nothing
+	busyRate    = 200 // messages per second from which the window is at least shortWindow
+
+	// maxWindow is the limit for crowds. It is no longer than sampleEvery.
+	maxWindow = 200 * time.Millisecond
+	smallRoom = 100 // up to this many members on this edge, writes cost too little to delay them further
+	crowdRate = 8   // up to this many messages per second, maxWindow would save little; two at once measure 8
+	// fullLoad is the members above smallRoom times the rate above crowdRate from which the window is
+	// maxWindow. That many writes a second take about a tenth of a CPU.
+	fullLoad = 10_000
+	// fullBatch bounds the messages that a crowd waits for. More would save little, and fill the tail.
+	fullBatch = 100
+
+	rateTime = 250 * time.Millisecond
 )
 
 // A rateMeter measures the message rate of a room. Its zero value has the rate 0.
@@ -35,10 +44,21 @@ func (p *rateMeter) add(n int, now time.Time) {
 	p.rate += float64(n) / rateTime.Seconds()
 }
 
-// window returns the time between two flushes.
-func (p *rateMeter) window() time.Duration {
-	if p.rate <= quietRate {
+// window returns the flush window for a room with that many members on this edge. mode is
+// flush_window of its policy.
+func (p *rateMeter) window(members int, mode string) time.Duration {
+	short := share(shortWindow, (p.rate-quietRate)/(busyRate-quietRate))
+	switch {
+	case mode == "off":
 		return 0
+	case mode == "short" || members <= smallRoom:
+		return short
 	}
-	return min(MaxWindow, time.Duration(float64(MaxWindow)*(p.rate-quietRate)/(busyRate-quietRate)))
+	crowd := share(maxWindow, float64(members-smallRoom)*(p.rate-crowdRate)/fullLoad)
+	return max(short, min(crowd, share(time.Second, fullBatch/p.rate)))
+}
+
+// share returns a part of whole. The part is cut to the range from 0 to 1.
+func share(whole time.Duration, part float64) time.Duration {
+	return time.Duration(float64(whole) * min(max(part, 0), 1))
 }

@@ -29,4 +29,5 @@ type Policy struct {
 	Admission      string   `json:"admission,omitempty" yaml:"admission"`
 	Reactions      []string `json:"reactions,omitempty" yaml:"reactions"`
 	DeliverRate    uint32   `json:"deliver_rate,omitempty" yaml:"deliver_rate"`
+	FlushWindow    string   `json:"flush_window,omitempty" yaml:"flush_window"`
 }

@@ -2199,6 +2199,7 @@ type Policy struct {
 	Admission      string                 `protobuf:"bytes,22,opt,name=admission,proto3" json:"admission,omitempty"`                                  // whether the application's back end is asked who may join: off (also when empty), open: everybody may when it does not answer, closed: nobody then
 	Reactions      []string               `protobuf:"bytes,23,rep,name=reactions,proto3" json:"reactions,omitempty"`                                  // the kinds that members may react with; empty: the built-in ones; only "off": none
 	DeliverRate    uint32                 `protobuf:"varint,24,opt,name=deliver_rate,json=deliverRate,proto3" json:"deliver_rate,omitempty"`          // messages per second that viewers get at most: 5, 10, 20 or 50; 0: all
+	FlushWindow    string                 `protobuf:"bytes,25,opt,name=flush_window,json=flushWindow,proto3" json:"flush_window,omitempty"`           // how long edges may hold messages to send several in one write: auto (also when empty): up to 200 ms in crowds, short: up to 50 ms, or off
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2399,6 +2400,13 @@ func (x *Policy) GetDeliverRate() uint32 {
 		return x.DeliverRate
 	}
 	return 0
+}
+
+func (x *Policy) GetFlushWindow() string {
+	if x != nil {
+		return x.FlushWindow
+	}
+	return ""
 }
 
 // Result answers one command of a Section. code is a row of the code table, 0
@@ -2673,7 +2681,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\areplays\x18\x04 \x01(\x04R\areplays\"X\n" +
 	"\bPolicies\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xf6\x05\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\x99\x06\n" +
 	"\x06Policy\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x1c\n" +
 	"\tplacement\x18\x02 \x01(\tR\tplacement\x12'\n" +
@@ -2703,7 +2711,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04hook\x18\x15 \x01(\tR\x04hook\x12\x1c\n" +
 	"\tadmission\x18\x16 \x01(\tR\tadmission\x12\x1c\n" +
 	"\treactions\x18\x17 \x03(\tR\treactions\x12!\n" +
-	"\fdeliver_rate\x18\x18 \x01(\rR\vdeliverRate\"\x91\x02\n" +
+	"\fdeliver_rate\x18\x18 \x01(\rR\vdeliverRate\x12!\n" +
+	"\fflush_window\x18\x19 \x01(\tR\vflushWindow\"\x91\x02\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +

@@ -86,6 +86,7 @@ var policyRules = []policyRule{
 	{name: "admission", level: 2, oneOf: []string{"off", "open", "closed"}}, // edges treat other values as closed
 	{name: "reactions", level: LevelReactions, check: checkReactions},
 	{name: "deliver_rate", level: LevelSamples, check: checkDeliverRate},
+	{name: "flush_window", level: LevelFlushWindow, oneOf: []string{"auto", "short", "off"}}, // edges treat other values as auto
 }
 
 func (r policyRule) field(m protoreflect.Message) protoreflect.FieldDescriptor {
