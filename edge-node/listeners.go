@@ -102,7 +102,7 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 		l.refused.WithLabelValues(reason)
 	}
 	l.options = transport.Options{
-		WriteStall: cfg.WriteStall, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
+		WriteStall: cfg.WriteStall, Compress: cfg.Compress, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
 		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
 		Close:   l.closeFrame(false),
 	}

@@ -21,3 +21,47 @@ func (o omitted) count() uint64 { return o.merged + o.dropped }
 func encodeBatch(f transport.Format, room string, epoch uint64, records []byte, o omitted) ([]byte, error) {
 	return f.EncodeBatch(room, protocol.FormatEpoch(epoch), o.merged, o.dropped, records)
 }
+
+// deflateMembers is how many members must share a format for its batches to be compressed.
+// Compressing a small batch costs as much as two or three writes.
+const deflateMembers = 32
+
+// A variant identifies the members that get the same bytes of a batch.
+type variant struct {
+	format  transport.Format
+	deflate bool
+	// private: the members see shadow messages. They are the sessions of one user, or all
+	// moderators (user is empty).
+	private bool
+	user    string
+}
+
+// encodedFor returns the encoded batch for a member, or nil if sendBacklog must serve it. Variants
+// are made when the first member needs them. Only batches are compressed, and replies never.
+func (f *flush) encodedFor(m *Member) []byte {
+	v := m.view()
+	key := variant{format: m.format, deflate: m.deflate && f.deflate[m.format], private: v.seesAny(f.shadows)}
+	if !key.private && !key.deflate && !f.lazy {
+		return f.byFormat[m.format]
+	}
+	if key.private && !v.moderates {
+		key.user = v.user
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	encoded, made := f.variants[key]
+	if made {
+		return encoded
+	}
+	if encoded = f.byFormat[m.format]; key.private || encoded == nil {
+		encoded, _ = encodeBatch(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted)
+	}
+	if key.deflate {
+		encoded = transport.Deflate(encoded)
+	}
+	if f.variants == nil {
+		f.variants = make(map[variant][]byte)
+	}
+	f.variants[key] = encoded
+	return encoded
+}

@@ -59,50 +59,16 @@ type flush struct {
 	// them.
 	records []byte
 	shadows []shadow
-	mu      sync.Mutex // guards private
-	private map[privateKey][]byte
+
+	deflate  [transport.AllFormats]bool // the format has enough members to compress the batch for them
+	mu       sync.Mutex                 // guards variants
+	variants map[variant][]byte
 
 	delivery *delivery // nil: none of the messages is traced
 
 	samples *samples // nil: every member gets this batch
 	omitted omitted
-	lazy    bool // perhaps no member needs this batch, so it is encoded on demand and kept in private
-}
-
-// A privateKey identifies the members that share a private batch: the sessions of one
-// user, or all moderators (user is empty).
-type privateKey struct {
-	format transport.Format
-	user   string
-	public bool // the key is for the members of a lazy flush that see no shadow message; user is empty
-}
-
-// encodedFor returns the encoded batch for a member. If the batch has shadow messages that the
-// member may see, the batch is private. The member shares it with the other sessions of
-// its user or, if it is a moderator, with the other moderators.
-func (f *flush) encodedFor(m *Member) []byte {
-	if len(f.shadows) == 0 && !f.lazy {
-		return f.byFormat[m.format]
-	}
-	v := m.view()
-	key := privateKey{format: m.format, public: !v.seesAny(f.shadows)}
-	if key.public && !f.lazy {
-		return f.byFormat[m.format]
-	}
-	if !key.public && !v.moderates {
-		key.user = v.user
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	encoded, made := f.private[key]
-	if !made {
-		encoded, _ = encodeBatch(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted) // if nil, sendBacklog serves the member instead
-		if f.private == nil {
-			f.private = make(map[privateKey][]byte)
-		}
-		f.private[key] = encoded
-	}
-	return encoded
+	lazy    bool // perhaps no member needs this batch, so it is encoded on demand and kept in variants
 }
 
 // flush sends the tail's new messages. A room has only one flush at a time, so messages
@@ -123,6 +89,9 @@ func (r *Room) flush() {
 	r.flushed, r.lastFlush, r.sweep = f.to, now, false
 	if len(r.traced) > 0 {
 		f.delivery = r.deliver(f, now)
+	}
+	for format, n := range r.formats {
+		f.deflate[format] = n >= deflateMembers
 	}
 	r.sample(f, now)
 	f.cut = f.to < r.tail.head

@@ -47,10 +47,12 @@ func (v *venue) Subscribe(room string, feed upstream.Feed) {
 func (*venue) Unsubscribe(string) {}
 
 // post appends a message to a room.
-func (v *venue) post(room, text string) {
+func (v *venue) post(room, text string) { v.postRecord(room, protocol.RecordMark{}, "eve", "", text) }
+
+func (v *venue) postRecord(room string, mark protocol.RecordMark, sender, name, text string) {
 	r := v.hub.Room(room)
 	head := r.Subscription().GetAfter()
-	record := protocol.AppendRecord(nil, head+1, time.Now().UnixMilli(), protocol.AppendBody(nil, "eve", "", "", text, nil))
+	record := protocol.AppendMarkedRecord(nil, head+1, time.Now().UnixMilli(), mark, protocol.AppendBody(nil, sender, name, "", text, nil))
 	r.Block(&rpc.Block{Epoch: 1, First: head + 1, Count: 1, Records: record, Crc: protocol.CRC(record)})
 }
 

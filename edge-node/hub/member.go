@@ -50,10 +50,11 @@ const (
 
 // A Member is one session in one room. It has a cursor, but no messages of its own.
 type Member struct {
-	conn   transport.Conn
-	format transport.Format
-	wish   tier          // which messages the client has asked for; never changed after the join
-	sent   *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
+	conn    transport.Conn
+	format  transport.Format
+	deflate bool          // the connection accepts compressed batches
+	wish    tier          // which messages the client has asked for; never changed after the join
+	sent    *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
 
 	owner Owner
 	room  *Room
@@ -89,7 +90,8 @@ type JoinRequest struct {
 // NewMember creates a member for Hub.Join. The hub sets sent to its clock (steady.Nano)
 // whenever it sends something to the member.
 func NewMember(owner Owner, conn transport.Conn, sent *atomic.Int64, join JoinRequest) *Member {
-	m := &Member{owner: owner, conn: conn, format: conn.Info().Format, sent: sent, Join: join}
+	info := conn.Info()
+	m := &Member{owner: owner, conn: conn, format: info.Format, deflate: info.Deflate, sent: sent, Join: join}
 	m.rank.Store(uint32(join.Rank))
 	return m
 }

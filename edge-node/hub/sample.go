@@ -94,7 +94,7 @@ func (r *Room) sample(f *flush, now time.Time) {
 			s = &sampler{cursor: f.from, tokens: t.rate(), filled: now, nextTurn: now}
 			r.sampling.samplers[t] = s
 		}
-		b := &flush{room: r, epoch: f.epoch, from: s.cursor, lazy: true}
+		b := &flush{room: r, epoch: f.epoch, from: s.cursor, lazy: true, deflate: f.deflate}
 		sample := s.next(&r.tail, f.to, t.rate(), now)
 		b.records, b.to, b.omitted = sample.Records, s.cursor, omitted{sample.Merged, sample.Dropped}
 		b.shadows = r.tail.shadows(b.from, b.to)

@@ -89,6 +89,13 @@ type faultyConn struct {
 	change func(*wire.ServerFrame)
 }
 
+// Info turns compression off, so that Send can read the batches.
+func (c faultyConn) Info() transport.Info {
+	info := c.Conn.Info()
+	info.Deflate = false
+	return info
+}
+
 func (c faultyConn) Send(b []byte) error {
 	var frames []byte
 	edit := func(frame []byte) error {

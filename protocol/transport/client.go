@@ -25,6 +25,7 @@ type DialOptions struct {
 	TLS      *tls.Config // for encrypted URLs; nil uses the system's roots
 	Encoding Encoding    // for WebSocket; byte streams always use Proto
 	Header   http.Header // of the request for WebSocket or WebTransport, such as Origin
+	Compress bool        // for WebSocket: let the server compress what it sends
 }
 
 // ClientConn is the client's side of a connection. One goroutine may call ReadFrame while
@@ -90,7 +91,7 @@ func dialWebSocket(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn,
 	}
 	d := websocket.Dialer{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, Subprotocols: []string{SubprotocolProto},
-		ReadBufferSize: 4 << 10, WriteBufferSize: 4 << 10,
+		ReadBufferSize: 4 << 10, WriteBufferSize: 4 << 10, EnableCompression: o.Compress,
 	}
 	if o.Encoding == JSON {
 		d.Subprotocols = []string{SubprotocolJSON}
@@ -103,7 +104,8 @@ func dialWebSocket(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn,
 		_ = ws.Close()
 		return nil, fmt.Errorf("dial %s: the server does not speak %s", u.Redacted(), d.Subprotocols[0])
 	}
-	ws.SetReadLimit(protocol.MaxServerFrame + ImageOverhead)
+	ws.SetReadLimit(maxServerMessage)
+	ws.EnableWriteCompression(false)
 	return &ClientConn{nc: ws.NetConn(), ws: ws, enc: o.Encoding}, nil
 }
 
@@ -173,10 +175,29 @@ func (c *ClientConn) next() ([]byte, error) {
 			c.rest = rest
 			return frame, err
 		}
-		if _, c.rest, err = c.ws.ReadMessage(); err != nil {
+		if c.rest, err = c.readMessage(); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// maxServerMessage bounds a WebSocket message from the server, in bytes.
+const maxServerMessage = protocol.MaxServerFrame + ImageOverhead
+
+// readMessage applies the limit after decompression too, which gorilla does not.
+func (c *ClientConn) readMessage() ([]byte, error) {
+	_, r, err := c.ws.NextReader()
+	if err != nil {
+		return nil, err
+	}
+	message, err := io.ReadAll(io.LimitReader(r, maxServerMessage+1))
+	if len(message) > maxServerMessage {
+		return nil, websocket.ErrReadLimit
+	}
+	if err != nil {
+		return nil, err
+	}
+	return message, nil
 }
 
 // cut takes the first frame of a message; frame is nil at its end.

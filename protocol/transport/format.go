@@ -62,14 +62,9 @@ func (f Format) EncodeBatch(room, epoch string, merged, dropped uint64, records 
 // error.
 func TextFrames(messages []byte, f func(frame []byte) error) error {
 	for len(messages) > 0 {
-		header, size := 2, int(messages[1])
-		switch size {
-		case 126:
-			header, size = 4, int(binary.BigEndian.Uint16(messages[2:]))
-		case 127:
-			header, size = 10, int(binary.BigEndian.Uint64(messages[2:]))
-		}
-		for frame := range bytes.SplitSeq(messages[header:header+size], []byte{'\n'}) {
+		var payload []byte
+		payload, messages = cutMessage(messages)
+		for frame := range bytes.SplitSeq(payload, []byte{'\n'}) {
 			if len(frame) == 0 {
 				continue
 			}
@@ -77,9 +72,20 @@ func TextFrames(messages []byte, f func(frame []byte) error) error {
 				return err
 			}
 		}
-		messages = messages[header+size:]
 	}
 	return nil
+}
+
+// cutMessage returns the payload of the first of the server's own WebSocket messages.
+func cutMessage(messages []byte) (payload, rest []byte) {
+	header, size := 2, int(messages[1])
+	switch size {
+	case 126:
+		header, size = 4, int(binary.BigEndian.Uint16(messages[2:]))
+	case 127:
+		header, size = 10, int(binary.BigEndian.Uint64(messages[2:]))
+	}
+	return messages[header : header+size], messages[header+size:]
 }
 
 // appendWSHeader appends the header of an unmasked, unfragmented frame.

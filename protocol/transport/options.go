@@ -29,6 +29,9 @@ type Options struct {
 	// MaxControl bounds the pings and pongs that a WebSocket client may send within
 	// ControlWindow. Default: 100.
 	MaxControl int
+	// Compress accepts the WebSocket extension permessage-deflate: see Info.Deflate. MaxFrame
+	// applies to a client's message after decompression.
+	Compress bool
 	// Origins are the web origins from which a browser may connect: scheme, host and port
 	// ("https://example.com"), all hosts below a domain ("https://*.example.com"),
 	// SameHost, Loopback, or "*" for any. An empty list means SameHost. Browsers always
@@ -56,6 +59,9 @@ const Loopback = "loopback"
 
 // ControlWindow is the period to which Options.MaxControl applies.
 const ControlWindow = 10 * time.Second
+
+// maxMessage bounds a WebSocket message: the largest frame with its length.
+func (o *Options) maxMessage() int { return o.MaxFrame + 3 }
 
 func (o Options) withDefaults() *Options {
 	o.MaxFrame = cmp.Or(o.MaxFrame, protocol.MaxClientFrame)

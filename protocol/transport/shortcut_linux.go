@@ -67,11 +67,8 @@ func (l shortcutListener) upgrade(nc *net.TCPConn) bool {
 	upgrader := l.ws.upgrader
 	upgrader.Error = func(http.ResponseWriter, *http.Request, int, error) {} // ServeHTTP will answer
 	upgrader.HandshakeTimeout = 0
-	ws, err := upgrader.Upgrade(h, r, nil)
-	if err == nil {
-		limitUnacked(nc)
-		l.ws.start(ws, r, begin)
-	}
+	limitUnacked(nc)
+	l.ws.upgrade(upgrader, h, r, begin)
 	return h.taken // if the answer could not be written, Upgrade has closed the connection
 }
 

@@ -57,6 +57,7 @@ func (f Format) Encoding() Encoding {
 type Info struct {
 	Transport string // Kind.Name
 	Format    Format
+	Deflate   bool // WebSocket only: Send also accepts the results of Deflate
 	Remote    net.Addr
 	Origin    string // WebSocket and WebTransport only
 	Since     time.Time

@@ -61,11 +61,7 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, "ask for the WebSocket subprotocol "+SubprotocolProto+" or "+SubprotocolJSON, http.StatusBadRequest)
 		return
 	}
-	ws, err := w.upgrader.Upgrade(rw, r, nil)
-	if err != nil {
-		return // answered by Error
-	}
-	w.start(ws, r, begin)
+	w.upgrade(w.upgrader, rw, r, begin)
 }
 
 // Listener returns ln with a shortcut, on Linux and without TLS: a valid handshake for
@@ -74,10 +70,15 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 // if handlers in front of w must see every request.
 func (w *WebSocket) Listener(ln net.Listener) net.Listener { return w.shortcut(ln) }
 
-// start runs a connection after its handshake.
-func (w *WebSocket) start(ws *websocket.Conn, r *http.Request, begin time.Time) {
+// upgrade answers the handshake and starts the connection. A bad request is passed to u.Error.
+func (w *WebSocket) upgrade(u websocket.Upgrader, rw http.ResponseWriter, r *http.Request, begin time.Time) {
+	u.EnableCompression = w.set.opts.Compress && agreeOnDeflate(r)
+	ws, err := u.Upgrade(rw, r, nil)
+	if err != nil {
+		return
+	}
 	nc := ws.NetConn()
-	info := Info{Transport: "ws", Format: WSBinary, Remote: nc.RemoteAddr(), Origin: r.Header.Get("Origin"), Since: begin}
+	info := Info{Transport: "ws", Format: WSBinary, Deflate: u.EnableCompression, Remote: nc.RemoteAddr(), Origin: r.Header.Get("Origin"), Since: begin}
 	if r.TLS != nil {
 		info.Transport = "wss"
 	}

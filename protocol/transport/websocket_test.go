@@ -317,6 +317,7 @@ func FuzzParsers(f *testing.F) {
 	f.Add(uint8(Stream), uint8(3), append(ping(Proto, 1), ping(Proto, 2)...))
 	f.Add(uint8(WSBinary), uint8(1), masked(true, opBinary, ping(Proto, 1)))
 	f.Add(uint8(WSText), uint8(2), append(masked(false, opText, []byte(`{"id":`)), masked(true, opContinuation, []byte(`1}`))...))
+	f.Add(uint8(WSText), uint8(1), masked(true, opText|deflateBit, deflated(ping(JSON, 1))))
 	f.Fuzz(func(t *testing.T, format, step uint8, b []byte) {
 		parse := func(step int) ([][]byte, string, bool) {
 			p := parser(new(wsParser))
@@ -325,7 +326,7 @@ func FuzzParsers(f *testing.F) {
 				p = new(streamParser)
 			}
 			got := new(collect)
-			c := &conn{opts: Options{}.withDefaults(), info: Info{Format: fm}, handler: got, closed: true}
+			c := &conn{opts: Options{}.withDefaults(), info: Info{Format: fm, Deflate: true}, handler: got, closed: true}
 			for rest := bytes.Clone(b); len(rest) > 0; {
 				n := min(step, len(rest))
 				if err := p.parse(c, rest[:n]); err != nil {

@@ -12,9 +12,9 @@ import (
 // WebSocket close codes of RFC 6455, section 7.4.1, for violations without a more
 // specific code in package protocol.
 const (
-	statusNormal      = 1000
-	statusProtocol    = 1002
-	statusInvalidUTF8 = 1007
+	statusNormal     = 1000
+	statusProtocol   = 1002
+	statusBadPayload = 1007
 )
 
 // maxWSHeader is the longest header of a frame from a client.
@@ -28,6 +28,7 @@ type wsParser struct {
 	head   [maxWSHeader]byte
 	headN  uint8 // bytes of head received
 
+	deflated  bool // the message in progress is compressed
 	inPayload bool
 	frame     wsFrame
 	left      int // payload bytes of the frame that are still missing
@@ -53,7 +54,7 @@ func (p *wsParser) parse(c *conn, b []byte) error {
 	for len(b) > 0 {
 		// A frame without payload ends with its header.
 		if !p.inPayload {
-			n, done, err := p.header(b, c.opts)
+			n, done, err := p.header(b, c)
 			if err != nil {
 				return err
 			}
@@ -75,7 +76,7 @@ func (p *wsParser) parse(c *conn, b []byte) error {
 
 // header parses a frame's header, or the part of it that b contains. When the header is
 // complete, the frame's payload follows, which may be empty.
-func (p *wsParser) header(b []byte, o *Options) (taken int, done bool, err error) {
+func (p *wsParser) header(b []byte, c *conn) (taken int, done bool, err error) {
 	for taken < len(b) {
 		p.head[p.headN] = b[taken]
 		p.headN++
@@ -84,14 +85,14 @@ func (p *wsParser) header(b []byte, o *Options) (taken int, done bool, err error
 			continue
 		}
 		if p.headN == 2 {
-			if err := p.checkStart(); err != nil {
+			if err := p.checkStart(c.info.Deflate); err != nil {
 				return taken, false, err
 			}
 		}
 		if int(p.headN) < p.headerSize() {
 			continue
 		}
-		if err := p.begin(o); err != nil {
+		if err := p.begin(c.opts); err != nil {
 			return taken, false, err
 		}
 		return taken, true, nil
@@ -111,11 +112,13 @@ func (p *wsParser) headerSize() int {
 }
 
 // checkStart checks the first two bytes of a header, except for the length.
-func (p *wsParser) checkStart() error {
+func (p *wsParser) checkStart(deflate bool) error {
 	fin, opcode, size := p.head[0]&finBit != 0, p.head[0]&0x0f, p.head[1]&^maskBit
-	switch {
-	case p.head[0]&0x70 != 0:
+	switch reserved := p.head[0] & 0x70; {
+	case reserved != 0 && (reserved != deflateBit || !deflate):
 		return wsFault("a reserved bit is set without an extension")
+	case reserved != 0 && opcode != opText && opcode != opBinary:
+		return wsFault("only the first frame of a message may be marked as compressed")
 	case p.head[1]&maskBit == 0:
 		return wsFault("a frame from a client must be masked")
 	}
@@ -154,15 +157,18 @@ func (p *wsParser) begin(o *Options) error {
 	copy(f.mask[:], p.head[p.headN-4:p.headN])
 	p.headN = 0
 	if f.opcode < opClose {
-		// The message may be as large as the largest frame with its length.
-		if limit := uint64(o.MaxFrame + 3); size > limit || uint64(len(p.message))+size > limit {
+		if f.opcode != opContinuation {
+			p.opcode, p.deflated = f.opcode, p.head[0]&deflateBit != 0
+		}
+		limit := uint64(o.maxMessage())
+		if p.deflated {
+			limit = uint64(maxDeflated(o.maxMessage()))
+		}
+		if size > limit || uint64(len(p.message))+size > limit {
 			return broken(protocol.CloseTooLarge, 0, "the WebSocket message is larger than the frame limit")
 		}
 		if p.fragments++; p.fragments > o.MaxFragments {
 			return wsFault("too many fragments in one message")
-		}
-		if f.opcode != opContinuation {
-			p.opcode = f.opcode
 		}
 	}
 	p.frame, p.left, p.at, p.inPayload = f, int(size), 0, true
@@ -195,7 +201,15 @@ func (p *wsParser) payload(c *conn, piece []byte) error {
 	}
 	opcode := p.opcode
 	p.message, p.opcode, p.fragments = nil, 0, 0
-	return onMessage(c, opcode, piece)
+	if !p.deflated {
+		return onMessage(c, opcode, piece)
+	}
+	content, err := inflate(piece, c.opts.maxMessage())
+	if err != nil {
+		return err
+	}
+	time.Sleep(inflatePause(len(piece), len(content)))
+	return onMessage(c, opcode, content)
 }
 
 // onMessage cuts a message into frames.
@@ -219,7 +233,7 @@ func onMessage(c *conn, opcode byte, b []byte) error {
 // deliverLines passes every line that is not empty to the handler.
 func deliverLines(c *conn, b []byte) error {
 	if !utf8.Valid(b) {
-		return broken(protocol.CloseMalformed, statusInvalidUTF8, "a text message must be valid UTF-8")
+		return broken(protocol.CloseMalformed, statusBadPayload, "a text message must be valid UTF-8")
 	}
 	for len(b) > 0 {
 		line, rest, _ := bytes.Cut(b, []byte{'\n'})

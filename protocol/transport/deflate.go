@@ -1,0 +1,107 @@
+package transport
+
+import (
+	"bytes"
+	"compress/flate"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// WebSocket messages are compressed as RFC 7692 says, without context takeover: every message
+// stands alone. So one compressed message serves all members of a room, and a connection keeps no
+// compression state. See docs/adr/0051-batches-are-compressed-once.md.
+
+// deflateBit is RSV1, which marks the first frame of a compressed message.
+const deflateBit = 0x40
+
+// syncMarker ends the output of a flush. It is not sent (section 7.2.1).
+const syncMarker = "\x00\x00\xff\xff"
+
+// minDeflate is the size from which a message is compressed, in bytes. A single chat message is
+// smaller, and would save few bytes beside those of TCP and TLS.
+const minDeflate = 256
+
+var deflaters = sync.Pool{New: func() any {
+	// Higher levels take twice as long, and save 3 % of a batch.
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // the level is valid
+	return w
+}}
+
+// Deflate compresses one WebSocket message from AppendImage or EncodeBatch. The result can be sent
+// to every connection of that format with Info.Deflate. Deflate returns encoded itself if that is
+// small, or would shrink by less than an eighth.
+//
+// The size of the result shows whether parts of the message are equal. So a message must not have
+// both a secret of its receiver and text that others have chosen.
+func Deflate(encoded []byte) []byte {
+	if len(encoded) < minDeflate {
+		return encoded
+	}
+	payload, _ := cutMessage(encoded)
+	out := bytes.NewBuffer(make([]byte, ImageOverhead, len(encoded)))
+	w := deflaters.Get().(*flate.Writer)
+	defer deflaters.Put(w)
+	w.Reset(out)
+	_, _ = w.Write(payload) // a bytes.Buffer never fails
+	_ = w.Flush()
+	b := out.Bytes()[:out.Len()-len(syncMarker)]
+	size := len(b) - ImageOverhead
+	if size > len(payload)-len(payload)/8 {
+		return encoded
+	}
+	header := appendWSHeader(nil, encoded[0]|deflateBit, size)
+	b = b[ImageOverhead-len(header):]
+	copy(b, header)
+	return b
+}
+
+// maxDeflated returns how large a message of size bytes can become when it is compressed: nine
+// bits for each byte, and the headers of blocks.
+func maxDeflated(size int) int { return size + size/8 + 64 }
+
+// A client could make the server read a thousand times the bytes that it sends, for example as
+// empty lines. So reading pauses for the bytes that exceed usualRatio times the compressed size.
+const (
+	usualRatio  = 16
+	inflateRate = 2 << 20 // bytes per second
+)
+
+// An inflater is used for one message at a time, by any connection.
+type inflater struct {
+	in, out bytes.Buffer
+	flate   io.ReadCloser
+}
+
+var inflaters = sync.Pool{New: func() any { return &inflater{flate: flate.NewReader(nil)} }}
+
+// inflate returns the content of a compressed message, which may have limit bytes.
+func inflate(compressed []byte, limit int) ([]byte, error) {
+	z := inflaters.Get().(*inflater)
+	defer inflaters.Put(z)
+	z.in.Reset()
+	z.in.Write(compressed)
+	z.in.WriteString(syncMarker + "\x01" + syncMarker) // and an empty final block, so that the stream ends
+	z.out.Reset()
+	err := z.flate.(flate.Resetter).Reset(&z.in, nil)
+	if err == nil {
+		_, err = io.CopyN(&z.out, z.flate, int64(limit)+1)
+	}
+	switch {
+	case err == nil:
+		return nil, broken(protocol.CloseTooLarge, 0, "the WebSocket message is larger than the frame limit when it is decompressed")
+	case !errors.Is(err, io.EOF):
+		return nil, broken(protocol.CloseMalformed, statusBadPayload, "a compressed message is damaged, or refers to an earlier one; compress each message by itself")
+	case z.in.Len() > 1+2*len(syncMarker)+1: // a final block may be followed by one byte (section 7.2.3.4)
+		return nil, broken(protocol.CloseMalformed, statusBadPayload, "a compressed message continues after its final block")
+	}
+	return bytes.Clone(z.out.Bytes()), nil // a handler may block, and the inflater has 40 KB
+}
+
+// inflatePause returns how long reading pauses after a compressed message.
+func inflatePause(compressed, inflated int) time.Duration {
+	return time.Duration(max(0, inflated-usualRatio*compressed)) * time.Second / inflateRate
+}
