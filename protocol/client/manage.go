@@ -386,6 +386,9 @@ func (c *Client) retryWait(e *protocol.Error, tries int) time.Duration {
 	if wait <= 0 {
 		wait = min(minRetryAfter<<min(tries, 8), maxRetryWait)
 	}
+	if e.Code == protocol.SlowMode { // users do not come back together, and a long jitter would use up the timeout
+		return min(c.jittered(wait), wait+maxSlowModeJitter)
+	}
 	return c.jittered(wait)
 }
 
