@@ -67,6 +67,12 @@ function lostListDiffers(model, view) {
   return first(view.lines, (line) => differ("line", line, { sender: model.room(view.name).log[line.seq - 1]?.sender }));
 }
 
+/**
+ * The fields of a line that an open page may not know. The author of a shadowed message is not told so, and on becoming a
+ * moderator finds it out only while history has the message. A new page may still get it, from the edge's memory.
+ */
+const unknowable = (model, view, { own, shadow, seq }) => (own && shadow && seq < model.keptFrom(view.name) ? ["shadow"] : []);
+
 /** Every entry of the list is right, and in its place. */
 function linesDiffer(model, view) {
   const { messages } = view.room;
@@ -83,14 +89,7 @@ function linesDiffer(model, view) {
     if (!want) return `line not for this user: ${show(entry)}`;
     if (view.isEarly(entry) && !view.pause)
       return `line early: ${entry.seq}, ${entry.time - view.video.date} ms before the video`;
-    // The author of a shadowed line is not told so. On becoming a moderator, the page finds it out only while history has the line.
-    return differ(
-      "line",
-      entry,
-      want,
-      "the model",
-      entry.own && entry.seq < model.keptFrom(view.name) && want.shadow ? ["shadow"] : [],
-    );
+    return differ("line", entry, want, "the model", unknowable(model, view, want));
   });
 }
 
@@ -153,15 +152,16 @@ function eventsDiffer(model, view) {
 }
 
 /** Compares a room on a page with the same room on a page that was just opened with the same token. */
-export function fromFresh(view, fresh) {
+export function fromFresh(model, view, fresh) {
   const both = (what, a, b, except) => differ(what, a, b, "a new page", except) ?? differ(what, b, a, "the open page", except);
   const stateOf = ({ room: { state } }) => ({ ...state, error: state.error?.code });
-  const theirs = new Map(fresh.lines.map((line) => [line.seq, line]));
+  const ours = new Map(view.lines.map((line) => [line.seq, line]));
+  // Only the page that sent a message knows its key, which is also its id there.
+  const lineDiffers = (line) => both("line", ours.get(line.seq), line, ["id", "key", ...unknowable(model, view, line)]);
   return (
     // `paused` and `unseen` belong to one reader. `members` counts the new pages too: the step "members" compares it without them.
     both("state", stateOf(view), stateOf(fresh), ["paused", "unseen", "members"]) ??
-    // Only the page that sent a message knows its key, which is also its id there.
-    first(view.lines, (line) => theirs.has(line.seq) && both("line", line, theirs.get(line.seq), ["id", "key"]))
+    first(fresh.lines, (line) => ours.has(line.seq) && lineDiffers(line))
   );
 }
 

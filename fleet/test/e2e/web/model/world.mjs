@@ -132,7 +132,10 @@ export class World {
       fresh.push(this.newPage({ user, grant: "member", options: "small" }, room ? [room] : this.rooms));
     const views = [...fresh.flatMap((page) => [...page.views.values()]), ...this.views];
     try {
-      await this.#converge(views, (view) => fromModel(this.model, view) || (twins.has(view) && fromFresh(view, twins.get(view))));
+      await this.#converge(
+        views,
+        (view) => fromModel(this.model, view) || (twins.has(view) && fromFresh(this.model, view, twins.get(view))),
+      );
     } finally {
       for (const page of fresh) page.close();
     }
