@@ -63,7 +63,7 @@ function isSanction(got, { action, reason, source, until, latest = until }) {
 function lostListDiffers(model, view) {
   const { user } = view.page.who;
   const isOwn = ({ sender, own }) => own && sender === user;
-  if (view.joinedAt === undefined && !view.lines.every(isOwn)) return `lines of another user: ${seqsOf(view)}`;
+  if (!view.hasJoined && !view.lines.every(isOwn)) return `lines of another user: ${seqsOf(view)}`;
   return first(view.lines, (line) => differ("line", line, { sender: model.room(view.name).log[line.seq - 1]?.sender }));
 }
 

@@ -85,6 +85,7 @@ class View {
     this.room = page.client.room(name, page.options);
     this.forget(head);
     this.room.on("message", (message) => this.#onMessage(message));
+    this.room.on("state", ({ phase, user }) => (this.hasJoined ||= phase === "joined" && user === page.who.user));
     this.room.on("retract", (seq) => this.retracted.add(seq));
     this.room.on("reset", () => {
       // A list that was replaced has no place to keep. The pause may end with it.
@@ -96,6 +97,8 @@ class View {
   forget(head) {
     this.enteredAt = head;
     this.joinedAt = undefined;
+    // A page may join just before the edge hears of a ban, and be lost again before anything looks at it.
+    this.hasJoined = this.room.state.phase === "joined" && this.room.state.user === this.page.who.user;
     this.delivered = new Map();
     this.retracted = new Set();
   }

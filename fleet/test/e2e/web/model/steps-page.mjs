@@ -45,8 +45,9 @@ export async function changeToken(world, { page: number, grant, by }) {
 export function signIn(world, { page: number, user, grant }) {
   const page = world.pages.get(number);
   if (!page) return unchanged;
-  if (user !== page.who.user) for (const view of page.views.values()) view.forget(world.model.head(view.name));
+  const isAnother = user !== page.who.user;
   page.who = { user, grant };
+  if (isAnother) for (const view of page.views.values()) view.forget(world.model.head(view.name));
   page.client.reconnect();
 }
 
