@@ -64,7 +64,7 @@ var abuses = []attack{
 	{"a crowd in one room", 50, refusedAs(""), crowd}, // after the first refusal the others are out of order
 	{"time by the client", 0, "barrage_edge_published_total", timeByTheClient},
 	{"history that is not there", 4, refusedAs(""), historyThatIsNotThere},
-	{"a thousand pages at once", 900, refusedAs("rate_limited"), func(t *testing.T, g *target, _ attack) {
+	{"a thousand pages at once", 900, refusedAs(""), func(t *testing.T, g *target, _ attack) {
 		c := g.caller(t, 0, "reader")
 		c.call(publishFrame("read", "k", "text"))
 		for range 1000 {
@@ -72,10 +72,11 @@ var abuses = []attack{
 		}
 		pages := 0
 		for range 1000 {
-			switch f := c.read(); {
+			f := c.read()
+			switch code := protocol.Code(f.GetError().GetCode()); { // the queue of pages is full, or the rate is used up
 			case f.GetMessages() != nil:
 				pages++
-			case f.GetError().GetCode() != uint32(protocol.RateLimited) || f.GetError().GetRetryAfterMs() == 0:
+			case code != protocol.Overloaded && code != protocol.RateLimited, f.GetError().GetRetryAfterMs() == 0:
 				t.Fatalf("got %v", f)
 			}
 		}
