@@ -16,6 +16,8 @@ export interface Delayer<T> {
   take(deliveries: readonly Delivery<T>[]): void;
   /** Takes the messages of an older page that are not due yet, and returns the others. */
   holdBack(older: readonly Message<T>[]): readonly Message<T>[];
+  /** Whether the message is from a moment that the video has not reached. */
+  isEarly(message: Message<T>): boolean;
   /** The list has started anew after this seq, and what is waiting is void. */
   restart(seq: number): void;
   /** The user may see more than before, so what is waiting must be read again. */

@@ -10,7 +10,7 @@ const second = 1000;
 const minute = 60 * second;
 
 /** A viewer of a room whose player is `delay` behind. Nothing here waits for real time. */
-async function watch(t, { delay = 20 * second, log = [], options, recent = 200, skew = 0, gone = false, filter } = {}) {
+async function watch(t, { delay = 20 * second, log = [], options, recent = 200, keep, skew = 0, gone = false, filter } = {}) {
   t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now: start });
   const server = createServer({ filter });
   const far = server.room("live");
@@ -20,7 +20,7 @@ async function watch(t, { delay = 20 * second, log = [], options, recent = 200, 
   }
   t.mock.timers.setTime(Math.max(start, Date.now()));
   const client = createClient({ endpoints: "ws://test/v1/ws", token: "ada", WebSocket: server.WebSocket, storage: false });
-  const room = client.room("live", { recent });
+  const room = client.room("live", { recent, keep });
   const player = { delay, paused: undefined, gone };
   const clock = () => (player.gone ? null : new Date(player.paused ?? Date.now() - player.delay - skew));
   const events = [];
@@ -394,6 +394,47 @@ test("the user's own lines ahead of the video follow a change of role", async (t
   assert.deepEqual(
     room.messages.map(({ shadow }) => shadow),
     [true],
+  );
+});
+
+const ownLines = Array.from({ length: 10 }, (_, i) => [start - 10 * second + i, `mine ${i}`, "ada"]);
+
+test("the user's own lines ahead of the video do not keep the due ones from being loaded", async (t) => {
+  const log = [[start - 30 * second, "due"], [start - 15 * second, "soon"], ...ownLines];
+  const { pass, shown } = await watch(t, { log, recent: 10 });
+  assert.deepEqual(shown().slice(0, 2), ["due", "mine 0"]);
+  await pass(6 * second, second);
+  assert.deepEqual(shown().slice(0, 3), ["due", "soon", "mine 0"]);
+});
+
+test("a waiting message leaves no hole when the user's own have moved the list past it", async (t) => {
+  const { far, room, events, end, pass, shown } = await watch(t, { recent: 5, keep: 5 });
+  far.publish("waits");
+  await pass(200);
+  for (const [, text] of ownLines) far.publish(text, "ada");
+  await pass(200);
+  far.trim(7);
+  assert.equal(await room.older(), false);
+  end();
+  await pass(200);
+  assert.deepEqual(shown(), ["mine 5", "mine 6", "mine 7", "mine 8", "mine 9"]);
+  assert.equal(events.at(-1), "waits");
+});
+
+test("older() keeps the queue in order when the user's own messages have moved the list past it", async (t) => {
+  const { far, room, events, pass, shown } = await watch(t, { recent: 5, keep: 5 });
+  far.publish("waits");
+  await pass(10 * second, second);
+  for (const [, text] of ownLines) far.publish(text, "ada");
+  await pass(200);
+  far.trim(4);
+  await room.older(2);
+  await pass(11 * second, second);
+  assert.equal(events.at(-1), "waits");
+  await pass(10 * second, second);
+  assert.deepEqual(
+    shown(),
+    ownLines.slice(2).map(([, text]) => text),
   );
 });
 

@@ -61,9 +61,14 @@ export class Follower<T> implements Delayer<T> {
     const due = this.dueUntil();
     const firstEarly = older.findIndex((message) => this.isEarly(message, due));
     if (firstEarly < 0) return older;
-    this.queue = [...this.fromHistory(older.slice(firstEarly)), ...this.queue];
-    this.limitQueue();
+    // What lies beyond the queue will be read in its turn.
+    this.enqueue(older.slice(firstEarly).filter(({ seq }) => seq <= this.queuedUpTo));
     return older.slice(0, firstEarly);
+  }
+
+  /** A timestamp far in the future comes from a server with a wrong clock, and is not waited for. */
+  isEarly({ time }: Message<T>, due = this.dueUntil()): boolean {
+    return time > due && time < this.screen.now() + maxLiveDelay;
   }
 
   restart(seq: number): void {
@@ -121,7 +126,7 @@ export class Follower<T> implements Delayer<T> {
       else if (isBehind && this.queue.length <= lowWater) this.load(false);
     }
     if (!(this.seekWanted && this.loading)) this.showDue();
-    if (this.fillWanted && !this.seekWanted && this.canLoad()) {
+    if (this.fillWanted && !this.seekWanted && this.canLoad() && this.room.state.can.history) {
       this.fillWanted = false;
       this.screen.fill();
     }
@@ -218,6 +223,18 @@ export class Follower<T> implements Delayer<T> {
     return messages.filter(({ retracts }) => !retracts).map((message) => ({ message, live: message.time > this.moment }));
   }
 
+  /** Puts consecutive messages in their place. The queue may reach back further than a list that is full of the user's own. */
+  private enqueue(messages: readonly Message<T>[]): void {
+    const [first] = messages;
+    if (!first) return;
+    const isBefore = (seq: number) => (waiting: Delivery<T>) =>
+      (waiting.message ?? waiting.gap).epoch === first.epoch && lastSeqOf(waiting) < seq;
+    const isUpToLast = isBefore(first.seq + messages.length);
+    const later = this.queue.filter((waiting) => !isUpToLast(waiting));
+    this.queue = [...this.queue.filter(isBefore(first.seq)), ...this.fromHistory(messages), ...later];
+    this.limitQueue();
+  }
+
   private limitQueue(): void {
     const last = this.queue[maxWaiting - 1];
     if (!last || this.queue.length === maxWaiting) return;
@@ -231,11 +248,6 @@ export class Follower<T> implements Delayer<T> {
     const firstEarly = this.queue.findIndex(({ message }) => message && this.isEarly(message, due));
     const ready = this.queue.splice(0, firstEarly < 0 ? this.queue.length : firstEarly);
     if (ready.length > 0) this.screen.show(ready);
-  }
-
-  /** A timestamp far in the future comes from a server with a wrong clock, and is not waited for. */
-  private isEarly({ time }: Message<T>, due: number): boolean {
-    return time > due && time < this.screen.now() + maxLiveDelay;
   }
 
   /** The time up to which messages are due. */

@@ -210,7 +210,7 @@ function screenOf<T>(room: SharedRoom<T>, delayer: Delayer<T>): Screen<T> {
       view.startAfter({ epoch, seq: next - 1 });
       view.reportReset("seek");
     },
-    fill: () => room.state.can.history && room.pager.fill(),
+    fill: () => room.pager.fill(),
     showNewest() {
       if (!room.receiver || room.handles === 0) return;
       view.startAfter(room.receiver.position);

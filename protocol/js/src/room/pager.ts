@@ -45,7 +45,9 @@ export class Pager<T> {
   async fill(): Promise<void> {
     const { lines } = this.view.list;
     const wanted = Math.min(this.recent, lines.keep);
-    const missing = wanted - lines.all.filter((line) => lines.isMessage(line) && hasContent(line.entry)).length;
+    const readable = lines.all.filter((line) => lines.isMessage(line) && hasContent(line.entry));
+    // The user's own messages may be ahead of the video, and are no substitute for those of its moment.
+    const missing = wanted - readable.filter(({ entry }) => !this.view.delayer?.isEarly(entry)).length;
     if (missing <= wanted / 2 || lines.paused || this.received() === undefined) return;
     try {
       await this.readOlder(missing, missing, deadlineOf());

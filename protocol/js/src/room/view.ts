@@ -158,7 +158,9 @@ export class View<T> {
 
   private add(message: Message<T>, live: boolean): void {
     const wasListed = !!this.list.lines.find(message.seq);
-    this.list.arrive([{ message }]);
+    // While `follow` held the message, the user's own may have moved the list past it. Its line would stand above a hole.
+    const isPassed = message.epoch === this.list.epoch && message.seq < this.list.lines.cursor;
+    if (wasListed || !isPassed) this.list.arrive([{ message }]);
     if (this.list.retractions.apply(message).gone) return;
     if (this.delivered.add(message)) this.options.emit("message", { ...message, live });
     else if (live && !wasListed) this.options.emit("replay", { ...message, live });
