@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -148,11 +149,15 @@ func (u *upgrade) enter(t *testing.T, edge int, name string) *viewer {
 	return v
 }
 
+// addedToHistory matches the member that "room history" has, but the releases did not print.
+var addedToHistory = regexp.MustCompile(`(?m)^ *"time_ms": \d+,\n`)
+
 // tell returns the output of commands about the archive and about the settings of all rooms.
 func (u *upgrade) tell(t *testing.T, o operator) map[string]string {
 	t.Helper()
+	history := o.run(t, "room", "history", archived, "--limit", fmt.Sprint(u.archive.size), "--from", "1", "-o", "json")
 	told := map[string]string{
-		"room history":   o.run(t, "room", "history", archived, "--limit", fmt.Sprint(u.archive.size), "--from", "1", "-o", "json"),
+		"room history":   addedToHistory.ReplaceAllString(history, ""),
 		"room sanctions": o.run(t, "room", "sanctions", archived, "-o", "json"),
 		"room policy":    o.run(t, "room", "policy", "show", "-o", "json"),
 	}
