@@ -18,6 +18,8 @@ export interface Delayer<T> {
   holdBack(older: readonly Message<T>[]): readonly Message<T>[];
   /** Whether the message is from a moment that the video has not reached. */
   isEarly(message: Message<T>): boolean;
+  /** If any of these messages, which the list has passed over, is not due yet: delivers them anew, and returns the first seq. */
+  takeBack(passed: readonly Message<T>[]): number | undefined;
   /** The list has started anew after this seq, and what is waiting is void. */
   restart(seq: number): void;
   /** The user may see more than before, so what is waiting must be read again. */

@@ -9,9 +9,31 @@ const start = Date.UTC(2026, 5, 1, 20);
 const second = 1000;
 const minute = 60 * second;
 
+/** Replaces the timers, and returns a function that fires those that are due. The mock of Node 20 loses some when others are cleared. */
+function mockTimers(t) {
+  const timers = new Set();
+  for (const kind of ["Timeout", "Interval"]) {
+    t.mock.method(globalThis, `clear${kind}`, (timer) => timers.delete(timer));
+    t.mock.method(globalThis, `set${kind}`, (call, ms = 0) => {
+      const timer = { call, at: Date.now() + ms, every: kind === "Interval" && ms };
+      timers.add(timer);
+      return timer;
+    });
+  }
+  return () => {
+    for (const timer of [...timers].sort((a, b) => a.at - b.at)) {
+      if (timer.at > Date.now() || !timers.has(timer)) continue;
+      if (timer.every) timer.at += timer.every;
+      else timers.delete(timer);
+      timer.call();
+    }
+  };
+}
+
 /** A viewer of a room whose player is `delay` behind. Nothing here waits for real time. */
 async function watch(t, { delay = 20 * second, log = [], options, recent = 200, keep, skew = 0, gone = false, filter } = {}) {
-  t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now: start });
+  t.mock.timers.enable({ apis: ["Date"], now: start });
+  const fireTimers = mockTimers(t);
   const server = createServer({ filter });
   const far = server.room("live");
   for (const [time, text, by = "bob"] of log) {
@@ -33,6 +55,7 @@ async function watch(t, { delay = 20 * second, log = [], options, recent = 200, 
   const pass = async (ms, step = 100) => {
     for (let left = ms; left > 0; left -= step) {
       t.mock.timers.tick(Math.min(step, left));
+      fireTimers();
       if (step >= 100) await settle();
     }
     await settle();
@@ -436,6 +459,56 @@ test("older() keeps the queue in order when the user's own messages have moved t
     shown(),
     ownLines.slice(2).map(([, text]) => text),
   );
+});
+
+test("a retry of a message that is ahead of the video gets the shadow mark of the stored one", async (t) => {
+  const { server, far, room, player, pass } = await watch(t, { filter: () => "shadow" });
+  far.role("ada", "moderator");
+  const tab = createClient({ endpoints: "ws://test/v1/ws", token: "ada", WebSocket: server.WebSocket, storage: false });
+  await tab.room("live").publish("mine", { key: "once" });
+  tab.close();
+  player.delay = 5 * minute;
+  await pass(3 * second);
+  assert.deepEqual(room.messages, []);
+  await room.publish("mine", { key: "once" });
+  await pass(3 * second);
+  assert.deepEqual(
+    room.messages.map(({ shadow }) => shadow),
+    [true],
+  );
+});
+
+async function promoteBehindShadow(t) {
+  const watching = await watch(t, { filter: () => "shadow", delay: 0 });
+  const { server, player, pass } = watching;
+  const eve = createClient({ endpoints: "ws://test/v1/ws", token: "eve", WebSocket: server.WebSocket, storage: false });
+  await eve.room("live").publish("spoiler");
+  eve.close();
+  await pass(500);
+  player.paused = Date.now() - 1500; // too little for a seek
+  await pass(200);
+  watching.far.role("ada", "moderator");
+  return watching;
+}
+
+test("stopping just after a promotion shows the shadowed messages", async (t) => {
+  const { end, pass, shown } = await promoteBehindShadow(t);
+  await pass(0);
+  await pass(1, 1); // history is checked, but the player is not polled again
+  end();
+  await pass(second);
+  assert.deepEqual(shown(), ["spoiler"]);
+});
+
+test("a new moderator sees shadowed messages only when the video reaches them", async (t) => {
+  const { room, player, pass, shown } = await promoteBehindShadow(t);
+  const seen = [];
+  room.on("messages", (entries) => seen.push(...entries));
+  await pass(3 * second);
+  assert.deepEqual([shown(), seen], [[], []]);
+  player.paused = undefined;
+  await pass(200);
+  assert.deepEqual(shown(), ["spoiler"]);
 });
 
 test("a viewer who joins a busy room sees the messages of the video's moment", async (t) => {

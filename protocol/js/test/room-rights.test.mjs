@@ -215,6 +215,27 @@ test("shadowed lines come and go with the role", async (t) => {
   assert.deepEqual([lines(room), reasons], [["public"], ["role", "role"]]);
 });
 
+for (const meanwhile of ["watching", "paused", "banned"]) {
+  test(`a list of shadowed lines is filled again when the moderator's role ends while ${meanwhile}`, async (t) => {
+    const { server, client, pass } = setup(t, shadowEve);
+    const lobby = server.room("lobby");
+    lobby.role("ada", "moderator");
+    lobby.publish("public");
+    const eve = client("eve").room("lobby");
+    for (let i = 0; i < 5; i++) await eve.publish("shadowed");
+    const room = client().room("lobby", { recent: 3 });
+    await settle();
+    if (meanwhile === "paused") room.pause();
+    if (meanwhile === "banned") lobby.sanction("ban", "ada");
+    lobby.role("ada", "member");
+    await pass(3000);
+    if (meanwhile === "paused") room.resume();
+    if (meanwhile === "banned") lobby.sanction("unban", "ada");
+    await pass(10_000);
+    assert.deepEqual(lines(room), ["public"]);
+  });
+}
+
 test("own, retracted and purged lines are the same as on a new page", async (t) => {
   const { server, client } = setup(t);
   const lobby = server.room("lobby");

@@ -33,6 +33,8 @@ export class Follower<T> implements Delayer<T> {
   /** The viewer has chosen a time in the past. Otherwise a player that falls behind holds chat back for a minute at most. */
   private recorded = false;
   private seekWanted = false;
+  /** The seek that is wanted must bring messages that are neither shown nor queued. */
+  private incomplete = false;
   private fillWanted = true;
   /** Cancels the history request in progress, if there is one. */
   private loading?: AbortController;
@@ -71,6 +73,15 @@ export class Follower<T> implements Delayer<T> {
     return time > due && time < this.screen.now() + maxLiveDelay;
   }
 
+  takeBack(passed: readonly Message<T>[]): number | undefined {
+    const due = this.dueUntil();
+    const early = passed.find((message) => this.isEarly(message, due));
+    if (!early) return undefined;
+    if (!this.seekWanted) this.wantSeek();
+    this.incomplete = true;
+    return early.seq;
+  }
+
   restart(seq: number): void {
     this.cancelLoading();
     this.queue = [];
@@ -83,7 +94,9 @@ export class Follower<T> implements Delayer<T> {
   }
 
   reload(): void {
-    if (this.queue.length > 0 || this.loading) this.wantSeek();
+    if (this.queue.length === 0 && !this.loading) return;
+    this.wantSeek();
+    this.incomplete = true;
   }
 
   stop(): void {
@@ -92,7 +105,7 @@ export class Follower<T> implements Delayer<T> {
     clearInterval(this.timer);
     this.cancelLoading();
     this.screen.release();
-    if (this.queuedUpTo < this.head) this.screen.showNewest();
+    if (this.queuedUpTo < this.head || (this.seekWanted && this.incomplete)) this.screen.showNewest();
     else this.screen.show(this.queue.map((delivery) => ({ ...delivery, live: false })));
   }
 
@@ -162,6 +175,7 @@ export class Follower<T> implements Delayer<T> {
 
   private wantSeek(): void {
     this.cancelLoading();
+    this.incomplete &&= this.seekWanted;
     this.seekWanted = true;
     this.recorded = true;
   }

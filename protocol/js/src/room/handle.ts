@@ -112,6 +112,7 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
     resume() {
       lines.showNewest();
       room.setState({ paused: false, unseen: 0 });
+      room.pager.resume();
     },
     async join(options = {}) {
       checkCallOptions(options);

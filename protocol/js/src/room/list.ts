@@ -15,6 +15,8 @@ export interface ListOptions<T> {
   changed(): void;
   /** Called when a line loses its content. */
   erased?(seq: number): void;
+  /** Called when a line was built from the ack of a duplicate. The message, which says more, may not arrive again. */
+  incomplete?(): void;
 }
 
 /** Calls `call` a little after the result was called, however often that was. */
@@ -124,8 +126,10 @@ export class MessageList<T> {
     const sent = this.takeUnsent(key);
     // A duplicate may have been accepted so long ago that its place is no longer in the list.
     const start = Math.max(this.oldest, this.lines.cursor);
-    const isInList = epoch !== this.epoch || seq >= start || this.undecided.some((message) => message.seq === seq);
+    const hasArrived = this.undecided.some((message) => message.seq === seq);
+    const isInList = epoch !== this.epoch || seq >= start || hasArrived;
     if (sent && isInList) {
+      if (duplicate && epoch === this.epoch && !hasArrived && !this.lines.find(seq)) this.options.incomplete?.();
       this.enterEpoch(epoch);
       this.pendingAfter = this.lines.placeOf(seq);
       const line = this.lines.find(seq);

@@ -23,6 +23,8 @@ export class Pager<T> {
   private recheckTimer?: ReturnType<typeof setTimeout>;
   /** The list may be out of date, and a check is due as soon as the room is joined. */
   private doubtful = false;
+  /** The list has lost lines, and is to be filled as soon as that is possible. */
+  private thinned = false;
   private failures = 0;
   private scrolledBack = false;
 
@@ -33,6 +35,7 @@ export class Pager<T> {
     private readonly recent: number,
     /** The last seq received, or undefined while the room is not joined. */
     private readonly received: () => number | undefined,
+    private readonly mayRead: () => boolean,
   ) {}
 
   /** Serves `room.older()`. */
@@ -60,7 +63,13 @@ export class Pager<T> {
   /** Fills the list after a random delay, since all viewers have lost the same lines. */
   fillSoon(): void {
     clearTimeout(this.fillTimer);
-    this.fillTimer = setTimeout(() => this.fill(), between(0, maxRecheckDelay));
+    this.thinned = true;
+    const run = () => {
+      if (!this.mayRead() || this.view.list.lines.paused || this.received() === undefined) return;
+      this.thinned = false;
+      this.fill();
+    };
+    this.fillTimer = setTimeout(run, between(0, maxRecheckDelay));
   }
 
   /** Reads the list's messages again, after a random delay or at once. */
@@ -71,8 +80,9 @@ export class Pager<T> {
     this.recheckTimer = setTimeout(() => this.runRecheck(), delay);
   }
 
-  /** The room is joined again, or the user's rights have changed. */
+  /** The room is joined again, the user's rights have changed, or a pause has ended. */
   resume(): void {
+    if (this.thinned) this.fillSoon();
     if (this.doubtful) this.recheck();
   }
 
@@ -137,8 +147,7 @@ export class Pager<T> {
       if (!page || !last) return;
       if (version !== view.version) return this.recheck();
       view.catchUp(page.messages);
-      // `follow` may be delaying the newest messages.
-      view.addPage(page.messages.filter(({ seq }) => seq >= lines.cursor && seq <= view.shownUpTo));
+      view.addPage(view.reached(page.messages));
       from = this.nextToCheck(last);
     }
   }

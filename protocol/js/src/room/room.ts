@@ -64,12 +64,12 @@ export class SharedRoom<T> implements OpenRoom, Member {
       decode: this.decode,
       emit: this.events.emit as never,
       counted: () => this.setState({ paused: this.view.list.lines.paused, unseen: this.view.list.lines.unseen }),
-      purged: () => this.state.can.history && this.pager.fillSoon(),
+      purged: () => this.pager.fillSoon(),
       missed: () => this.pager.recheck(),
     });
     this.publisher = new Publisher(connection.outbox, name, this.view.list);
     const received = () => (this.membership.isJoined ? this.receiver?.position.seq : undefined);
-    this.pager = new Pager(connection, this.history, this.view, this.recent, received);
+    this.pager = new Pager(connection, this.history, this.view, this.recent, received, () => this.state.can.history);
   }
 
   open(): void {
@@ -245,7 +245,10 @@ export class SharedRoom<T> implements OpenRoom, Member {
     if (view.seesShadows) {
       this.pager.recheck(0);
       view.delayer?.reload();
-    } else view.hideShadows();
+    } else {
+      view.hideShadows();
+      this.pager.fillSoon();
+    }
     if (rights) view.reportReset("role");
   }
 

@@ -18,7 +18,7 @@ export interface ViewOptions<T> {
   counted(): void;
   /** A purge may have left little to read. */
   purged(): void;
-  /** A gap was shown that may have contained retractions. */
+  /** The list may be out of date, for example because a gap may have contained retractions. */
   missed(): void;
 }
 
@@ -43,6 +43,7 @@ export class View<T> {
       user: () => options.link.state,
       changed: () => options.emit("messages", this.list.entries),
       erased: (seq) => this.retracted.add(seq),
+      incomplete: options.missed,
     });
   }
 
@@ -71,6 +72,19 @@ export class View<T> {
     this.reportRetracted();
     this.options.counted();
     return hasSpace;
+  }
+
+  /**
+   * The part of a page that the list has reached. Gaps and withheld messages pass `follow` without a delay, so the messages
+   * behind them may still be ahead of the video.
+   */
+  reached(page: readonly Message<T>[]): Message<T>[] {
+    const { lines } = this.list;
+    const { user } = this.options.link.state;
+    const covered = page.filter(({ seq }) => seq >= lines.cursor && seq <= this.shownUpTo);
+    const delayable = covered.filter(({ retracts, gone, sender }) => !retracts && gone !== "withheld" && sender !== user);
+    const firstEarly = this.delayer?.takeBack(delayable.filter(({ seq }) => !lines.find(seq))) ?? Infinity;
+    return covered.filter(({ seq }) => seq < firstEarly);
   }
 
   /** Applies and reports the retractions in a page of history that the room has missed, and updates lines that were shown early. */
