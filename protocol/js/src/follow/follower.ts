@@ -33,6 +33,8 @@ export class Follower<T> implements Delayer<T> {
   /** The viewer has chosen a time in the past. Otherwise a player that falls behind holds chat back for a minute at most. */
   private recorded = false;
   private seekWanted = false;
+  /** The seek that is wanted must bring messages that are neither shown nor queued. */
+  private incomplete = false;
   private fillWanted = true;
   /** Cancels the history request in progress, if there is one. */
   private loading?: AbortController;
@@ -61,9 +63,23 @@ export class Follower<T> implements Delayer<T> {
     const due = this.dueUntil();
     const firstEarly = older.findIndex((message) => this.isEarly(message, due));
     if (firstEarly < 0) return older;
-    this.queue = [...this.fromHistory(older.slice(firstEarly)), ...this.queue];
-    this.limitQueue();
+    // What lies beyond the queue will be read in its turn.
+    this.enqueue(older.slice(firstEarly).filter(({ seq }) => seq <= this.queuedUpTo));
     return older.slice(0, firstEarly);
+  }
+
+  /** A timestamp far in the future comes from a server with a wrong clock, and is not waited for. */
+  isEarly({ time }: Message<T>, due = this.dueUntil()): boolean {
+    return time > due && time < this.screen.now() + maxLiveDelay;
+  }
+
+  takeBack(passed: readonly Message<T>[]): number | undefined {
+    const due = this.dueUntil();
+    const early = passed.find((message) => this.isEarly(message, due));
+    if (!early) return undefined;
+    if (!this.seekWanted) this.wantSeek();
+    this.incomplete = true;
+    return early.seq;
   }
 
   restart(seq: number): void {
@@ -78,7 +94,9 @@ export class Follower<T> implements Delayer<T> {
   }
 
   reload(): void {
-    if (this.queue.length > 0 || this.loading) this.wantSeek();
+    if (this.queue.length === 0 && !this.loading) return;
+    this.wantSeek();
+    this.incomplete = true;
   }
 
   stop(): void {
@@ -87,7 +105,7 @@ export class Follower<T> implements Delayer<T> {
     clearInterval(this.timer);
     this.cancelLoading();
     this.screen.release();
-    if (this.queuedUpTo < this.head) this.screen.showNewest();
+    if (this.queuedUpTo < this.head || (this.seekWanted && this.incomplete)) this.screen.showNewest();
     else this.screen.show(this.queue.map((delivery) => ({ ...delivery, live: false })));
   }
 
@@ -121,7 +139,7 @@ export class Follower<T> implements Delayer<T> {
       else if (isBehind && this.queue.length <= lowWater) this.load(false);
     }
     if (!(this.seekWanted && this.loading)) this.showDue();
-    if (this.fillWanted && !this.seekWanted && this.canLoad()) {
+    if (this.fillWanted && !this.seekWanted && this.canLoad() && this.room.state.can.history) {
       this.fillWanted = false;
       this.screen.fill();
     }
@@ -157,6 +175,7 @@ export class Follower<T> implements Delayer<T> {
 
   private wantSeek(): void {
     this.cancelLoading();
+    this.incomplete &&= this.seekWanted;
     this.seekWanted = true;
     this.recorded = true;
   }
@@ -218,6 +237,18 @@ export class Follower<T> implements Delayer<T> {
     return messages.filter(({ retracts }) => !retracts).map((message) => ({ message, live: message.time > this.moment }));
   }
 
+  /** Puts consecutive messages in their place. The queue may reach back further than a list that is full of the user's own. */
+  private enqueue(messages: readonly Message<T>[]): void {
+    const [first] = messages;
+    if (!first) return;
+    const isBefore = (seq: number) => (waiting: Delivery<T>) =>
+      (waiting.message ?? waiting.gap).epoch === first.epoch && lastSeqOf(waiting) < seq;
+    const isUpToLast = isBefore(first.seq + messages.length);
+    const later = this.queue.filter((waiting) => !isUpToLast(waiting));
+    this.queue = [...this.queue.filter(isBefore(first.seq)), ...this.fromHistory(messages), ...later];
+    this.limitQueue();
+  }
+
   private limitQueue(): void {
     const last = this.queue[maxWaiting - 1];
     if (!last || this.queue.length === maxWaiting) return;
@@ -231,11 +262,6 @@ export class Follower<T> implements Delayer<T> {
     const firstEarly = this.queue.findIndex(({ message }) => message && this.isEarly(message, due));
     const ready = this.queue.splice(0, firstEarly < 0 ? this.queue.length : firstEarly);
     if (ready.length > 0) this.screen.show(ready);
-  }
-
-  /** A timestamp far in the future comes from a server with a wrong clock, and is not waited for. */
-  private isEarly({ time }: Message<T>, due: number): boolean {
-    return time > due && time < this.screen.now() + maxLiveDelay;
   }
 
   /** The time up to which messages are due. */

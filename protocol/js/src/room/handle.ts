@@ -112,6 +112,7 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
     resume() {
       lines.showNewest();
       room.setState({ paused: false, unseen: 0 });
+      room.pager.resume();
     },
     async join(options = {}) {
       checkCallOptions(options);
@@ -210,7 +211,7 @@ function screenOf<T>(room: SharedRoom<T>, delayer: Delayer<T>): Screen<T> {
       view.startAfter({ epoch, seq: next - 1 });
       view.reportReset("seek");
     },
-    fill: () => room.state.can.history && room.pager.fill(),
+    fill: () => room.pager.fill(),
     showNewest() {
       if (!room.receiver || room.handles === 0) return;
       view.startAfter(room.receiver.position);
