@@ -82,6 +82,9 @@ func (c *conn) writeNow(b []byte) (int, error) {
 	case c.secure != nil:
 		return c.encrypt(b)
 	}
+	if d, ok := c.nc.(*duplex); ok {
+		return d.writeNow(b), nil
+	}
 	return 0, nil
 }
 

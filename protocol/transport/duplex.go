@@ -40,6 +40,8 @@ type duplex struct {
 	out   sender
 	grace time.Duration // how long Close lets the other side read what was written
 
+	queued int // bytes that writeNow has queued since the last Write; owned by the writer
+
 	arrived chan struct{} // closed when the other side's stream has arrived, or cannot arrive any more
 
 	mu      sync.Mutex // guards the fields below
@@ -113,7 +115,26 @@ func (d *duplex) await(by time.Time, changed <-chan struct{}) error {
 	return nil
 }
 
-func (d *duplex) Write(b []byte) (int, error) { return d.out.Write(b) }
+// Write returns when all but about one packet has been sent, including what writeNow has queued.
+func (d *duplex) Write(b []byte) (int, error) {
+	d.queued = 0
+	return d.out.Write(b)
+}
+
+// maxQueued bounds the bytes that writeNow queues between two calls of Write. quic-go would queue as
+// much as the client's flow control allows, and does not say how much of it has been sent.
+const maxQueued = 16 << 10
+
+// writeNow queues all of b or nothing, without waiting. A stream of WebTransport cannot do that.
+// Errors are left to the Write that follows.
+func (d *duplex) writeNow(b []byte) int {
+	out, ok := d.out.(interface{ TryWriteAll([]byte) error })
+	if !ok || d.queued+len(b) > maxQueued || out.TryWriteAll(b) != nil {
+		return 0
+	}
+	d.queued += len(b)
+	return len(b)
+}
 
 func (d *duplex) SetReadDeadline(t time.Time) error {
 	d.mu.Lock()

@@ -67,14 +67,12 @@ func goroutinesCreated() uint64 {
 }
 
 func TestAWriteThatFitsStartsNoGoroutine(t *testing.T) {
-	for _, name := range []string{"tcp", "tls", "wss/json"} {
+	for _, name := range []string{"tcp", "tls", "wss/json", "quic"} {
 		c, s := newRig(t, name, Options{}, nil).connect(t)
 		const writes = 1000
 		before, frame := goroutinesCreated(), pong(s.conn.Info().Format, 1)
 		for range writes {
-			if err := s.conn.Send(frame); err != nil {
-				t.Fatalf("%s: %v", name, err)
-			}
+			send(t, s, frame)
 			if _, err := c.ReadFrame(); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
