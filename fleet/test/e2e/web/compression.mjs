@@ -66,7 +66,9 @@ const browser = await launch();
 try {
   const [page, relay] = [await browser.newPage(), await meter()];
   await page.goto(`http://${relay.host}/nothing`).catch(() => {}); // only its origin matters
-  await page.evaluate(`(${join})(new WebSocket("ws://${relay.host}/v1/ws", "barrage.v1.json")).then((m) => void (window.member = m))`);
+  await page.evaluate(
+    `(${join})(new WebSocket("ws://${relay.host}/v1/ws", "barrage.v1.json")).then((m) => void (window.member = m))`,
+  );
 
   await step("clients agree on compression, unless they limit the server's window", async () => {
     assert.equal(await page.evaluate(() => window.member.socket.extensions), agreed);
