@@ -59,7 +59,7 @@ func manyEdges(t *testing.T, nodes, n int, roundTrip time.Duration) {
 	}
 	allKnow(n + 1)
 	await.True(t, "all edges have the room", func() bool {
-		return c.members() == uint64(n) && !slices.ContainsFunc(feeds, func(f *countingFeed) bool { return !f.started.Load() })
+		return c.members() == uint64(n) && !slices.ContainsFunc(feeds, func(f *countingFeed) bool { return f.epoch.Load() == 0 })
 	})
 
 	began := time.Now()

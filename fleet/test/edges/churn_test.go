@@ -17,8 +17,6 @@ import (
 // sampleBytes is the rate of the heap profile.
 const sampleBytes = 4096
 
-func init() { runtime.MemProfileRate = sampleBytes }
-
 // ownHeap estimates the live heap that Barrage's own code has allocated, by function. It leaves out the caches of the
 // store and the log, and the buffer pools of libraries: their size does not depend on rooms and users.
 func ownHeap() (all int, by map[string]int) {
@@ -60,6 +58,8 @@ func TestNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 2000, 2000) }
 // churn lets users come in waves. Each visits a room of their own and the lobby, reads, reacts, and leaves.
 func churn(t *testing.T, users, wave int) {
 	const keptBytes = 400 << 10
+	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
+	runtime.MemProfileRate = sampleBytes
 	c := startCluster(t, 1)
 	c.setPolicies(&rpc.Policy{Pattern: "*", IdleMs: 1000})
 	e := c.startEdge(0, func(cfg *edgenode.Config) { cfg.Tails.Linger = time.Second })

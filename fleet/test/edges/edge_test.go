@@ -82,13 +82,15 @@ func (e *lightEdge) banMany(room string, n int) {
 
 // A countingFeed counts the blocks of a room.
 type countingFeed struct {
-	room         string
-	started      atomic.Bool
-	blocks, head atomic.Uint64
+	room                string
+	epoch, blocks, head atomic.Uint64
 }
 
-func (f *countingFeed) Subscription() *rpc.Subscribe { return &rpc.Subscribe{Room: f.room} }
-func (f *countingFeed) Subscribed(*rpc.Subscribed)   { f.started.Store(true) }
+func (f *countingFeed) Subscription() *rpc.Subscribe {
+	return &rpc.Subscribe{Room: f.room, Epoch: f.epoch.Load(), After: f.head.Load()}
+}
+
+func (f *countingFeed) Subscribed(s *rpc.Subscribed) { f.epoch.Store(s.GetEpoch()) }
 func (f *countingFeed) Gap(*rpc.FeedGap)             {}
 func (f *countingFeed) Update(*rpc.RoomUpdate)       {}
 func (f *countingFeed) Gone(*rpc.RoomGone)           {}
