@@ -114,6 +114,7 @@ func (c *cluster) startEdge(roundTrip time.Duration, change ...func(*edgenode.Co
 	cfg.Name, cfg.Region, cfg.Core, cfg.Anonymous = "edge", "local", c.addresses, true
 	cfg.Listen, cfg.Hold, cfg.Tails.JoinTimeout = edgenode.Listen{TCP: "127.0.0.1:0"}, time.Minute, time.Minute
 	cfg.Limits.Rooms, cfg.Limits.FrameRate, cfg.Limits.FrameBurst = 100, 100_000, 100_000
+	cfg.Limits.HeartbeatTimeout = time.Hour // users read only while they wait for something
 	for _, f := range change {
 		f(&cfg)
 	}
