@@ -314,18 +314,26 @@ func TestASnapshotForARemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 // The others would relay their proposals to the wrong address.
 func TestALeaderWithAWrongAddressHandsOver(t *testing.T) {
 	t.Parallel()
-	c := three(t, nil)
+	c := three(t, steadyLeader)
 	old := c.followers(1)[0]
-	right := Peer{ID: old.cfg.Node, Address: old.cfg.Address}
-	c.stop(right.ID)
-	wrong := c.must(c.restart(old, func(cfg *Config) { cfg.Address = "127.0.0.1:1" }))
-	term := c.leader(1).Shard(1).raft.CurrentTerm()
-	eventually(t, "the node to be made the leader", func() bool {
-		return c.leader(1).Shard(1).raft.LeadershipTransferToServer(right.server().ID, right.server().Address).Error() == nil
+	id := old.cfg.Node
+	c.stop(id)
+	wrong := c.must(c.restart(old, func(cfg *Config) { cfg.Address = "127.0.0.1:1" })).Shard(1)
+	c.put(1, "before")
+	c.equal(1)
+	// A transfer would refuse this node, so it is told to start an election. Every leader writes a section with its name.
+	eventually(t, "the node to lead", func() bool {
+		if has(c.nodes[id], "term "+id) {
+			return true
+		}
+		if s := c.leader(1).Shard(1); s != wrong && wrong.raft.State() == raft.Follower {
+			_ = s.trans.TimeoutNow(raft.ServerID(id), raft.ServerAddress(old.cfg.Address), &raft.TimeoutNowRequest{RPCHeader: s.header()}, &raft.TimeoutNowResponse{})
+		}
+		return false
 	})
 	eventually(t, "another node to lead", func() bool {
-		id, _, ok := wrong.Shard(1).Leader()
-		return ok && id != right.ID && wrong.Shard(1).raft.CurrentTerm() > term+1
+		leader, _, ok := wrong.Leader()
+		return ok && leader != id
 	})
 }
 
