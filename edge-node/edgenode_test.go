@@ -310,6 +310,7 @@ func TestCoreGoesAndComesBack(t *testing.T) {
 	c := enter(t, e, "ws-json", "ann")
 	epoch := c.join("lobby").GetEpoch()
 	c.call(publish("lobby", "k0", "before"))
+	c.expect("lobby", 1, 1) // the reply can overtake the feed
 	core.Stop()
 	promptly(t, "the edge is not ready", func() bool { return e.Ready() != nil })
 	promptly(t, "publishes are refused temporarily", func() bool {

@@ -1,6 +1,7 @@
 package edgenode
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -121,7 +122,8 @@ func TestRolesOfTokensAndPolicies(t *testing.T) {
 	d := dial(t, e, "tcp")
 	d.call(connect(sign("ann", time.Hour, token.Grant{Pattern: "*", Role: "member"})))
 	await.True(t, "the policy mutes members", func() bool {
-		return code(d.call(publish("lobby", "k2", "hi"))) == protocol.Muted
+		key := rand.Text() // the retry of a stored message would succeed
+		return code(d.call(publish("lobby", key, "hi"))) == protocol.Muted
 	})
 	f := dial(t, e, "tcp") // a grant with an unknown role allows nothing
 	f.call(connect(sign("fay", time.Hour, token.Grant{Pattern: "*", Role: "guest", Verbs: []string{"join"}})))
