@@ -84,6 +84,10 @@ test-all: test lint .race .long .faults test-upgrade ## what CI runs: also the l
 test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgraded under load, rolled back, and upgraded again
 	$(TEST) -run '^TestUpgrade' -count=1 -timeout 20m ./fleet/test/e2e | $(REPORT)
 
+.PHONY: test-history
+test-history: ## ten million old messages cost no more memory or start time than ten thousand
+	go test -run '^TestHistoryCostsNoMemoryAndNoStart$$' -count=1 -v -timeout 20m ./core/room -old-messages 10000000
+
 # Which seeds make test-faults and make test-model run, and where the first keeps its results. FAULTS replaces their schedules.
 SEEDS   ?= 1-200
 RESULTS ?= bin/faults

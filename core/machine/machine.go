@@ -9,14 +9,15 @@ package machine
 // equal to it.
 type Machine interface {
 	// Load replaces the state with the content of r: at the start, and after a snapshot from a peer was installed.
+	// r stays valid until the next Load, and shows the writes once they are stored. Apply may read from it.
 	Load(r Reader) error
 
 	// Apply applies one committed entry, and writes the changes to b. The replica stores b and the entry's index
 	// atomically. Apply returns the entry's effects for those that wait for them. For any payload, it must not panic,
 	// and the result must depend only on the state and the arguments.
 	//
-	// An error means that the payload has a newer schema or is damaged. The replica then stops applying, and the
-	// process reports the error. It never skips an entry.
+	// An error means that the payload has a newer schema or is damaged, or that the store cannot be read. The replica then
+	// stops applying, and the process reports the error. It never skips an entry.
 	Apply(index uint64, payload []byte, b Batch) (effects any, err error)
 
 	// Time returns the log's time, in Unix milliseconds: the latest time of all entries. 0: there was none.
@@ -40,6 +41,14 @@ type Deferring interface {
 	WriteDeferred(b Batch)
 	// DeferredBytes returns roughly how much WriteDeferred would write.
 	DeferredBytes() int
+	// Urgent reports whether the next entry may read what is not stored yet. The replica must then store all writes first.
+	Urgent() bool
+}
+
+// Verifying is a Machine whose Load does not read the whole key space.
+type Verifying interface {
+	// Verify checks the rest of r, which does not change meanwhile. It uses no state, so it may overlap with everything.
+	Verify(r Reader) error
 }
 
 // Batch collects the writes of one Apply, in order. Arguments are copied.

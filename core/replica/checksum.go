@@ -49,9 +49,7 @@ func (s *Shard) Checksum() Checksum {
 
 // calculateChecksum begins to read the state as it is now, and ends an earlier calculation. view is held to write.
 func (s *Shard) calculateChecksum(at position) error {
-	s.unstored.entries = true
-	s.setPosition(at)
-	if err := s.storeLocked(); err != nil {
+	if err := s.storeUpTo(at); err != nil {
 		return err
 	}
 	snap := s.node.store.db.NewSnapshot()

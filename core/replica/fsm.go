@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/machine"
 )
 
 // fsm is a thin adapter between Raft's apply goroutine and the state machine.
@@ -104,6 +106,11 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 			}
 			out[i] = effects
 			done = append(done, applied{l.Index, effects})
+			if m, ok := s.machine.(machine.Deferring); ok && m.Urgent() {
+				if err := s.storeUpTo(pos); err != nil {
+					return nil, err
+				}
+			}
 		}
 	}
 	if pos == before {
@@ -205,6 +212,9 @@ func (s *Shard) restore(src io.Reader) error {
 	}
 	if err := s.loadAside(src, next.generation); err != nil {
 		return errors.Join(err, s.node.store.purge(s.id, old.generation))
+	}
+	if err := s.verify(reader{db, prefix(s.id, next.generation)}); err != nil {
+		return errors.Join(fmt.Errorf("verify snapshot: %w", err), s.node.store.purge(s.id, old.generation))
 	}
 	if err := s.node.cfg.hooks.at("loaded"); err != nil {
 		return err

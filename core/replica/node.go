@@ -74,6 +74,7 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 		s.proposer.start()
 		n.run(s.lead)
 		n.run(s.placeLeader)
+		n.run(s.verifyInBackground)
 	}
 	n.run(n.watch)
 	n.run(n.keepClocks)

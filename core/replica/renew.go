@@ -64,6 +64,9 @@ func Renew(cfg Config, to string, log *slog.Logger, move Move) (err error) {
 		if err == nil {
 			err = s.replay(math.MaxUint64)
 		}
+		if err == nil {
+			err = s.verify(viewReader{s})
+		}
 		if err == nil && created == nil {
 			next.Address = address
 			next.Bootstrap = []Peer{{ID: cfg.Node, Address: address, Voter: true}}

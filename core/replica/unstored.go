@@ -55,6 +55,13 @@ func (s *Shard) storeIfFull() error {
 	return s.storeLocked()
 }
 
+// storeUpTo stores the writes in the middle of a batch of entries. view is held to write.
+func (s *Shard) storeUpTo(at position) error {
+	s.unstored.entries = true
+	s.setPosition(at)
+	return s.storeLocked()
+}
+
 // storeApplied brings the store up to the last applied entry.
 func (s *Shard) storeApplied() error {
 	s.view.RLock()

@@ -34,7 +34,7 @@ func BenchmarkApply(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			const publishes = 256
-			s := room.New(1)
+			s := newReplica()
 			now := int64(1)
 			if c.webhook != nil {
 				hooks := section(0, 0, 0, raiseLevel(rpc.LevelWebhooks), webhooks(1, c.webhook))

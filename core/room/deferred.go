@@ -15,6 +15,9 @@ type deferred struct {
 	rooms  []deferredRoom
 	blocks []deferredBlock
 	values []byte // of the blocks
+
+	written int64 // the shard's time at the last write
+	urgent  bool  // whether the next entry may read something that is not written yet
 }
 
 // deferredRoom is a room that has changed. Its blocks are a linked list; positions count from 1, and 0 is the end.
@@ -78,6 +81,9 @@ func (s *Shard) DeferredBytes() int {
 	return len(d.values) + deferredOverhead*(len(d.rooms)+len(d.blocks)+len(s.dirty))
 }
 
+// Urgent reports whether all writes must be in the store before the next entry.
+func (s *Shard) Urgent() bool { return s.deferred.urgent }
+
 // WriteDeferred writes what ApplyDeferred has left out: blocks, the records of rooms and lanes, and the clock.
 func (s *Shard) WriteDeferred(b machine.Batch) {
 	if s.index == 0 {
@@ -102,6 +108,7 @@ func (s *Shard) WriteDeferred(b machine.Batch) {
 	k := []byte{keyClock}
 	b.Set(k, machine.EndValue(k, s.day.Append(binary.AppendUvarint(machine.BeginValue(s.value), uint64(s.time)))))
 
+	d.written, d.urgent = s.time, false
 	clear(d.rooms)
 	clear(s.dirty)
 	d.rooms, d.blocks, d.values, s.dirty = d.rooms[:0], d.blocks[:0], d.values[:0], s.dirty[:0]

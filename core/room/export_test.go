@@ -1,9 +1,7 @@
 package room
 
 import (
-	"encoding/binary"
 	"fmt"
-	"maps"
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/machine/machinetest"
@@ -30,6 +28,9 @@ func (s *Shard) SetEventLimit(bytes int) { s.limits.eventBytes = int64(bytes) }
 
 // SetPauseLimit sets the limit of the users who wait in slow mode.
 func (s *Shard) SetPauseLimit(users int) { s.limits.pauses = users }
+
+// SetWindowLimit sets the limit of the memory for the key window, in bytes.
+func (s *Shard) SetWindowLimit(bytes int) { s.limits.window = bytes }
 
 // QueueOf returns the queue of a room's events.
 func QueueOf(room string) uint32 { return uint32(queueOf(room)) }
@@ -84,12 +85,17 @@ func (s *Shard) Check(r machine.Reader) error {
 	if err := s.checkOutbox(r); err != nil {
 		return err
 	}
+	window := 0
 	for name, room := range s.rooms {
 		if err := s.checkRoom(room, r); err != nil {
 			return fmt.Errorf("room %s: %w", name, err)
 		}
+		window += room.blocks.len()*blockMemory + room.keys.len()*keyMemory
 	}
-	return nil
+	if window != s.window {
+		return fmt.Errorf("the key window has %d bytes, counted %d", s.window, window)
+	}
+	return s.Verify(r)
 }
 
 func (s *Shard) checkRoom(r *room, store machine.Reader) error {
@@ -99,15 +105,15 @@ func (s *Shard) checkRoom(r *room, store machine.Reader) error {
 	if r.created > r.active || r.active > s.time {
 		return fmt.Errorf("created %d, active %d, time %d", r.created, r.active, s.time)
 	}
-	if uint64(r.sizes.len()) != r.head+1-r.first || uint64(r.keys.len()) != r.head+1-r.keys.first || r.keys.used > r.keys.len() {
+	if r.sizes.len() != r.keys.len() || uint64(r.keys.len()) != r.head+1-r.keys.first || r.keys.used > r.keys.len() {
 		return fmt.Errorf("%d sizes, %d keys, %d slots; first %d, keys.first %d, head %d",
 			r.sizes.len(), r.keys.len(), r.keys.used, r.first, r.keys.first, r.head)
 	}
 	if r.keys.len() > s.limits.keys {
 		return fmt.Errorf("%d keys", r.keys.len())
 	}
-	if r.policy != nil && (r.sizes.len() > int(r.policy.RetainMessages) || r.bytes > r.policy.RetainBytes) {
-		return fmt.Errorf("retains %d messages, %d bytes", r.sizes.len(), r.bytes)
+	if r.policy != nil && (r.head+1-r.first > uint64(r.policy.RetainMessages) || r.bytes > r.policy.RetainBytes) {
+		return fmt.Errorf("retains %d messages, %d bytes", r.head+1-r.first, r.bytes)
 	}
 	var members, named uint64
 	for edge, n := range r.edges {
@@ -130,11 +136,8 @@ func (s *Shard) checkRoom(r *room, store machine.Reader) error {
 	if r.policy != nil && len(r.users) > int(r.policy.RosterLimit) {
 		return fmt.Errorf("roster of %d", len(r.users))
 	}
-	if r.entry.touched || r.entry.block != nil || r.entry.was != nil || r.entry.names != nil {
+	if r.entry.touched || r.entry.block != nil || r.entry.was != nil || r.entry.names != nil || r.entry.retractions != nil {
 		return fmt.Errorf("the entry's state was not reset: %+v", r.entry)
-	}
-	if err := r.checkRetractions(store); err != nil {
-		return err
 	}
 	return r.checkStored(store)
 }
@@ -190,82 +193,27 @@ func (s *Shard) checkModeration(store machine.Reader) error {
 	return nil
 }
 
-// checkRetractions compares the retractions with the tombstones.
-func (r *room) checkRetractions(store machine.Reader) error {
-	x := r.retractions
-	if x == nil {
-		x = &retractions{}
-	} else if len(x.by) == 0 && x.seqs.len() == 0 && len(x.purged) == 0 {
-		return fmt.Errorf("the retractions are empty, but not nil")
-	}
-	first := uint64(0)
-	if r.blocks.len() > 0 {
-		first = r.blocks.at(0).first
-	}
-	stored := 0
-	path := append([]byte{keyTombstone}, r.path...)
-	var bad error
-	_ = store.Scan(path, machine.PrefixEnd(path), false, func(k, _ []byte) bool {
-		stored++
-		seq := binary.BigEndian.Uint64(k[len(k)-8:])
-		if by, ok := x.by[seq]; !ok || !r.retracts(by) || by <= seq || seq < first || by > r.head {
-			bad = fmt.Errorf("wrong tombstone of message %d", seq)
+// checkStored compares the stored blocks and tombstones with the memory.
+func (r *room) checkStored(store machine.Reader) error {
+	var found extent
+	hot := 0
+	err := scanBlocks(store, r.path, 0, protocol.MaxSeq, false, func(b block) (bool, error) {
+		if err := found.measure(b, r.first); err != nil || b.first < r.keys.first {
+			return true, err
 		}
-		return true
+		_ = b.eachRecord(func(_ uint64, mark protocol.RecordMark, _ []byte) { b.retracts = b.retracts || mark.Retracts != 0 })
+		if hot++; hot > r.blocks.len() || b.blockInfo != *r.blocks.at(hot - 1) {
+			return false, fmt.Errorf("block %d of the key window is stored as %+v", hot, b.blockInfo)
+		}
+		return true, nil
 	})
-	if bad == nil && stored != len(x.by) {
-		bad = fmt.Errorf("%d tombstones for %d retractions", stored, len(x.by))
-	}
-	rules, err := readPurged(store, Info{}, []byte(r.path))
-	if bad == nil && err != nil {
+	if err != nil {
 		return err
 	}
-	if bad == nil && !maps.Equal(rules, x.purged) {
-		bad = fmt.Errorf("the rules of purges are stored as %v, want %v", rules, x.purged)
+	if hot != r.blocks.len() || found != r.extent || !r.extentFits() {
+		return fmt.Errorf("%d of %d blocks of the key window are stored; the extent is %+v, want %+v", hot, r.blocks.len(), r.extent, found)
 	}
-	for user, by := range x.purged {
-		if !r.retracts(by) || by < first || by > r.head {
-			bad = fmt.Errorf("a wrong rule purges user %s before %d", user, by)
-		}
-	}
-	return bad
-}
-
-// checkStored compares the stored blocks and their sizes with the memory.
-func (r *room) checkStored(store machine.Reader) error {
-	i, stored := 0, uint64(0)
-	path := append([]byte{keyBlock}, r.path...)
-	var bad error
-	err := store.Scan(path, machine.PrefixEnd(path), false, func(k, v []byte) bool {
-		content, err := machine.OpenValue(k, v)
-		if err != nil {
-			bad = err
-			return false
-		}
-		b, ok := parseBlock(content)
-		if !ok || i >= r.blocks.len() || b.blockInfo != *r.blocks.at(i) {
-			bad = fmt.Errorf("block %d is stored as %+v", i, b.blockInfo)
-			return false
-		}
-		for seq := b.first; len(b.records) > 0; seq++ {
-			record, _, rest, ok := protocol.NextRecord(b.records)
-			if !ok {
-				bad = fmt.Errorf("block %d: damaged records", i)
-				return false
-			}
-			if seq >= r.first {
-				stored += uint64(len(record))
-			}
-			b.records = rest
-		}
-		i++
-		return true
+	return store.Scan(tombstoneKey(r.path, 0), tombstoneKey(r.path, r.unretracted), false, func(k, _ []byte) bool {
+		panic(fmt.Sprintf("tombstone %q is before %d", k, r.unretracted))
 	})
-	if err == nil {
-		err = bad
-	}
-	if err == nil && (i != r.blocks.len() || stored != r.bytes) {
-		err = fmt.Errorf("%d of %d blocks, %d of %d bytes are stored", i, r.blocks.len(), stored, r.bytes)
-	}
-	return err
 }

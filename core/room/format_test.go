@@ -51,6 +51,18 @@ func TestFormatOfWebhooks(t *testing.T) {
 	checkFormat(t, r, "testdata/format_webhooks.golden", entries...)
 }
 
+// At level 3, the records of rooms sum up their blocks.
+func TestFormatOfExtents(t *testing.T) {
+	r := newReplica()
+	entry := room.AppendEntry(nil, 1000, append(
+		section(0, 0, 0, raiseLevel(3), policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1})),
+		section(7, 1, 1, lease("edge", 5000), publish("a", "u", "k1", "one"), publish("a", "u", "k2", "two"))...))
+	if _, err := r.applyEntry(entry); err != nil {
+		t.Fatal(err)
+	}
+	checkFormat(t, r, "testdata/format_extents.golden", entry)
+}
+
 func checkFormat(t *testing.T, r *replica, golden string, entries ...[]byte) {
 	t.Helper()
 	var got strings.Builder

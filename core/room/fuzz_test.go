@@ -59,7 +59,7 @@ func tryEntry(t *testing.T, r *replica, entry []byte) *room.Effects {
 	if err := r.Check(&r.store); err != nil {
 		t.Fatal(err)
 	}
-	if err := room.New(1).Load(&r.store); err != nil {
+	if err := start(&r.store); err != nil {
 		t.Fatal(err)
 	}
 	return effects
@@ -112,7 +112,7 @@ func FuzzApplyCommand(f *testing.F) {
 	})
 }
 
-// FuzzLoad: Load must refuse a damaged store.
+// FuzzLoad: Load or Verify must refuse a damaged store.
 func FuzzLoad(f *testing.F) {
 	f.Add(uint16(0), uint16(0), byte(1))
 	f.Add(uint16(5), uint16(30), byte(0x80))
@@ -129,7 +129,7 @@ func FuzzLoad(f *testing.F) {
 		})
 		value[int(offset)%len(value)] ^= flip
 		r.store.Set(key, value)
-		err := room.New(1).Load(&r.store)
+		err := start(&r.store)
 		if flip != 0 && !errors.Is(err, room.ErrCorrupt) {
 			t.Fatalf("%q was damaged, but Load returned %v", key, err)
 		}

@@ -70,7 +70,7 @@ func (s *Shard) noteEvents(r *room) {
 	}
 	e := &r.entry
 	h := happening{room: r.name, epoch: r.epoch, members: r.members}
-	if e.count > 0 && (wanted&(kindPublished|kindHeld) != 0 || wanted&(kindRetracted|kindPurged) != 0 && e.retracts) {
+	if e.count > 0 && (wanted&(kindPublished|kindHeld) != 0 || wanted&(kindRetracted|kindPurged) != 0 && e.retractions != nil) {
 		h.first, h.count, h.bytes = r.head+1-uint64(e.count), e.count, int(e.bytes)
 	}
 	s.noteMembers(r, wanted, &h)

@@ -58,7 +58,22 @@ type replica struct {
 	index uint64
 }
 
-func newReplica() *replica { return &replica{Shard: room.New(1)} }
+func newReplica() *replica {
+	r := &replica{Shard: room.New(1)}
+	if err := r.Load(&r.store); err != nil {
+		panic(err)
+	}
+	return r
+}
+
+// start does with a store what a node does at its start.
+func start(store *machinetest.Memory) error {
+	s := room.New(1)
+	if err := s.Load(store); err != nil {
+		return err
+	}
+	return s.Verify(store)
+}
 
 // apply applies sections, made by room.AppendSection, as one entry.
 func (r *replica) apply(timeMS int64, sections ...[]byte) (*room.Effects, error) {

@@ -1,7 +1,7 @@
 package room
 
 import (
-	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/barrage-im/barrage/core/machine"
@@ -200,25 +200,21 @@ func blockAt(r machine.Reader, info Info, seq uint64) (uint64, *protocol.Error) 
 
 // scan verifies and visits the blocks that begin in lo … hi.
 func scan(r machine.Reader, info Info, lo, hi uint64, reverse bool, visit func(block) (bool, *protocol.Error)) *protocol.Error {
-	path := appendRoomKey([]byte{keyBlock}, info.Epoch, info.Room)
-	from := binary.BigEndian.AppendUint64(append([]byte(nil), path...), lo)
-	to := binary.BigEndian.AppendUint64(append([]byte(nil), path...), hi+1)
 	var bad *protocol.Error
-	err := r.Scan(from, to, reverse, func(key, value []byte) bool {
-		v, err := machine.OpenValue(key, value)
-		b, ok := block{}, false
-		if err == nil {
-			b, ok = parseBlock(v)
+	err := scanBlocks(r, string(appendRoomKey(nil, info.Epoch, info.Room)), lo, hi, reverse, func(b block) (more bool, _ error) {
+		if more, bad = visit(b); reverse {
+			hi = b.first - 1
+		} else {
+			lo = b.last() + 1
 		}
-		if !ok {
-			bad = damaged(info, binary.BigEndian.Uint64(key[len(path):]))
-			return false
-		}
-		var more bool
-		more, bad = visit(b)
-		return more && bad == nil
+		return more && bad == nil, nil
 	})
-	if err != nil {
+	switch {
+	case errors.Is(err, ErrCorrupt) && reverse:
+		return damaged(info, hi)
+	case errors.Is(err, ErrCorrupt):
+		return damaged(info, lo)
+	case err != nil:
 		return protocol.Errorf(protocol.Unavailable, "read history: %v", err)
 	}
 	return bad

@@ -36,6 +36,7 @@ func (s *Shard) raiseLevel(body []byte, res *rpc.Result) {
 	}
 	s.level = in.Level
 	s.put(levelKey(s.level), nil)
+	s.findOldRecords()
 }
 
 // levelKey is among the clock's keys, and its record is empty. The first release reads every record there as a clock,

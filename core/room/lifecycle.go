@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -16,18 +17,20 @@ type room struct {
 
 	created, active int64 // created <= active <= the shard's time
 
-	// The log. The history has the messages first … head. The keys of keys.first … head are remembered. The blocks
-	// begin at the older of the two.
+	// The log. The history has the messages first … head. The keys of keys.first … head are remembered. The stored
+	// blocks begin at the older of the two, or earlier. Those before keys.first are cold: see cold.go.
 	//
 	//	1 <= first <= head+1, 1 <= keys.first <= head+1
 	//	head <= protocol.MaxSeq
 	//	first and keys.first never decrease
 	first, head uint64
-	bytes       uint64        // sum of sizes
-	trimmedDay  int64         // time of day of message first-1; 0: unknown, or there is none
-	sizes       queue[uint32] // sizes of records first … head
-	keys        keys          // keys of records keys.first … head
-	blocks      queue[blockInfo]
+	trimmedDay  int64 // time of day of message first-1; 0: unknown, or there is none
+	extent
+	keys        keys             // keys of records keys.first … head
+	sizes       queue[uint32]    // sizes of the same records
+	blocks      queue[blockInfo] // their blocks
+	ahead       *readAhead       // nil: nothing was read
+	unretracted uint64           // no stored message before this seq has a tombstone; saves reads
 
 	// Publish rate: tokens is how many thousandths of a publish were left at the time tokensAt.
 	// 0 <= tokens <= 1000*publish_burst
@@ -41,11 +44,11 @@ type room struct {
 	countsOnly bool              // whether the roster limit was exceeded
 	peak       shrink.Peak       // of users
 
-	deferred int32 // position in deferred.rooms; 0: everything is written
+	storesExtent bool  // whether the record has the extent
+	deferred     int32 // position in deferred.rooms; 0: everything is written
 
-	mod         *moderation  // of the room's name; nil: no sanctions and no slow mode
-	retractions *retractions // nil: none
-	events      *roomEvents  // for webhooks; nil: none
+	mod    *moderation // of the room's name; nil: no sanctions and no slow mode
+	events *roomEvents // for webhooks; nil: none
 
 	reactions []*rpc.ReactionCount // totals; replaced, never changed
 
@@ -61,27 +64,27 @@ type room struct {
 
 // roomEntry holds the changes of a room by the entry that is being applied.
 type roomEntry struct {
-	moderation *rpc.ModerationState // nil unless it changed
-	reactions  []*rpc.ReactionCount // nil unless they changed
-	members    uint64               // before the entry
-	was        map[string]uint64    // sessions before the entry, of the users that the entry has set
-	block      *blockBuilder        // nil if nothing was appended
-	touched    bool
-	policy     bool // whether the policy has changed
-	renamed    bool // whether a user's display name has changed, or all names were dropped
+	moderation  *rpc.ModerationState // nil unless it changed
+	reactions   []*rpc.ReactionCount // nil unless they changed
+	members     uint64               // before the entry
+	was         map[string]uint64    // sessions before the entry, of the users that the entry has set
+	block       *blockBuilder        // nil if nothing was appended
+	retractions *retractions         // nil if there was none
+	touched     bool
+	policy      bool // whether the policy has changed
+	renamed     bool // whether a user's display name has changed, or all names were dropped
 
 	// For webhooks. The small fields are grouped to save memory, because every room has this struct.
-	unnamed  bool              // whether all names were dropped
-	retracts bool              // whether the stored block has a retraction
-	count    uint32            // of the messages in that block
-	bytes    uint32            // of these messages
-	names    map[string]string // display names of users who have left
+	unnamed bool              // whether all names were dropped
+	count   uint32            // of the messages in the stored block
+	bytes   uint32            // of these messages
+	names   map[string]string // display names of users who have left
 }
 
 // idle reports whether the room has no members, no blocks and no unreported departures. If so, it also returns until
 // when the room is kept.
 func (r *room) idle() (until int64, ok bool) {
-	if r.members > 0 || r.blocks.len() > 0 || r.isAway() {
+	if r.members > 0 || r.oldest != 0 || r.isAway() {
 		return 0, false
 	}
 	return r.active + int64(r.policy.IdleMs), true
@@ -100,14 +103,17 @@ func (r *room) needed() uint64 {
 // nextDue returns when the room must be checked next, even if nobody uses it: the first full second after the
 // earliest reason.
 func (r *room) nextDue(now int64) int64 {
+	if r.exceedsRetention(now) {
+		return now + trimPauseMS
+	}
 	at := never
 	if r.first <= r.head {
-		at = min(at, r.timeOf(r.first, now)+int64(r.policy.RetainAgeMs))
+		at = min(at, r.frontTime+int64(r.policy.RetainAgeMs))
 	}
 	if r.keys.first <= r.head {
 		at = min(at, r.timeOf(r.keys.first, now)+keyWindowMS)
 	}
-	if r.blocks.len() > 0 && r.blocks.at(0).last() < r.needed() || r.isAway() {
+	if r.hasUnneeded() || r.isAway() {
 		at = now // partly swept, or somebody is away
 	}
 	if until, ok := r.idle(); ok {
@@ -133,7 +139,7 @@ func (s *Shard) makeRoom(name string) *room {
 	}
 	r := &room{
 		epoch: s.index, created: s.time, active: s.time, first: 1, keys: keys{first: 1}, timer: -1, due: never,
-		mod: s.moderated[name],
+		mod: s.moderated[name], unretracted: protocol.MaxSeq + 1,
 	}
 	r.setName(name)
 	r.adopt(s.table)
@@ -187,8 +193,11 @@ func (s *Shard) storeRoom(b machine.Batch, r *room) {
 		flags = 1
 	}
 	v = append(v, flags)
-	if r.trimmedDay != 0 {
+	if r.trimmedDay != 0 || r.storesExtent {
 		v = binary.AppendUvarint(v, uint64(r.trimmedDay))
+	}
+	if r.storesExtent {
+		v = r.encode(v)
 	}
 	b.Set(k, machine.EndValue(k, v))
 	s.key, s.value = k, v

@@ -11,9 +11,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Load replaces the state with the content of r. The error is r's own, or ErrCorrupt.
+// Load replaces the state with the content of r, and keeps r to read cold blocks. It reads only the blocks of the key
+// window; Verify checks the others. The error is r's own, or ErrCorrupt.
 func (s *Shard) Load(r machine.Reader) error {
 	s.reset()
+	s.store = r
 	for _, part := range []struct {
 		kind byte
 		load func(key, value []byte) bool
@@ -23,11 +25,8 @@ func (s *Shard) Load(r machine.Reader) error {
 		{keyLane, s.loadLane},
 		{keyHold, s.loadHold},
 		{keyRoom, s.loadRoom},
-		{keyBlock, s.loadBlock},
 		{keyEdge, s.loadEdge},
 		{keyUser, s.loadUser},
-		{keyTombstone, s.loadTombstone},
-		{keyPurge, s.loadPurge},
 		{keySanction, s.loadSanction},
 		{keySlow, s.loadSlow},
 		{keyPause, s.loadPause},
@@ -42,31 +41,32 @@ func (s *Shard) Load(r machine.Reader) error {
 		{keyReactions, s.loadReactions},
 		{keyReacted, s.loadReacted},
 	} {
-		var bad error
-		err := r.Scan([]byte{part.kind}, []byte{part.kind + 1}, false, func(key, value []byte) bool {
+		err := scanKind(r, part.kind, func(key, value []byte) error {
 			v, err := machine.OpenValue(key, value)
-			if err == nil && part.kind == keyClock && len(key) > 1 {
-				bad = s.loadLevel(key[1:])
-				return bad == nil
+			switch {
+			case err != nil:
+				return err
+			case part.kind == keyClock && len(key) > 1:
+				return s.loadLevel(key[1:])
+			case !part.load(key[1:], v):
+				return fmt.Errorf("stored %c record %x does not match the other records: %w", part.kind, key[1:], ErrCorrupt)
 			}
-			if err == nil && !part.load(key[1:], v) {
-				err = fmt.Errorf("stored %c record %x does not match the other records: %w", part.kind, key[1:], ErrCorrupt)
-			}
-			bad = err
-			return err == nil
+			return nil
 		})
-		if err == nil {
-			err = bad
-		}
 		if err != nil {
 			return fmt.Errorf("load shard %d: %w", s.id, err)
 		}
 	}
-	for _, r := range s.rooms {
-		if !r.complete() {
-			return fmt.Errorf("load shard %d: blocks of room %q are missing: %w", s.id, r.name, ErrCorrupt)
-		}
+	var err error
+	s.order.after("", func(r *room) bool {
+		err = s.loadBlocks(r)
+		return err == nil
+	})
+	if err != nil {
+		return fmt.Errorf("load shard %d: %w", s.id, err)
 	}
+	s.findOldRecords()
+	s.deferred.written = s.time
 	for _, m := range s.moderated {
 		s.expiries.set(m)
 	}
@@ -146,66 +146,61 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 		return nil, false
 	}
 	r.countsOnly, f.b = f.b[0]&1 != 0, f.b[1:]
-	if r.trimmedDay = int64(f.optional()); f.bad || len(f.b) > 0 {
+	r.trimmedDay = int64(f.optional())
+	if r.storesExtent = len(f.b) > 0; r.storesExtent {
+		r.extent = decodeExtent(&f)
+	}
+	if f.bad || len(f.b) > 0 || r.storesExtent && !r.extentFits() {
 		return nil, false
 	}
 	r.setName(name)
 	return r, true
 }
 
-// loadBlock adds a stored block, which must continue the previous one.
-func (s *Shard) loadBlock(k, v []byte) bool {
-	r, rest := s.roomOfKey(k)
-	if r == nil || len(rest) != 8 {
-		return false
+// loadBlocks reads a room's blocks of the key window. If its record has no extent, it reads the cold ones too.
+func (s *Shard) loadBlocks(r *room) error {
+	next := uint64(0) // where the next block begins; 0: anywhere
+	if r.storesExtent {
+		if next = r.keys.first; next > r.head {
+			return nil
+		}
 	}
-	b, ok := parseBlock(v)
-	if !ok || b.first != binary.BigEndian.Uint64(rest) {
-		return false
-	}
-	if n := r.blocks.len(); n > 0 && r.blocks.at(n-1).last()+1 != b.first {
-		return false
-	}
-	r.blocks.push(b.blockInfo)
-	for i := range b.count {
-		seq := b.first + uint64(i)
-		record, message, rest, ok := protocol.NextRecord(b.records)
-		if !ok {
-			return false
+	err := scanBlocks(s.store, r.path, next, r.head, false, func(b block) (bool, error) {
+		if next != 0 && b.first != next {
+			return false, missingBlock(r.name, next)
 		}
-		mark, ok := protocol.RecordMarkOf(message)
-		if !ok {
-			return false
-		}
-		if mark.Retracts != 0 {
-			r.loadRetraction(seq, mark)
-		}
-		b.records = rest
-		if seq >= r.first {
-			r.sizes.push(uint32(len(record)))
-			r.bytes += uint64(len(record))
-		}
-		if seq >= r.keys.first {
-			h, bodyHash := b.hashes(i)
-			plantForgottenKey(&h)
-			r.keys.add(&h, bodyHash)
-			if _, masked := maskedText(record, bodyHash); masked {
-				r.keys.masked.push(seq)
+		next = b.last() + 1
+		if !r.storesExtent {
+			if err := r.measure(b, r.first); err != nil {
+				return false, err
 			}
 		}
+		if b.first < r.keys.first {
+			return true, nil
+		}
+		s.window += b.memory()
+		return true, r.loadKeys(b)
+	})
+	if err == nil && (next != 0 && next != r.head+1 || uint64(r.keys.len()) != r.head+1-r.keys.first || !r.extentFits()) {
+		return fmt.Errorf("blocks of room %q are missing: %w", r.name, ErrCorrupt)
 	}
-	return true
+	return err
 }
 
-// complete reports whether the loaded blocks have all messages and keys of the room.
-func (r *room) complete() bool {
-	if n := r.blocks.len(); n > 0 && r.blocks.at(n-1).last() != r.head {
-		return false
-	}
-	if x := r.retractions; x != nil && x.loaded != len(x.by)+len(x.purged) {
-		return false
-	}
-	return uint64(r.sizes.len()) == r.head+1-r.first && uint64(r.keys.len()) == r.head+1-r.keys.first
+// loadKeys adds a block of the key window.
+func (r *room) loadKeys(b block) error {
+	err := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
+		b.retracts = b.retracts || mark.Retracts != 0
+		r.sizes.push(uint32(len(record)))
+		h, bodyHash := b.hashes(uint32(seq - b.first))
+		plantForgottenKey(&h)
+		r.keys.add(&h, bodyHash)
+		if _, masked := maskedText(record, bodyHash); masked {
+			r.keys.masked.push(seq)
+		}
+	})
+	r.blocks.push(b.blockInfo)
+	return err
 }
 
 func (s *Shard) loadEdge(k, v []byte) bool {
@@ -252,41 +247,4 @@ func (s *Shard) loadUser(k, v []byte) bool {
 	u.byEdge = append(u.byEdge, edgeSessions{edge, n, display})
 	r.named += uint64(n)
 	return true
-}
-
-// block is a decoded block.
-type block struct {
-	blockInfo
-	head    []byte // hashes
-	records []byte
-}
-
-func parseBlock(v []byte) (block, bool) {
-	if len(v) < blockHead {
-		return block{}, false
-	}
-	b := block{blockInfo: blockInfo{
-		first: binary.LittleEndian.Uint64(v),
-		time:  int64(binary.LittleEndian.Uint64(v[8:])),
-		count: binary.LittleEndian.Uint32(v[16:]),
-	}}
-	v = v[blockHead:]
-	n := uint64(b.count) * blockRecord
-	if b.count == 0 || n > uint64(len(v)) {
-		return block{}, false
-	}
-	b.head, b.records = v[:n], v[n:]
-	b.day = protocol.RecordTime(b.records)
-	return b, true
-}
-
-func (b *block) hashes(i uint32) (keyHash, uint64) {
-	h := b.head[int(i)*blockRecord:]
-	return keyHash(h[:16]), binary.LittleEndian.Uint64(h[16:])
-}
-
-// maskedText returns the text of a record, and whether the record's body is not the one that was sent.
-func maskedText(record []byte, sent uint64) (text []byte, masked bool) {
-	body, text := protocol.RecordBody(record)
-	return text, protocol.BodyHash(body) != sent
 }

@@ -37,23 +37,6 @@ func hashKey(scratch, user, id []byte) (keyHash, []byte) {
 	return keyHash(sum[:16]), scratch
 }
 
-// blockInfo describes a stored block: the records that one entry has appended.
-type blockInfo struct {
-	first uint64
-	time  int64 // shard's time
-	day   int64 // time of day, as the records show it
-	count uint32
-}
-
-func (b blockInfo) last() uint64 { return b.first + uint64(b.count) - 1 }
-
-// The format of a stored block, within a checksummed value: first and time (8 bytes each), count (4), for each record
-// the hashes of its key and body (24), and then the records.
-const (
-	blockHead   = 8 + 8 + 4
-	blockRecord = 16 + 8
-)
-
 // append adds a record to the room's current block. mark may be nil. now is the shard's time, which is used for all
 // decisions; day is the time that people see.
 func (r *room) append(now, day int64, h keyHash, bodyHash uint64, mark *protocol.RecordMark, body []byte) uint64 {
@@ -66,7 +49,6 @@ func (r *room) append(now, day int64, h keyHash, bodyHash uint64, mark *protocol
 	} else {
 		m.records = protocol.AppendMarkedRecord(m.records, r.head, day, *mark, body)
 	}
-	r.entry.retracts = r.entry.retracts || mark != nil && mark.Retracts != 0
 	size := len(m.records) - before
 	m.head = append(m.head, h[:]...)
 	m.head = binary.LittleEndian.AppendUint64(m.head, bodyHash)
@@ -103,7 +85,10 @@ func (s *Shard) closeBlock(r *room) {
 	s.deferred.values = append(append(v, m.head...), m.records...)
 	s.deferred.setBlock(r, m.first, from)
 
-	r.blocks.push(blockInfo{m.first, s.time, s.day.Of(s.time), m.count})
+	b := blockInfo{m.first, s.time, s.day.Of(s.time), m.count, r.entry.retractions != nil}
+	r.blocks.push(b)
+	r.addBlock(b, r.first)
+	s.window += b.memory()
 	s.effects.Blocks = append(s.effects.Blocks, Block{
 		Room: r.name, Epoch: r.epoch, First: m.first, Count: m.count,
 		Records: bytes.Clone(m.records), CRC: protocol.CRC(m.records), Traces: m.traces,
@@ -120,7 +105,7 @@ func (s *Shard) closeBlock(r *room) {
 // maxSpareBytes bounds the memory that a shard keeps for the next blocks.
 const maxSpareBytes = 4 << 20
 
-// blockOf returns the stored block that contains seq, or nil if seq was just appended.
+// blockOf returns the block that contains seq, or nil if seq was just appended. seq must not be cold.
 func (r *room) blockOf(seq uint64) *blockInfo {
 	n := r.blocks.len()
 	if n == 0 {
@@ -138,7 +123,7 @@ func (r *room) blockOf(seq uint64) *blockInfo {
 	return r.blocks.at(i)
 }
 
-// timeOf returns when seq was committed. It must be in a stored block or just appended.
+// timeOf returns when seq was committed. It must not be cold.
 func (r *room) timeOf(seq uint64, now int64) int64 {
 	if b := r.blockOf(seq); b != nil {
 		return b.time
@@ -160,62 +145,4 @@ func (r *room) lookup(h keyHash, now int64) (seq, body uint64, ok bool) {
 		return 0, 0, false
 	}
 	return seq, body, now <= r.timeOf(seq, now)+keyWindowMS
-}
-
-// trim advances first as far as the retention requires. Readers no longer get the messages from then on; sweep
-// deletes the records.
-func (s *Shard) trim(r *room) {
-	p, now := r.policy, s.time
-	n := 0 // number of records to trim
-	if held := r.sizes.len(); held > int(p.RetainMessages) {
-		n = held - int(p.RetainMessages)
-	}
-	for i := range n {
-		r.bytes -= uint64(*r.sizes.at(i))
-	}
-	for ; r.bytes > p.RetainBytes; n++ {
-		r.bytes -= uint64(*r.sizes.at(n))
-	}
-	oldest := now - int64(p.RetainAgeMs)
-	for n < r.sizes.len() && r.timeOf(r.first+uint64(n), now) < oldest {
-		i := sort.Search(r.blocks.len(), func(i int) bool { return r.blocks.at(i).time >= oldest })
-		keep := r.head + 1
-		if i < r.blocks.len() {
-			keep = r.blocks.at(i).first
-		}
-		for ; r.first+uint64(n) < keep; n++ {
-			r.bytes -= uint64(*r.sizes.at(n))
-		}
-	}
-	if n > 0 {
-		r.sizes.pop(n)
-		r.first += uint64(n)
-		if s.Level() >= rpc.LevelTrimmed {
-			r.trimmedDay = r.dayOf(r.first-1, s.day.Of(now))
-		}
-	}
-}
-
-// sweep forgets expired keys and deletes unneeded blocks, together at most budget blocks. It returns the rest of the
-// budget.
-func (s *Shard) sweep(r *room, budget int) int {
-	for budget > 0 && r.keys.len() > 0 {
-		block := r.blockOf(r.keys.first)
-		if s.time <= block.time+keyWindowMS {
-			break
-		}
-		r.keys.forget(int(block.last() + 1 - r.keys.first))
-		budget--
-	}
-	for budget > 0 && r.blocks.len() > 0 {
-		block := r.blocks.at(0)
-		if block.last() >= r.needed() {
-			break
-		}
-		s.deferred.deleteBlock(r, block.first)
-		r.forgetRetractions(s.batch, *block)
-		r.blocks.pop(1)
-		budget--
-	}
-	return budget
 }

@@ -67,7 +67,7 @@ func TestAStoreWithoutATombstoneIsNotLoaded(t *testing.T) {
 		t.Fatal("no tombstone is stored")
 	}
 	r.store.Delete(tombstones[0])
-	if err := room.New(1).Load(&r.store); !errors.Is(err, room.ErrCorrupt) {
+	if err := start(&r.store); !errors.Is(err, room.ErrCorrupt) {
 		t.Fatalf("loaded: %v", err)
 	}
 }

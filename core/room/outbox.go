@@ -192,7 +192,7 @@ func (s *Shard) popReference(queue *eventQueue) {
 	if r := ref.room; r != nil {
 		r.events.refs--
 		r.events.from = ref.last + 1
-		if r.blocks.at(0).last() < r.needed() {
+		if r.hasUnneeded() {
 			s.touch(r)
 		}
 	}

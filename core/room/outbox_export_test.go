@@ -32,7 +32,7 @@ func (s *Shard) checkOutbox(store machine.Reader) error {
 			}
 			if ref.room != nil {
 				refs[ref.room]++
-				if s.rooms[ref.room.name] != ref.room || ref.room.blocks.at(0).first > ref.room.events.from || ref.last < ref.room.events.from {
+				if s.rooms[ref.room.name] != ref.room || ref.room.oldest == 0 || ref.room.oldest > ref.room.events.from || ref.last < ref.room.events.from {
 					return fmt.Errorf("room %s has not kept the messages up to %d", ref.room.name, ref.last)
 				}
 			}

@@ -39,6 +39,9 @@ func plantReusedSeq(s *Shard) {
 
 func (r *room) forgetNewest() {
 	newest := *r.blocks.at(r.blocks.len() - 1)
+	if r.front == newest.first {
+		r.front, r.frontTime = 0, 0
+	}
 	for range newest.count {
 		r.bytes -= uint64(*r.sizes.at(r.sizes.len() - 1))
 		r.keys.clear(r.keys.at(r.head), r.head)

@@ -115,7 +115,7 @@ func TestDeferredWrites(t *testing.T) {
 			if _, err := lazy.ApplyDeferred(eager.index, entry, &lazy.store); err != nil {
 				t.Fatal(err)
 			}
-			if n%every != 0 {
+			if n%every != 0 && !lazy.Urgent() {
 				continue
 			}
 			lazy.WriteDeferred(&lazy.store)

@@ -12,7 +12,12 @@ const (
 	// MaxKeys bounds the message keys that a room remembers. A further publish is refused until the oldest key
 	// expires, because no key is forgotten early.
 	MaxKeys = 1 << 20
-	// roomsWait is when a client should retry if the shard has no space for a new room, in ms.
+	// MaxWindowBytes bounds the memory for the key windows of all rooms of a shard. A further publish is refused
+	// (overloaded) until keys expire. It is enough for 65,000 messages a second in quiet rooms, and 120,000 in busy ones.
+	MaxWindowBytes = 1 << 30
+	// What MaxWindowBytes counts for each message and for each block, with the unused parts of queues and tables.
+	keyMemory, blockMemory = 72, 64
+	// roomsWait is when a client should retry if the shard has no space for a new room or key, in ms.
 	roomsWait = 1000
 	// bodyOverhead is the size that a body may have in addition to text and data: the fields sender, name and kind,
 	// and the tags and lengths of all five fields.
@@ -149,6 +154,9 @@ func (s *Shard) appendPublish(r *room, p *rpc.PublishView, h keyHash, bodyHash u
 	res.Seq = r.append(s.time, res.TimeMs, h, bodyHash, mark, p.Body)
 }
 
+// memory returns what a block of the key window counts for MaxWindowBytes.
+func (b blockInfo) memory() int { return blockMemory + keyMemory*int(b.count) }
+
 // keysWait returns how long it takes until a room forgets its oldest key, in ms.
 func (s *Shard) keysWait(r *room) int64 {
 	return r.timeOf(r.keys.first, s.time) + keyWindowMS + 1 - s.time
@@ -161,6 +169,8 @@ func (s *Shard) refuse(r *room) (code protocol.Code, wait int64) {
 		return protocol.Overloaded, 0
 	case r.keys.len() >= s.limits.keys:
 		return protocol.KeysFull, s.keysWait(r)
+	case s.window >= s.limits.window && s.Level() >= rpc.LevelColdHistory:
+		return protocol.Overloaded, roomsWait
 	}
 	rate, full := int64(r.policy.PublishRate), 1000*int64(r.policy.PublishBurst)
 	if gone := s.time - r.tokensAt; gone > full/rate {

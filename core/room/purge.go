@@ -6,8 +6,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A purge retracts everything that a user has written in a room so far. Apply reads no blocks, so it cannot look for
-// these messages. It stores a rule instead: messages of this user before seq N are retracted, where N is the seq of the
+// A purge retracts everything that a user has written in a room so far. It would take Apply too long to look
+// for these messages, so it stores a rule: messages of this user before seq N are retracted, where N is the seq of the
 // purge. History applies the rule to the records that it reads. The rule is deleted with the purge's own block, when all
 // blocks before it are gone.
 
@@ -41,19 +41,18 @@ func (s *Shard) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if r == nil {
 		return protocol.NotFound
 	}
-	if by := r.purgedBy(m.User); by != 0 && by == r.head { // nothing was written since
-		res.Seq, res.TimeMs, res.Duplicate = by, r.dayOf(by, s.day.Of(s.time)), true
-		return protocol.OK
+	if by := s.purgedBy(r, m.User); by != 0 && by == r.head { // nothing was written since
+		return s.answerRepeated(r, by, res)
 	}
 	if code := s.mayRetract(r, res); code != protocol.OK {
 		return code
 	}
 	mark := protocol.RecordMark{Retracts: m.Seq, Purge: m.User}
-	if _, gone := r.retractedBy(m.Seq); gone || m.Seq < r.first || m.Seq > r.head || r.retracts(m.Seq) {
+	if m.Seq < r.first || m.Seq > r.head || s.retractedBy(r, m.Seq) != 0 || s.isRetraction(r, m.Seq) {
 		mark.Retracts = r.head + 1 // itself: see protocol.RecordMark
 	}
 	res.Seq = s.appendRetraction(r, m, mark, hashRetraction("purge", r.epoch, r.head+1))
-	r.addPurge(m.User, res.Seq)
+	r.entry.retractions.purged[m.User] = res.Seq
 	s.put(purgeKey(r.path, m.User), uvarint(res.Seq))
 	s.record(&rpc.Moderate{Room: m.Room, Actor: m.Actor, Rank: m.Rank, Action: protocol.Purge, User: m.User, Reason: m.Reason})
 	return protocol.OK
@@ -64,42 +63,23 @@ func purgeKey(path, user string) []byte {
 }
 
 // purgedBy returns the seq of the latest purge of a user's messages; 0: none.
-func (r *room) purgedBy(user string) uint64 {
-	if r.retractions == nil {
-		return 0
+func (s *Shard) purgedBy(r *room, user string) uint64 {
+	if x := r.entry.retractions; x != nil && x.purged[user] != 0 {
+		return x.purged[user]
 	}
-	return r.retractions.purged[user]
+	if by := s.readNumber(purgeKey(r.path, user)); r.oldest != 0 && by >= r.oldest {
+		return by
+	}
+	return 0 // the store may still have a rule that was deleted
 }
 
-func (r *room) addPurge(user string, by uint64) {
-	if r.retractions.purged == nil {
-		r.retractions.purged = make(map[string]uint64)
-	}
-	r.retractions.purged[user] = by
-}
-
-// forgetPurges removes the purges in deleted blocks, which ended with message last.
-func (r *room) forgetPurges(b machine.Batch, last uint64) {
-	for user, by := range r.retractions.purged {
-		if by <= last {
-			delete(r.retractions.purged, user)
-			b.Delete(purgeKey(r.path, user))
+// forgetPurges deletes the rules of the purges in a block that is deleted, unless a later purge has replaced them.
+func (s *Shard) forgetPurges(r *room, b blockInfo) {
+	s.readRecords(r, b.first, func(seq uint64, mark protocol.RecordMark, _ []byte) {
+		if mark.Purge != "" && s.purgedBy(r, mark.Purge) == seq {
+			s.batch.Delete(purgeKey(r.path, mark.Purge))
 		}
-	}
-}
-
-// loadPurge checks a stored rule against the purges that loadBlock has found.
-func (s *Shard) loadPurge(k, v []byte) bool {
-	r, user := s.roomOfKey(k)
-	if r == nil {
-		return false
-	}
-	f := fields{b: v}
-	if by := r.purgedBy(string(user)); by == 0 || by != f.uvarint() || f.bad {
-		return false
-	}
-	r.retractions.loaded++
-	return true
+	})
 }
 
 // purged holds a room's rules: the seq of the latest purge, by user. It is nil if there are none.

@@ -3,7 +3,8 @@ package room
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"sort"
+	"maps"
+	"slices"
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
@@ -14,45 +15,54 @@ import (
 // does not change. A separate tombstone record hides its content from the history. The tombstone is deleted together
 // with the block, so a reader that finds the block also finds the tombstone.
 
-// retractions holds the retractions of one room. It is nil for rooms without any.
+// retractions holds a room's retractions by the entry that is being applied. Earlier ones are only in the store, because
+// such an entry is written before the next one is applied.
 type retractions struct {
-	by   map[uint64]uint64 // seq of the retraction, by the seq of the retracted message, if that one is in the blocks
-	seqs queue[uint64]     // seqs of all retractions in the blocks, ascending; purges too
-
-	purged map[string]uint64 // seq of the latest purge in the blocks, by user
-
-	loaded int // number of tombstones and rules of purges that Load has found
+	by     map[uint64]uint64 // seq of the retraction, by the seq of the retracted message
+	seqs   []uint64          // of all retractions, ascending; purges too
+	purged map[string]uint64 // seq of the latest purge, by user
 }
 
-// retractedBy returns the seq of the message that has retracted seq.
-func (r *room) retractedBy(seq uint64) (by uint64, ok bool) {
-	if r.retractions == nil {
+// retractedBy returns the seq of the message that has retracted seq; 0: none, or the block of seq was deleted.
+func (s *Shard) retractedBy(r *room, seq uint64) uint64 {
+	if x := r.entry.retractions; x != nil && x.by[seq] != 0 {
+		return x.by[seq]
+	}
+	if r.oldest == 0 || seq < max(r.oldest, r.unretracted) || seq > r.head {
+		return 0
+	}
+	return s.readNumber(tombstoneKey(r.path, seq))
+}
+
+// retraction reports whether a message is a retraction, and then its time of day.
+func (s *Shard) retraction(r *room, seq uint64) (day int64, ok bool) {
+	if m := r.entry.block; m != nil && seq >= m.first {
+		if x := r.entry.retractions; x != nil {
+			_, ok = slices.BinarySearch(x.seqs, seq)
+		}
+		return s.day.Of(s.time), ok
+	}
+	if r.oldest == 0 || seq < r.oldest || seq > r.head || seq >= r.keys.first && !r.blockOf(seq).retracts {
 		return 0, false
 	}
-	by, ok = r.retractions.by[seq]
-	return by, ok
+	s.readRecords(r, seq, func(at uint64, mark protocol.RecordMark, record []byte) {
+		if at == seq {
+			day, ok = protocol.RecordTime(record), mark.Retracts != 0
+		}
+	})
+	return day, ok
 }
 
-// retracts reports whether a message is a retraction.
-func (r *room) retracts(seq uint64) bool {
-	if r.retractions == nil {
-		return false
-	}
-	q := &r.retractions.seqs
-	i := sort.Search(q.len(), func(i int) bool { return *q.at(i) >= seq })
-	return i < q.len() && *q.at(i) == seq
+func (s *Shard) isRetraction(r *room, seq uint64) bool {
+	_, ok := s.retraction(r, seq)
+	return ok
 }
 
-// addRetraction records that message by has retracted message seq. seq is by for a purge that names no message, and 0
-// for a message whose block was deleted.
-func (r *room) addRetraction(seq, by uint64) {
-	if r.retractions == nil {
-		r.retractions = &retractions{by: make(map[uint64]uint64)}
-	}
-	if seq != by && seq != 0 {
-		r.retractions.by[seq] = by
-	}
-	r.retractions.seqs.push(by)
+// answerRepeated answers a retraction that the message by has already made.
+func (s *Shard) answerRepeated(r *room, by uint64, res *rpc.Result) protocol.Code {
+	res.TimeMs, _ = s.retraction(r, by)
+	res.Seq, res.Duplicate = by, true
+	return protocol.OK
 }
 
 // retract appends the message that retracts another one.
@@ -61,12 +71,11 @@ func (s *Shard) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if r == nil {
 		return protocol.NotFound
 	}
-	if by, ok := r.retractedBy(m.Seq); ok {
-		res.Seq, res.TimeMs, res.Duplicate = by, r.dayOf(by, s.day.Of(s.time)), true
-		return protocol.OK
+	if by := s.retractedBy(r, m.Seq); by != 0 {
+		return s.answerRepeated(r, by, res)
 	}
 	switch {
-	case m.Seq == 0 || r.retracts(m.Seq):
+	case m.Seq == 0 || s.isRetraction(r, m.Seq):
 		return protocol.BadArgument
 	case m.Seq > r.head:
 		return protocol.Future
@@ -103,8 +112,15 @@ func (s *Shard) appendRetraction(r *room, m *rpc.Moderate, mark protocol.RecordM
 	}
 	body := protocol.AppendBody(nil, m.Actor, m.Name, "", m.Reason, nil)
 	by := r.append(s.time, s.day.Of(s.time), h, protocol.BodyHash(body), &mark, body)
-	r.addRetraction(mark.Retracts, by)
+	if r.entry.retractions == nil {
+		r.entry.retractions = &retractions{by: map[uint64]uint64{}, purged: map[string]uint64{}}
+	}
+	x := r.entry.retractions
+	x.seqs = append(x.seqs, by)
+	s.deferred.urgent = true
 	if mark.Retracts != by {
+		x.by[mark.Retracts] = by
+		r.unretracted = min(r.unretracted, mark.Retracts)
 		s.put(tombstoneKey(r.path, mark.Retracts), uvarint(by))
 	}
 	return by
@@ -124,55 +140,30 @@ func tombstoneKey(path string, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte{keyTombstone}, path...), seq)
 }
 
-// forgetRetractions removes the retractions that are no longer needed after a block was deleted.
-func (r *room) forgetRetractions(b machine.Batch, block blockInfo) {
-	x := r.retractions
-	if x == nil {
+// forgetRetractions deletes the tombstones of a block that is deleted, and the rules of its purges.
+func (s *Shard) forgetRetractions(r *room, b blockInfo) {
+	if b.retracts {
+		s.forgetPurges(r, b)
+	}
+	if b.last() < r.unretracted {
 		return
 	}
-	found := false
-	for seq := block.first; seq <= block.last() && len(x.by) > 0; seq++ {
-		if _, ok := x.by[seq]; ok {
-			delete(x.by, seq)
-			found = true
+	var seqs []uint64 // the block's tombstones, and at least the next one after them
+	s.fail(s.store.Scan(tombstoneKey(r.path, b.first), tombstoneKey(r.path, r.head+1), false, func(k, _ []byte) bool {
+		seqs = append(seqs, binary.BigEndian.Uint64(k[len(k)-8:]))
+		return seqs[len(seqs)-1] <= b.last()
+	}))
+	if x := r.entry.retractions; x != nil {
+		seqs = slices.AppendSeq(seqs, maps.Keys(x.by))
+	}
+	r.unretracted = protocol.MaxSeq + 1
+	for _, seq := range seqs {
+		if seq > b.last() {
+			r.unretracted = min(r.unretracted, seq)
+		} else if seq >= b.first {
+			s.batch.Delete(tombstoneKey(r.path, seq))
 		}
 	}
-	if found {
-		b.DeleteRange(tombstoneKey(r.path, block.first), tombstoneKey(r.path, block.last()+1))
-	}
-	if n := sort.Search(x.seqs.len(), func(i int) bool { return *x.seqs.at(i) > block.last() }); n > 0 {
-		x.seqs.pop(n)
-		r.forgetPurges(b, block.last())
-	}
-	if len(x.by) == 0 && x.seqs.len() == 0 {
-		r.retractions = nil
-	}
-}
-
-// loadRetraction adds the retraction in a stored record. loadTombstone and loadPurge then check that what it has
-// stored exists.
-func (r *room) loadRetraction(seq uint64, mark protocol.RecordMark) {
-	if mark.Retracts < r.blocks.at(0).first {
-		mark.Retracts = 0
-	}
-	r.addRetraction(mark.Retracts, seq)
-	if mark.Purge != "" {
-		r.addPurge(mark.Purge, seq)
-	}
-}
-
-func (s *Shard) loadTombstone(k, v []byte) bool {
-	r, rest := s.roomOfKey(k)
-	if r == nil || len(rest) != 8 {
-		return false
-	}
-	f := fields{b: v}
-	by, ok := r.retractedBy(binary.BigEndian.Uint64(rest))
-	if !ok || by != f.uvarint() || f.bad {
-		return false
-	}
-	r.retractions.loaded++
-	return true
 }
 
 // applyTombstones replaces the retracted records of a page with tombstones. r must be the snapshot from which the

@@ -1,8 +1,8 @@
 // Package room is the pure state machine of one shard: its rooms, their logs and members, the remembered message
 // keys, and the edges' lanes.
 //
-// It uses no clock, I/O, goroutines, locks or randomness. The time is in the log entries, and the same entries
-// produce the same bytes on every node.
+// It uses no clock, goroutines, locks or randomness, and reads nothing but what it has stored. The time is in the log
+// entries, and the same entries produce the same bytes on every node.
 package room
 
 import (

@@ -26,6 +26,7 @@ type limits struct {
 	rooms, lanes, holds, keys          int
 	sanctions, allSanctions, moderated int
 	audit, pauses                      int
+	window                             int
 	eventBytes                         int64
 }
 
@@ -34,6 +35,7 @@ type limits struct {
 type Shard struct {
 	id     uint32
 	limits limits
+	store  machine.Reader // from Load
 
 	// Stored.
 	time  int64       // never decreases; 0 <= time <= maxTime
@@ -57,7 +59,9 @@ type Shard struct {
 	timers       timers
 	nextLeaseEnd int64 // no lease expires before this; <= the least until
 	expiries     expiries
-	sanctions    int // number of sanctions on all names
+	sanctions    int          // number of sanctions on all names
+	window       int          // memory of all rooms' key windows: see MaxWindowBytes
+	oldRecords   queue[*room] // may still lack the extent; by name
 
 	// Not written yet.
 	deferred deferred
@@ -68,6 +72,7 @@ type Shard struct {
 	last     *room // the room of the last publish
 	batch    machine.Batch
 	effects  *Effects
+	failed   error   // of a read from the store
 	touched  []*room // in order of first touch
 	appended []*room // in order of first append
 	sections []section
@@ -83,12 +88,12 @@ type Shard struct {
 
 var _ machine.Machine = (*Shard)(nil)
 
-// New creates an empty shard.
+// New creates an empty shard. Load must give it a store before the first entry.
 func New(shard uint32) *Shard {
 	s := &Shard{id: shard, limits: limits{
 		rooms: MaxRooms, lanes: MaxLanes, holds: MaxHolds, keys: MaxKeys,
 		sanctions: MaxSanctions, allSanctions: MaxShardSanctions, moderated: MaxModerated, audit: MaxAudit, eventBytes: rpc.MaxEventBytes,
-		pauses: MaxPauses,
+		pauses: MaxPauses, window: MaxWindowBytes,
 	}}
 	s.reset()
 	return s
@@ -103,7 +108,7 @@ func (s *Shard) reset() {
 }
 
 // Apply applies one entry and returns its *Effects. The error is ErrNewer or ErrCorrupt, and then nothing was
-// applied.
+// applied. Or the store could not be read, and then the shard and the writes must not be used any more.
 func (s *Shard) Apply(index uint64, payload []byte, b machine.Batch) (any, error) {
 	effects, err := s.ApplyDeferred(index, payload, b)
 	if err == nil {
@@ -140,7 +145,11 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 		s.effects.Sections = append(s.effects.Sections, s.apply(&s.sections[i]))
 	}
 	s.trimEvents()
-	return s.finish(), nil
+	effects := s.finish()
+	if s.failed != nil {
+		return nil, fmt.Errorf("shard %d, entry %d: read history: %w", s.id, index, s.failed)
+	}
+	return effects, nil
 }
 
 // hasTerm reports whether this entry is the first one of a new leader. Then leases that ended during the election are
@@ -268,9 +277,11 @@ func (s *Shard) finish() *Effects {
 	for _, r := range s.appended {
 		s.closeBlock(r)
 	}
-	budget := sweepBlocks
+	budget, trimmable := sweepBlocks, s.trimBudget()
 	for _, r := range s.touched {
-		s.trim(r)
+		r.storesExtent = s.Level() >= rpc.LevelColdHistory
+		appended := int(r.entry.bytes) + int(r.entry.count)*trimOverhead
+		trimmable = min(trimmable, s.trim(r, trimmable+2*appended))
 		budget = min(budget, s.sweep(r, budget+2))
 		s.keepRoster(r)
 		if s.outbox.active() || r.isAway() {
@@ -280,11 +291,13 @@ func (s *Shard) finish() *Effects {
 			s.drop(r)
 		} else {
 			s.timers.set(r, r.nextDue(s.time))
+			r.releaseAhead(s.time)
 			s.deferred.of(r)
 			s.update(r)
 		}
 		r.entry = roomEntry{}
 	}
+	s.convertRecords()
 	if len(s.sanctionChanges) > 0 {
 		s.noteNames()
 	}

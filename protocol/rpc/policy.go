@@ -17,7 +17,7 @@ import (
 // Limits for policies. Control refuses higher values. They are also cut here, so that
 // memory stays bounded whatever the log contains.
 const (
-	MaxRetainMessages = 1_000_000 // 4 bytes of memory each
+	MaxRetainMessages = 1_000_000 // of one room, on disk
 	MaxRetainBytes    = 4 << 30   // of one room, on disk
 	MaxRetainAge      = 366 * 24 * time.Hour
 	MaxRosterLimit    = 10_000  // about 200 bytes of memory each

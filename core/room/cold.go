@@ -1,0 +1,172 @@
+package room
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// Memory has only the blocks of the key window. Older blocks are cold: Apply reads them from the store when they leave
+// the history, when they are deleted, and when a moderator names one of their messages. Every replica has the same
+// bytes there, so all come to the same result. See docs/adr/0052-history-stays-on-disk.md.
+
+// One read fetches this many cold blocks, or ends after this many bytes, because a seek costs far more than a further
+// block.
+const (
+	aheadBlocks = 32
+	aheadBytes  = 32 << 10
+)
+
+// sizedBlock is what retention must know about a block.
+type sizedBlock struct {
+	blockInfo
+	sizes []uint32 // of its records
+}
+
+// readAhead holds cold blocks that a room will need soon. It is only a cache: no result depends on it.
+type readAhead struct {
+	front  blockRun // where the history begins
+	oldest blockRun // where the stored blocks begin; far behind front if a webhook keeps them
+}
+
+// blockRun holds consecutive blocks.
+type blockRun struct {
+	blocks []blockInfo
+	sizes  []uint32
+}
+
+// find returns the block that begins with first.
+func (run *blockRun) find(first uint64) (sizedBlock, bool) {
+	for _, b := range run.blocks {
+		if b.first == first {
+			return sizedBlock{b, run.sizes[first-run.blocks[0].first:][:b.count]}, true
+		}
+	}
+	return sizedBlock{}, false
+}
+
+// blockFrom returns the stored block that begins with first. If it cannot be read, the entry fails, and the block is
+// empty.
+func (s *Shard) blockFrom(r *room, first uint64) sizedBlock {
+	hot := r.head + 1 - uint64(r.sizes.len())
+	if first >= hot {
+		b := r.blockOf(first)
+		return sizedBlock{*b, r.sizes.items[r.sizes.head+int(first-hot):][:b.count]}
+	}
+	if r.ahead == nil {
+		r.ahead = &readAhead{}
+	}
+	a := r.ahead
+	if b, ok := a.front.find(first); ok {
+		return b
+	}
+	if b, ok := a.oldest.find(first); ok {
+		return b
+	}
+	run := &a.oldest
+	if first >= r.front && r.front != 0 {
+		if _, ok := a.front.find(r.oldest); ok { // sweep follows soon
+			a.oldest = a.front
+		}
+		run = &a.front
+	}
+	*run = s.readRun(r, first, hot-1)
+	b, ok := run.find(first)
+	if !ok {
+		s.fail(missingBlock(r.name, first))
+		b.first = first
+	}
+	return b
+}
+
+// readRun reads the first few of the blocks that begin in lo … hi.
+func (s *Shard) readRun(r *room, lo, hi uint64) (run blockRun) {
+	run.blocks = make([]blockInfo, 0, min(aheadBlocks, hi+1-lo))
+	next, size := lo, 0
+	s.fail(scanBlocks(s.store, r.path, lo, hi, false, func(b block) (bool, error) {
+		if b.first != next {
+			return false, missingBlock(r.name, next)
+		}
+		err := b.eachRecord(func(_ uint64, mark protocol.RecordMark, record []byte) {
+			run.sizes = append(run.sizes, uint32(len(record)))
+			b.retracts = b.retracts || mark.Retracts != 0
+		})
+		if err == nil {
+			run.blocks = append(run.blocks, b.blockInfo)
+		}
+		next, size = b.last()+1, size+len(b.records)
+		return len(run.blocks) < aheadBlocks && size < aheadBytes, err
+	}))
+	return run
+}
+
+// releaseAhead frees the blocks that a room has passed, and all of them if nothing is due soon.
+func (r *room) releaseAhead(now int64) {
+	switch a := r.ahead; {
+	case a == nil:
+	case r.due > now+2*keyWindowMS || r.oldest == 0 || r.oldest >= r.keys.first:
+		r.ahead = nil
+	case len(a.oldest.blocks) > 0 && a.oldest.blocks[len(a.oldest.blocks)-1].first < r.oldest:
+		a.oldest = blockRun{}
+	}
+}
+
+// readRecords visits the records of the block that contains seq. The block must be cold or contain a retraction: the
+// store may not have other blocks yet.
+func (s *Shard) readRecords(r *room, seq uint64, visit func(seq uint64, mark protocol.RecordMark, record []byte)) {
+	found := false
+	s.fail(scanBlocks(s.store, r.path, r.oldest, seq, true, func(b block) (bool, error) {
+		found = seq <= b.last()
+		return false, b.eachRecord(visit)
+	}))
+	if !found {
+		s.fail(missingBlock(r.name, seq))
+	}
+}
+
+// readNumber reads a value that is one uvarint. It returns 0 if there is none.
+func (s *Shard) readNumber(key []byte) uint64 {
+	value, ok, err := s.store.Get(key)
+	if err != nil || !ok {
+		s.fail(err)
+		return 0
+	}
+	content, err := machine.OpenValue(key, value)
+	s.fail(err)
+	f := fields{b: content}
+	return f.uvarint()
+}
+
+// fail keeps the first error of the store. The entry then ends with it, and the replica stops.
+func (s *Shard) fail(err error) {
+	if s.failed == nil {
+		s.failed = err
+	}
+}
+
+// scanBlocks verifies and visits the blocks of a room that begin in lo … hi. path is the room key.
+func scanBlocks(store machine.Reader, path string, lo, hi uint64, reverse bool, visit func(block) (bool, error)) error {
+	var bad error
+	err := store.Scan(blockKey(path, lo), blockKey(path, hi+1), reverse, func(key, value []byte) bool {
+		var b block
+		more := false
+		if b, bad = openBlock(key, value); bad == nil {
+			more, bad = visit(b)
+		}
+		return more && bad == nil
+	})
+	if err != nil {
+		return err
+	}
+	return bad
+}
+
+func blockKey(path string, first uint64) []byte {
+	return binary.BigEndian.AppendUint64(append([]byte{keyBlock}, path...), first)
+}
+
+func missingBlock(room string, seq uint64) error {
+	return fmt.Errorf("the block with message %d of room %q is missing: %w", seq, room, ErrCorrupt)
+}

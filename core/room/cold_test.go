@@ -1,0 +1,238 @@
+package room_test
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/machine/machinetest"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+var oldMessages = flag.Int("old-messages", 1_000_000, "how many messages TestHistoryCostsNoMemoryAndNoStart stores")
+
+const pastKeyWindow = int64(2 * protocol.KeyWindow / 1e6)
+
+// countingReader counts the bytes that are read.
+type countingReader struct {
+	machine.Reader
+	bytes int
+}
+
+func (c *countingReader) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
+	return c.Reader.Scan(lo, hi, reverse, func(key, value []byte) bool {
+		c.bytes += len(key) + len(value)
+		return visit(key, value)
+	})
+}
+
+// chat is a replica whose rooms retain as much as a policy allows.
+type chat struct {
+	*replica
+	now  int64
+	sent int
+}
+
+func newChat(level uint32) *chat {
+	c, p := &chat{replica: newReplica(), now: 1}, bigRate()
+	p.RetainMessages, p.RetainBytes, p.RetainAgeMs = rpc.MaxRetainMessages, rpc.MaxRetainBytes, uint64(rpc.MaxRetainAge.Milliseconds())
+	c.must(c.now, section(0, 0, 0, raiseLevel(level), policies(1, p)))
+	return c
+}
+
+func (c *chat) send(commands ...[]byte) []*rpc.Result {
+	c.now++
+	return c.must(c.now, section(1, c.index+1, 1, append([][]byte{lease("e", 5000)}, commands...)...)).Sections[0].Results[1:]
+}
+
+// fill appends blocks to a room.
+func (c *chat) fill(name string, blocks, messagesEach int) {
+	commands := make([][]byte, messagesEach)
+	for range blocks {
+		for i := range commands {
+			c.sent++
+			commands[i] = publish(name, "u", fmt.Sprint(c.sent), "text")
+		}
+		c.send(commands...)
+	}
+}
+
+// wait lets time pass, and applies the ticks that are due.
+func (c *chat) wait(ms int64) {
+	for end := c.now + ms; c.now < end; {
+		if due := c.Due(); due != 0 {
+			c.now = min(max(due, c.now+1), end)
+		} else {
+			c.now = end
+		}
+		c.must(c.now, section(0, 0, 0, tick()))
+	}
+}
+
+// heapOf returns the heap that only *s keeps alive, and sets *s to nil.
+func heapOf(s **room.Shard) int {
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	with := heap()
+	runtime.KeepAlive(*s)
+	*s = nil
+	return with - heap()
+}
+
+func loadCounted(t *testing.T, store *machinetest.Memory) (*room.Shard, int) {
+	t.Helper()
+	s, r := room.New(1), &countingReader{Reader: store}
+	if err := s.Load(r); err != nil {
+		t.Fatal(err)
+	}
+	return s, r.bytes
+}
+
+func TestHistoryCostsNoMemoryAndNoStart(t *testing.T) {
+	const rooms, messagesEach = 1000, 10
+	measure := func(messages int) map[string]int {
+		c := newChat(rpc.LevelColdHistory)
+		for i := range rooms {
+			c.fill(fmt.Sprintf("room-%04d", i), messages/rooms/messagesEach, messagesEach)
+		}
+		c.wait(pastKeyWindow)
+		loaded, read := loadCounted(t, &c.store)
+		if info, _ := loaded.Info("room-0000"); info.First != 1 || info.Head != uint64(messages/rooms) {
+			t.Fatalf("the history is not complete: %+v", info)
+		}
+		defer runtime.KeepAlive(c)
+		return map[string]int{"heap": heapOf(&c.Shard), "heap after a start": heapOf(&loaded), "bytes read at the start": read}
+	}
+	few, many := measure(10_000), measure(*oldMessages)
+	for what := range few {
+		t.Logf("%s: %d with 10,000 messages, %d with %d", what, few[what], many[what], *oldMessages)
+		if many[what] > few[what]*12/10 {
+			t.Errorf("%s: it grows with the history", what)
+		}
+	}
+}
+
+func TestOldRecordsAreConvertedOnlyAfterTheLevelRises(t *testing.T) {
+	c := newChat(2)
+	for i := range 600 {
+		c.fill(fmt.Sprintf("room-%04d", i), 2, 10)
+	}
+	c.wait(pastKeyWindow)
+	_, before := loadCounted(t, &c.store)
+	if before < 600*20*24 {
+		t.Fatalf("a start at level 2 has read only %d bytes", before)
+	}
+	restarted := &replica{Shard: room.New(1), store: *c.store.Clone(), index: c.index}
+	for _, command := range [][]byte{raiseLevel(rpc.LevelColdHistory), tick(), tick()} {
+		if err := restarted.Load(&restarted.store); err != nil {
+			t.Fatal(err)
+		}
+		c.must(c.now, section(0, 0, 0, command))
+		restarted.must(c.now, section(0, 0, 0, command))
+		if key := c.store.Diff(&restarted.store); key != nil {
+			t.Fatalf("after a restart, the store differs at %q", key)
+		}
+		_, read := loadCounted(t, &c.store)
+		if read >= before {
+			t.Fatalf("the entry has converted nothing: a start reads %d bytes", read)
+		}
+		before = read
+	}
+	if before > 600*100 {
+		t.Errorf("a start still reads %d bytes", before)
+	}
+	if err := c.Check(&c.store); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestALowerRetentionIsReachedInSteps(t *testing.T) {
+	c := newChat(rpc.LevelColdHistory)
+	c.fill("a", 300, 100)
+	c.wait(pastKeyWindow)
+	c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 10})))
+	c.fill("a", 1, 1)
+	if first := info(t, c.replica, "a").First; first == 1 || first > 10_000 {
+		t.Errorf("one entry has trimmed %d of 30,000 cold messages", first-1)
+	}
+	c.wait(1000)
+	if got, blocks := info(t, c.replica, "a"), len(machinetest.Keys(&c.store, 'b')); got.Head+1-got.First != 10 || blocks != 2 {
+		t.Errorf("a second later: %+v, in %d blocks", got, blocks)
+	}
+}
+
+func TestOnlyTrimmingReadsColdBlocks(t *testing.T) {
+	c := newChat(rpc.LevelColdHistory)
+	c.fill("a", 100, 1)
+	c.wait(pastKeyWindow)
+	store := &countingReader{Reader: &c.store}
+	if err := c.Load(store); err != nil {
+		t.Fatal(err)
+	}
+	store.bytes = 0
+	c.fill("a", 10, 1)
+	c.send(presence(&rpc.RoomPresence{Room: "a", Sessions: 1}))
+	if store.bytes != 0 {
+		t.Errorf("publishes and a join have read %d bytes", store.bytes)
+	}
+}
+
+func TestDamageOfColdHistoryIsFound(t *testing.T) {
+	prepare := func() *chat {
+		c := newChat(rpc.LevelColdHistory)
+		c.fill("a", 4, 2)
+		c.send(moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "purge", User: "u", Seq: 3}))
+		c.fill("b", 1, 1)
+		c.wait(pastKeyWindow)
+		return c
+	}
+	for _, kind := range []byte("btx") {
+		for i, key := range machinetest.Keys(&prepare().store, kind) {
+			for _, lost := range []bool{true, false} {
+				c := prepare()
+				value, _, _ := c.store.Get(key)
+				value[len(value)-1] ^= 1
+				if c.store.Set(key, value); lost {
+					c.store.Delete(key)
+				}
+				if err := start(&c.store); !errors.Is(err, room.ErrCorrupt) {
+					t.Errorf("%q, lost %t: %v", key, lost, err)
+				}
+				if kind != 'b' || i > 4 {
+					continue
+				}
+				expired := c.now + rpc.MaxRetainAge.Milliseconds()
+				if _, err := c.apply(expired, section(0, 0, 0, tick())); !errors.Is(err, room.ErrCorrupt) {
+					t.Errorf("%q, lost %t, was trimmed: %v", key, lost, err)
+				}
+			}
+		}
+	}
+}
+
+func TestTheKeyWindowOfAShardHasALimit(t *testing.T) {
+	for level, want := range map[uint32]protocol.Code{2: protocol.OK, rpc.LevelColdHistory: protocol.Overloaded} {
+		c := newChat(level)
+		c.SetWindowLimit(1000)
+		c.fill("a", 1, 20)
+		got := c.send(publish("b", "u", "new", "text"), publish("a", "u", "1", "text"),
+			moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "retract", Seq: 1}))
+		if protocol.Code(got[0].Code) != want || !got[1].Duplicate || got[2].Code != 0 {
+			t.Errorf("level %d: a publish, a retry and a retraction got %v", level, got)
+		}
+		c.wait(pastKeyWindow)
+		if got := c.send(publish("b", "u", "new", "text")); got[0].Code != 0 {
+			t.Errorf("level %d, after the keys have expired: %v", level, got)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package room
+
+import (
+	"math"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// trimBytes bounds the cold messages that one entry trims, because it reads them. That takes a few milliseconds.
+	// Each touched room may also trim twice as much as the entry has appended to it.
+	trimBytes = 2 << 20
+	// trimOverhead is counted for each message in addition to its size.
+	trimOverhead = 256
+	// trimPauseMS is when a room continues to trim after it has reached the bound.
+	trimPauseMS = 100
+)
+
+// trimBudget returns how much one entry may trim. Earlier releases trim everything at once, and replicas must agree.
+func (s *Shard) trimBudget() int {
+	if s.Level() < rpc.LevelColdHistory {
+		return math.MaxInt / 2
+	}
+	return trimBytes
+}
+
+// exceedsRetention reports whether the oldest message must leave the history.
+func (r *room) exceedsRetention(now int64) bool {
+	p := r.policy
+	return r.first <= r.head &&
+		(r.head-r.first >= uint64(p.RetainMessages) || r.bytes > p.RetainBytes || r.frontTime < now-int64(p.RetainAgeMs))
+}
+
+// trim advances first as far as the retention requires. Readers no longer get the messages from then on; sweep
+// deletes the records. It returns the rest of the budget.
+func (s *Shard) trim(r *room, budget int) int {
+	for s.failed == nil && r.exceedsRetention(s.time) {
+		cold := r.front < r.keys.first
+		if cold && budget <= 0 {
+			break
+		}
+		b := s.blockFrom(r, r.front)
+		for ; r.first <= b.last() && r.exceedsRetention(s.time); r.first++ {
+			size := b.sizes[r.first-b.first]
+			r.bytes -= uint64(size)
+			if cold {
+				budget -= int(size) + trimOverhead
+			}
+		}
+		if s.Level() >= rpc.LevelTrimmed {
+			r.trimmedDay = b.day
+		}
+		switch {
+		case r.first > r.head:
+			r.front, r.frontTime = 0, 0
+		case r.first > b.last():
+			r.front, r.frontTime = r.first, s.blockFrom(r, r.first).time
+		}
+	}
+	return max(budget, 0)
+}
+
+// sweep forgets expired keys and deletes unneeded blocks, together at most budget blocks. It returns the rest of the
+// budget.
+func (s *Shard) sweep(r *room, budget int) int {
+	for budget > 0 && r.keys.len() > 0 {
+		block := r.blockOf(r.keys.first)
+		if s.time <= block.time+keyWindowMS {
+			break
+		}
+		r.keys.forget(int(block.count))
+		budget--
+	}
+	for budget > 0 && s.failed == nil && r.hasUnneeded() {
+		block := s.blockFrom(r, r.oldest).blockInfo
+		s.deferred.deleteBlock(r, block.first)
+		s.forgetRetractions(r, block)
+		r.oldest, r.oldestLast = 0, 0
+		if block.last() < r.head {
+			r.oldest, r.oldestLast = block.last()+1, s.blockFrom(r, block.last()+1).last()
+		}
+		budget--
+	}
+	s.coolDown(r)
+	return budget
+}
+
+// hasUnneeded reports whether the oldest stored block can be deleted.
+func (r *room) hasUnneeded() bool { return r.oldest != 0 && r.oldestLast < r.needed() }
+
+// coolDown removes the blocks without keys from memory.
+func (s *Shard) coolDown(r *room) {
+	for r.blocks.len() > 0 && r.blocks.at(0).first < r.keys.first {
+		b := r.blocks.at(0)
+		s.deferred.urgent = s.deferred.urgent || b.time >= s.deferred.written
+		s.window -= b.memory()
+		r.sizes.pop(int(b.count))
+		r.blocks.pop(1)
+	}
+}
