@@ -147,6 +147,14 @@ func TestTextStaysTextInHistoryAndEvents(t *testing.T) {
 	}
 }
 
+func TestACoreThatIgnoresTheTimeOfHistoryIsNoticed(t *testing.T) {
+	b, _ := startAPI(t, startCore(t))
+	b.post("/v1/rooms/lobby/messages", `{"text":"hi"}`)
+	if a := b.call(http.MethodGet, "/v1/rooms/lobby/messages?time_ms=5", ""); a.body["name"] != "unsupported" {
+		t.Errorf("got %v", a.body)
+	}
+}
+
 func TestABatchTakesTheLongestKey(t *testing.T) {
 	b, _ := startAPI(t, startCore(t))
 	for _, duplicate := range []any{nil, true} {

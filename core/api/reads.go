@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
@@ -53,7 +54,17 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 	}
 	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxHistory)), defaultPage)
 	maxBytes := cmp.Or(int(min(req.GetMaxBytes(), maxPageBytes)), maxPageBytes)
-	page, perr, err := shards.ReadHistory(ctx, s.historyReads, shard, info, req.GetFrom(), limit, maxBytes, req.GetReverse())
+	var page room.Page
+	var perr *protocol.Error
+	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
+		if req.GetTimeMs() == 0 {
+			page, perr = room.History(r, info, req.GetFrom(), limit, maxBytes, req.GetReverse())
+			return
+		}
+		page, out.TimeSeq, perr = room.HistoryAt(r, info, room.TimeQuery{
+			TimeMS: req.GetTimeMs(), Earlier: req.GetEarlier(), Reverse: req.GetReverse(), Limit: limit, MaxBytes: maxBytes,
+		})
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -21,17 +21,23 @@ func ViewRooms(shard *replica.Shard, f func(*room.Shard)) {
 }
 
 // ReadHistory reads a page from a snapshot of the store. It waits for one of slots.
-func ReadHistory(ctx context.Context, slots call.Slots, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (room.Page, *protocol.Error, error) {
+func ReadHistory(ctx context.Context, slots call.Slots, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (page room.Page, refusal *protocol.Error, err error) {
+	err = Read(ctx, slots, shard, func(r machine.Reader) { page, refusal = room.History(r, info, from, limit, maxBytes, reverse) })
+	return page, refusal, err
+}
+
+// Read calls f with a snapshot of the store. It waits for one of slots.
+func Read(ctx context.Context, slots call.Slots, shard *replica.Shard, f func(machine.Reader)) error {
 	if err := slots.Acquire(ctx); err != nil {
-		return room.Page{}, nil, err
+		return err
 	}
 	defer slots.Release()
 	reader, closer := shard.Reader()
-	page, perr := room.History(reader, info, from, limit, maxBytes, reverse)
+	f(reader)
 	if err := closer.Close(); err != nil {
-		return page, nil, status.Error(codes.Internal, err.Error())
+		return status.Error(codes.Internal, err.Error())
 	}
-	return page, perr, nil
+	return nil
 }
 
 // SubmitHere submits a command of the shard's leader on this node, and waits until it is applied. After an error, the

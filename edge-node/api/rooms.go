@@ -10,6 +10,8 @@ import (
 type historyIn struct {
 	Room    string `path:"room" max:"room"`
 	From    uint64 `query:"from" doc:"seq of the first message; absent: the oldest or, with reverse, the newest"`
+	TimeMS  uint64 `query:"time_ms" doc:"in place of from: begin at this time or, with reverse, end before it; Unix milliseconds"`
+	Earlier uint32 `query:"earlier" doc:"with time_ms: begin this many messages earlier"`
 	Limit   uint32 `query:"limit" doc:"default and maximum: 1000"`
 	Reverse bool   `query:"reverse" doc:"read backward, starting at from; the messages in the response are still in ascending order"`
 	Epoch   string `query:"epoch" doc:"epoch of an earlier page; refused with epoch_changed if the room has been re-created"`
@@ -21,6 +23,7 @@ type historyOut struct {
 	First    uint64    `json:"first" doc:"the oldest message of the history"`
 	Head     uint64    `json:"head" doc:"the newest"`
 	More     bool      `json:"more,omitempty" doc:"there are more in the direction of reading"`
+	TimeSeq  uint64    `json:"time_seq,omitempty" doc:"with time_ms: the first message at or after that time, or head + 1"`
 	Messages []message `json:"messages"`
 }
 
@@ -40,11 +43,16 @@ type message struct {
 }
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
-	page, err := a.backend.History(ctx, claimsOf(ctx), &wire.History{Room: in.Room, From: in.From, Limit: in.Limit, Reverse: in.Reverse, Epoch: in.Epoch})
+	page, err := a.backend.History(ctx, claimsOf(ctx), &wire.History{
+		Room: in.Room, From: in.From, TimeMs: in.TimeMS, Earlier: in.Earlier, Limit: in.Limit, Reverse: in.Reverse, Epoch: in.Epoch,
+	})
 	if err != nil {
 		return nil, err
 	}
-	out := &historyOut{Room: page.GetRoom(), Epoch: page.GetEpoch(), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(), Messages: []message{}}
+	out := &historyOut{
+		Room: page.GetRoom(), Epoch: page.GetEpoch(), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
+		TimeSeq: page.GetTimeSeq(), Messages: []message{},
+	}
 	for _, m := range page.GetMessages() {
 		out.Messages = append(out.Messages, message{
 			m.GetSeq(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(), m.GetRetracts(), m.GetPurge(), m.GetGone(), m.GetShadow(), m.GetModerator(),

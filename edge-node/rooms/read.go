@@ -76,10 +76,15 @@ func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *
 func historyRequest(h *wire.History, user string, rank rpc.Rank) (*rpc.HistoryRequest, *protocol.Error) {
 	req := &rpc.HistoryRequest{
 		Room: h.GetRoom(), From: h.GetFrom(), Limit: cmp.Or(h.GetLimit(), protocol.MaxHistory), Reverse: h.GetReverse(), MaxBytes: pageBytes,
-		User: user, Rank: uint32(rank),
+		User: user, Rank: uint32(rank), TimeMs: h.GetTimeMs(), Earlier: h.GetEarlier(),
 	}
-	if req.Limit > protocol.MaxHistory {
+	switch {
+	case req.Limit > protocol.MaxHistory:
 		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxHistory)
+	case req.TimeMs != 0 && req.From != 0:
+		return nil, protocol.Errorf(protocol.BadArgument, "give either from or time_ms, not both")
+	case req.Earlier != 0 && (req.TimeMs == 0 || req.Reverse || req.Earlier >= req.Limit):
+		return nil, protocol.Errorf(protocol.BadArgument, "earlier needs time_ms, must be less than limit, and does not work with reverse")
 	}
 	if h.GetEpoch() != "" {
 		epoch, err := protocol.ParseEpoch(h.GetEpoch())
@@ -117,6 +122,9 @@ func (s *Service) readHistory(ctx context.Context, c Caller, req *rpc.HistoryReq
 	if code := protocol.Code(page.GetCode()); code != protocol.OK {
 		return Page{}, pageError(code, page)
 	}
+	if req.GetTimeMs() != 0 && page.GetTimeSeq() == 0 {
+		return Page{}, protocol.Errorf(protocol.Unsupported, "history can be read by time once the core nodes are upgraded; until then, use from")
+	}
 	may, denied := s.allowed(c, token.History, req.GetRoom())
 	if denied != nil {
 		return Page{}, denied
@@ -127,6 +135,7 @@ func (s *Service) readHistory(ctx context.Context, c Caller, req *rpc.HistoryReq
 	}
 	return Page{&wire.Messages{
 		Room: req.GetRoom(), Epoch: protocol.FormatEpoch(page.GetEpoch()), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
+		TimeSeq: page.GetTimeSeq(),
 	}, records}, nil
 }
 

@@ -111,17 +111,24 @@ func (a *API) members(ctx context.Context, in *membersIn) (*memberPage, error) {
 }
 
 type historyIn struct {
-	Room  string `path:"room"`
-	From  uint64 `query:"from" doc:"seq of the first message; absent: the newest messages"`
-	Limit uint32 `query:"limit" doc:"100 unless given, 500 at most"`
+	Room   string `path:"room"`
+	From   uint64 `query:"from" doc:"seq of the first message; absent: the newest messages"`
+	TimeMS uint64 `query:"time_ms" doc:"in place of from: begin at this time, in Unix milliseconds"`
+	Limit  uint32 `query:"limit" doc:"100 unless given, 500 at most"`
 }
 
 // historyPage gives the answer its name in the OpenAPI document.
 type historyPage view.History
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) {
-	history, err := view.ReadHistory(ctx, a.core, in.Room, in.From, page(in.Limit))
+	if in.From != 0 && in.TimeMS != 0 {
+		return nil, rest.Invalid("give either from or time_ms, not both")
+	}
+	history, err := view.ReadHistory(ctx, a.core, in.Room, in.From, in.TimeMS, page(in.Limit))
 	if refusal, ok := errors.AsType[*protocol.Error](err); ok && refusal.Code != protocol.Corrupt {
+		if refusal.Code == protocol.Unsupported {
+			return nil, refused(uint32(refusal.Code), refusal.Message)
+		}
 		return nil, roomRefusal(in.Room, uint32(refusal.Code))
 	}
 	return (*historyPage)(history), err

@@ -53,13 +53,13 @@ type History struct {
 	First    uint64    `json:"first" doc:"seq of the oldest retained message"`
 	Head     uint64    `json:"head" doc:"seq of the newest"`
 	Messages []Message `json:"messages"`
-	More     bool      `json:"more" doc:"the limit has left messages out: later ones if from was given, otherwise earlier ones"`
+	More     bool      `json:"more" doc:"the limit has left messages out: later ones if from or time_ms was given, otherwise earlier ones"`
 }
 
-// ReadHistory reads up to limit messages from the seq from on, or the newest ones if from is 0.
+// ReadHistory reads up to limit messages from the seq from on, or from the time timeMS on, or the newest ones if both are 0.
 // A refusal of core is a *protocol.Error.
-func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from uint64, limit uint32) (*History, error) {
-	req := &rpc.HistoryRequest{Room: room, From: from, Reverse: from == 0}
+func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from, timeMS uint64, limit uint32) (*History, error) {
+	req := &rpc.HistoryRequest{Room: room, From: from, TimeMs: timeMS, Reverse: from == 0 && timeMS == 0}
 	out := &History{More: true}
 	var pages [][]Message
 	for left := int(limit); left > 0 && out.More; {
@@ -76,6 +76,9 @@ func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from
 		if code != protocol.OK {
 			return nil, protocol.Errorf(code, "room %s: the history has messages %d to %d", room, out.First, out.Head)
 		}
+		if req.TimeMs != 0 && page.GetTimeSeq() == 0 {
+			return nil, protocol.Errorf(protocol.Unsupported, "history can be read by time once the core nodes are upgraded; until then, read from a seq")
+		}
 		if protocol.CRC(page.GetRecords()) != page.GetCrc() {
 			return nil, protocol.Errorf(protocol.Corrupt, "the records of room %s were corrupted in transit", room)
 		}
@@ -87,7 +90,7 @@ func ReadHistory(ctx context.Context, core rpc.OperatorClient, room string, from
 			break
 		}
 		pages, left = append(pages, messages), left-len(messages)
-		req.Epoch, req.From = page.GetEpoch(), messages[len(messages)-1].Seq+1
+		req.Epoch, req.TimeMs, req.From = page.GetEpoch(), 0, messages[len(messages)-1].Seq+1
 		if req.Reverse {
 			req.From = messages[0].Seq - 1
 		}

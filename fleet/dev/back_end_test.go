@@ -34,8 +34,9 @@ type application struct {
 type apiAnswer struct {
 	Name, Text string
 	Seq        uint64
-	TimeMS     int64 `json:"time_ms"`
-	UntilMS    int64 `json:"until_ms"`
+	TimeSeq    uint64 `json:"time_seq"`
+	TimeMS     int64  `json:"time_ms"`
+	UntilMS    int64  `json:"until_ms"`
 	Duplicate  bool
 	Results    []apiAnswer
 }
@@ -108,7 +109,7 @@ func TestABackEndOnTwoRegions(t *testing.T) {
 	for name, test := range map[string]func(application){
 		"retries": testRetries, "slow mode": testSlowMode, "ranks": testRanks, "taking out": testTakingOut, "services": testServices,
 		"retries over a connection": testRetriesOverAConnection, "retries of held messages": testHeldRetries, "sanctions in errors": testSanctionsInErrors,
-		"banned moderators": testBannedModerators, "spam": testSpamWave,
+		"banned moderators": testBannedModerators, "spam": testSpamWave, "history by time": testHistoryByTime,
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := application{T: t, dev: dev, key: keys.key}

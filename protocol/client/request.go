@@ -125,9 +125,17 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 	if o.Limit <= 0 {
 		o.Limit = defaultHistoryLimit
 	}
-	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: &wire.History{
+	h := &wire.History{
 		Room: room, From: o.From, Limit: uint32(min(o.Limit, protocol.MaxHistory)), Reverse: o.Reverse, Epoch: o.Epoch,
-	}}})
+		Earlier: uint32(max(0, min(o.Earlier, protocol.MaxHistory))),
+	}
+	if !o.Time.IsZero() {
+		h.TimeMs = uint64(max(o.Time.UnixMilli(), 1))
+	}
+	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_History{History: h}})
+	if err == nil && h.TimeMs != 0 && f.GetMessages().GetTimeSeq() == 0 {
+		err = protocol.Errorf(protocol.Unsupported, "this server cannot read history by time; upgrade it, or use From")
+	}
 	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.Trimmed && o.Reverse {
 		return Page{Epoch: o.Epoch, First: e.First, Head: e.Head}, nil
 	}
@@ -137,6 +145,7 @@ func (c *Client) History(ctx context.Context, room string, o HistoryOptions) (Pa
 	m := f.GetMessages()
 	return Page{
 		Epoch: m.GetEpoch(), First: m.GetFirst(), Head: m.GetHead(), More: m.GetMore(), Messages: toMessages(m.GetEpoch(), m.GetMessages()),
+		TimeSeq: m.GetTimeSeq(),
 	}, nil
 }
 

@@ -229,6 +229,12 @@ type HistoryOptions struct {
 	Limit   int // at most Limits.History; 0 means 100
 	Reverse bool
 	Epoch   string // if set and different from the room's, the call fails with protocol.EpochChanged
+
+	// Time replaces From: the page begins at this time or, if Reverse is set, ends before it. Servers of release 0.2.0
+	// and earlier cannot do that, and the call fails with protocol.Unsupported.
+	Time time.Time
+	// Earlier makes the page begin this many messages before Time. It must be less than Limit.
+	Earlier int
 }
 
 // Page is a page of history, in ascending order even if Reverse was set.
@@ -238,6 +244,7 @@ type Page struct {
 	Head     uint64 // newest
 	More     bool   // there are more messages in the requested direction
 	Messages []Message
+	TimeSeq  uint64 // with HistoryOptions.Time: seq of the first message at or after it, or Head+1
 }
 
 // MembersPage is a page of a room's members.

@@ -2820,8 +2820,10 @@ type HistoryRequest struct {
 	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	Reverse       bool                   `protobuf:"varint,5,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	MaxBytes      uint32                 `protobuf:"varint,6,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	User          string                 `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`  // who wants to read; refused when banned. Empty: nobody in particular
-	Rank          uint32                 `protobuf:"varint,8,opt,name=rank,proto3" json:"rank,omitempty"` // of user
+	User          string                 `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`                    // who wants to read; refused when banned. Empty: nobody in particular
+	Rank          uint32                 `protobuf:"varint,8,opt,name=rank,proto3" json:"rank,omitempty"`                   // of user
+	TimeMs        uint64                 `protobuf:"varint,9,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // in place of from, as in barrage.v1.History
+	Earlier       uint32                 `protobuf:"varint,10,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2912,6 +2914,20 @@ func (x *HistoryRequest) GetRank() uint32 {
 	return 0
 }
 
+func (x *HistoryRequest) GetTimeMs() uint64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *HistoryRequest) GetEarlier() uint32 {
+	if x != nil {
+		return x.Earlier
+	}
+	return 0
+}
+
 type HistoryPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"` // 0, or not_found, trimmed, future, epoch_changed, corrupt
@@ -2923,7 +2939,8 @@ type HistoryPage struct {
 	Records       []byte                 `protobuf:"bytes,7,opt,name=records,proto3" json:"records,omitempty"` // as in Block
 	Crc           uint32                 `protobuf:"fixed32,8,opt,name=crc,proto3" json:"crc,omitempty"`
 	More          bool                   `protobuf:"varint,9,opt,name=more,proto3" json:"more,omitempty"`
-	Ban           *Sanction              `protobuf:"bytes,10,opt,name=ban,proto3" json:"ban,omitempty"` // with banned
+	Ban           *Sanction              `protobuf:"bytes,10,opt,name=ban,proto3" json:"ban,omitempty"`                         // with banned
+	TimeSeq       uint64                 `protobuf:"varint,11,opt,name=time_seq,json=timeSeq,proto3" json:"time_seq,omitempty"` // as in barrage.v1.Messages. Releases up to 0.2.0 ignore time_ms, and leave it 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3026,6 +3043,13 @@ func (x *HistoryPage) GetBan() *Sanction {
 		return x.Ban
 	}
 	return nil
+}
+
+func (x *HistoryPage) GetTimeSeq() uint64 {
+	if x != nil {
+		return x.TimeSeq
+	}
+	return 0
 }
 
 type EraseUserRequest struct {
@@ -5187,7 +5211,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	" \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\"4\n" +
 	"\bRoomGone\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xc3\x01\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xf6\x01\n" +
 	"\x0eHistoryRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5196,7 +5220,10 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\areverse\x18\x05 \x01(\bR\areverse\x12\x1b\n" +
 	"\tmax_bytes\x18\x06 \x01(\rR\bmaxBytes\x12\x12\n" +
 	"\x04user\x18\a \x01(\tR\x04user\x12\x12\n" +
-	"\x04rank\x18\b \x01(\rR\x04rank\"\xf9\x01\n" +
+	"\x04rank\x18\b \x01(\rR\x04rank\x12\x17\n" +
+	"\atime_ms\x18\t \x01(\x04R\x06timeMs\x12\x18\n" +
+	"\aearlier\x18\n" +
+	" \x01(\rR\aearlier\"\x94\x02\n" +
 	"\vHistoryPage\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
@@ -5208,7 +5235,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03crc\x18\b \x01(\aR\x03crc\x12\x12\n" +
 	"\x04more\x18\t \x01(\bR\x04more\x12*\n" +
 	"\x03ban\x18\n" +
-	" \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\"l\n" +
+	" \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\x12\x19\n" +
+	"\btime_seq\x18\v \x01(\x04R\atimeSeq\"l\n" +
 	"\x10EraseUserRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
 	"\x05rooms\x18\x02 \x01(\tR\x05rooms\x12\x16\n" +

@@ -2106,7 +2106,9 @@ type History struct {
 	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
 	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	Reverse       bool                   `protobuf:"varint,4,opt,name=reverse,proto3" json:"reverse,omitempty"`
-	Epoch         string                 `protobuf:"bytes,5,opt,name=epoch,proto3" json:"epoch,omitempty"` // if set, refused with epoch_changed when the room's differs
+	Epoch         string                 `protobuf:"bytes,5,opt,name=epoch,proto3" json:"epoch,omitempty"`                  // if set, refused with epoch_changed when the room's differs
+	TimeMs        uint64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // in place of from: the page begins at this time or, when reverse, ends before it. Unix milliseconds
+	Earlier       uint32                 `protobuf:"varint,7,opt,name=earlier,proto3" json:"earlier,omitempty"`             // with time_ms: the page begins this many messages earlier
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2176,6 +2178,20 @@ func (x *History) GetEpoch() string {
 	return ""
 }
 
+func (x *History) GetTimeMs() uint64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *History) GetEarlier() uint32 {
+	if x != nil {
+		return x.Earlier
+	}
+	return 0
+}
+
 // Messages are in ascending seq order, whichever way they were read.
 type Messages struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2183,7 +2199,8 @@ type Messages struct {
 	Epoch         string                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"` // oldest seq that history holds
 	Head          uint64                 `protobuf:"varint,4,opt,name=head,proto3" json:"head,omitempty"`
-	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"` // there are further ones in the direction asked for
+	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                      // there are further ones in the direction asked for
+	TimeSeq       uint64                 `protobuf:"varint,6,opt,name=time_seq,json=timeSeq,proto3" json:"time_seq,omitempty"` // with time_ms: seq of the first message at or after that time, or head + 1. 0: the server has ignored time_ms
 	Messages      []*Message             `protobuf:"bytes,15,rep,name=messages,proto3" json:"messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2252,6 +2269,13 @@ func (x *Messages) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *Messages) GetTimeSeq() uint64 {
+	if x != nil {
+		return x.TimeSeq
+	}
+	return 0
 }
 
 func (x *Messages) GetMessages() []*Message {
@@ -4048,19 +4072,22 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05epoch\x18\x05 \x01(\tR\x05epoch\x12\x1c\n" +
 	"\tduplicate\x18\x06 \x01(\bR\tduplicate\x12\x18\n" +
 	"\averdict\x18\a \x01(\tR\averdict\x12\x12\n" +
-	"\x04text\x18\b \x01(\tR\x04text\"w\n" +
+	"\x04text\x18\b \x01(\tR\x04text\"\xaa\x01\n" +
 	"\aHistory\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x18\n" +
 	"\areverse\x18\x04 \x01(\bR\areverse\x12\x14\n" +
-	"\x05epoch\x18\x05 \x01(\tR\x05epoch\"\xa3\x01\n" +
+	"\x05epoch\x18\x05 \x01(\tR\x05epoch\x12\x17\n" +
+	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\x12\x18\n" +
+	"\aearlier\x18\a \x01(\rR\aearlier\"\xbe\x01\n" +
 	"\bMessages\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04head\x18\x04 \x01(\x04R\x04head\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\x12/\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x12\x19\n" +
+	"\btime_seq\x18\x06 \x01(\x04R\atimeSeq\x12/\n" +
 	"\bmessages\x18\x0f \x03(\v2\x13.barrage.v1.MessageR\bmessages\"K\n" +
 	"\aMembers\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +

@@ -6,6 +6,8 @@ package room
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
@@ -36,7 +38,7 @@ func Command() *cli.Command {
 			{Name: "show", Args: "ROOM", Summary: "Show a room and its effective policy", Examples: "barrage room show lobby", Action: operator.Do(plain, show)},
 			{
 				Name: "history", Args: "ROOM", Summary: "Print the messages of a room",
-				Examples: "barrage room history lobby\nbarrage room history lobby --from 1 --limit 20",
+				Examples: "barrage room history lobby\nbarrage room history lobby --from 1 --limit 20\nbarrage room history lobby --since 15m",
 				Action:   operator.Do(historyOptions{limitOptions: limited}, history),
 			},
 			{
@@ -134,7 +136,26 @@ func (o limitOptions) Validate() error {
 type historyOptions struct {
 	limitOptions `yaml:",inline"`
 
-	From uint64 `yaml:"from" value:"SEQ" help:"first message to show (default: show the latest messages)"`
+	From  uint64 `yaml:"from" value:"SEQ" help:"first message to show (default: show the latest messages)"`
+	Since string `yaml:"since" value:"TIME" help:"show messages from this time on, such as 2026-05-01T20:00:00Z, or 15m for 15 minutes ago"`
+}
+
+// sinceMS returns --since in Unix milliseconds, or 0 if it is not given.
+func (o *historyOptions) sinceMS(now time.Time) (uint64, error) {
+	if o.Since == "" {
+		return 0, nil
+	}
+	if o.From != 0 {
+		return 0, errors.New("give either --from or --since, not both")
+	}
+	at, err := time.Parse(time.RFC3339, o.Since)
+	if ago, notDuration := time.ParseDuration(o.Since); notDuration == nil && ago >= 0 {
+		at, err = now.Add(-ago), nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("--since %q: give a time such as 2026-05-01T20:00:00Z, or a duration such as 15m", o.Since)
+	}
+	return uint64(max(at.UnixMilli(), 1)), nil
 }
 
 func list(ctx context.Context, c operator.Call, o *limitOptions) error {
@@ -185,7 +206,11 @@ func history(ctx context.Context, c operator.Call, o *historyOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	h, err := view.ReadHistory(ctx, c.Core, room, o.From, o.Limit)
+	since, err := o.sinceMS(time.Now())
+	if err != nil {
+		return &ops.UsageError{Err: err}
+	}
+	h, err := view.ReadHistory(ctx, c.Core, room, o.From, since, o.Limit)
 	if errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
 		return protocol.Errorf(protocol.NotFound, "there is no room %s; see barrage room list", room)
 	}

@@ -195,6 +195,13 @@ func TestHistoryIsPrintable(t *testing.T) {
 }
 
 func TestHistoryRefusals(t *testing.T) {
+	for args, want := range map[string]string{
+		"--since 1h": "once the core nodes are upgraded", "--since 1h --from 1": "not both", "--since noon": "or a duration",
+	} {
+		if _, err := run(t, operatortest.Serve(t, &operator{}), strings.Fields("history lobby "+args)...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", args, err, want)
+		}
+	}
 	if _, err := run(t, operatortest.Serve(t, &operator{}), "history", "lobby", "--from", "9"); !errors.Is(err, &protocol.Error{Code: protocol.Future}) {
 		t.Errorf("got %v", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"io"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -284,6 +285,14 @@ func (s *Server) historyLocked(h *wire.History) *wire.ServerFrame {
 		return Refusal(&protocol.Error{Code: protocol.Trimmed, First: r.first, Head: r.head()})
 	}
 	low, high := max(h.GetFrom(), r.first), r.head()
+	var timeSeq uint64
+	if h.GetTimeMs() != 0 {
+		older := uint64(sort.Search(len(r.log), func(i int) bool { return uint64(r.log[i].GetTimeMs()) >= h.GetTimeMs() }))
+		timeSeq = r.first + older
+		if low = timeSeq - min(uint64(h.GetEarlier()), older); h.GetReverse() {
+			high = timeSeq - 1
+		}
+	}
 	if n := uint64(h.GetLimit()); h.GetReverse() {
 		if h.GetFrom() != 0 {
 			high = min(high, h.GetFrom())
@@ -295,7 +304,7 @@ func (s *Server) historyLocked(h *wire.History) *wire.ServerFrame {
 	} else {
 		high = min(high, low+n-1)
 	}
-	m := &wire.Messages{Room: h.GetRoom(), Epoch: r.epoch, First: r.first, Head: r.head()}
+	m := &wire.Messages{Room: h.GetRoom(), Epoch: r.epoch, First: r.first, Head: r.head(), TimeSeq: timeSeq}
 	if low <= high {
 		m.Messages = r.log[low-r.first : high-r.first+1]
 		m.More = h.GetReverse() && low > r.first || !h.GetReverse() && high < r.head()

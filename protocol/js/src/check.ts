@@ -47,10 +47,15 @@ export function checkCallOptions(options: CallOptions, ...more: string[]): void 
 }
 
 export function checkHistoryOptions(options: HistoryOptions): void {
-  checkFields("the options", options, ["before", "from", "limit", "timeout", "signal"]);
-  checkCallOptions(options, "before", "from", "limit");
-  for (const name of ["before", "from", "limit"] as const) checkCount(name, options[name]);
+  const counts = ["before", "from", "time", "earlier", "limit"] as const;
+  checkFields("the options", options, [...counts, "timeout", "signal"]);
+  checkCallOptions(options, ...counts);
+  for (const name of counts) checkCount(name, options[name]);
   if (options.before !== undefined && options.from) throw badArgument('Pass either "before" or "from", not both');
+  if (options.time !== undefined && (options.before !== undefined || options.from)) {
+    throw badArgument('Pass "time" without "before" and "from"');
+  }
+  if (options.earlier && options.time === undefined) throw badArgument('"earlier" needs "time"');
 }
 
 export function checkModeration(action: Moderation): void {

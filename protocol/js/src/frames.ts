@@ -194,6 +194,8 @@ export interface History {
   limit?: number;
   reverse?: boolean;
   epoch?: string;
+  time_ms?: number;
+  earlier?: number;
 }
 
 export interface Messages {
@@ -202,6 +204,7 @@ export interface Messages {
   first?: number;
   head?: number;
   more?: boolean;
+  time_seq?: number;
   messages?: Message[];
 }
 

@@ -353,6 +353,10 @@ export interface HistoryOptions extends CallOptions {
   before?: number;
   /** Fetch messages starting at this seq. */
   from?: number;
+  /** Fetch messages starting at this time, in Unix milliseconds. Servers of release 0.2.0 and earlier answer `unsupported`. */
+  time?: number;
+  /** With `time`: start this many messages earlier. Must be less than `limit`. */
+  earlier?: number;
   /** Default 100, maximum 1000. */
   limit?: number;
 }

@@ -177,6 +177,8 @@ export const schema: Record<string, Record<number, Field>> = {
     3: ["limit", "uint32"],
     4: ["reverse", "bool"],
     5: ["epoch", "string"],
+    6: ["time_ms", "uint64"],
+    7: ["earlier", "uint32"],
   },
   Messages: {
     1: ["room", "string"],
@@ -184,6 +186,7 @@ export const schema: Record<string, Record<number, Field>> = {
     3: ["first", "uint64"],
     4: ["head", "uint64"],
     5: ["more", "bool"],
+    6: ["time_seq", "uint64"],
     15: ["messages", "Message", "repeated"],
   },
   Members: {

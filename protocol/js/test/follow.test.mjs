@@ -31,7 +31,10 @@ function mockTimers(t) {
 }
 
 /** A viewer of a room whose player is `delay` behind. Nothing here waits for real time. */
-async function watch(t, { delay = 20 * second, log = [], options, recent = 200, keep, skew = 0, gone = false, filter } = {}) {
+async function watch(
+  t,
+  { delay = 20 * second, log = [], options, recent = 200, keep, skew = 0, gone = false, filter, old } = {},
+) {
   t.mock.timers.enable({ apis: ["Date"], now: start });
   const fireTimers = mockTimers(t);
   const server = createServer({ filter });
@@ -41,7 +44,14 @@ async function watch(t, { delay = 20 * second, log = [], options, recent = 200, 
     far.publish(text, by);
   }
   t.mock.timers.setTime(Math.max(start, Date.now()));
-  const client = createClient({ endpoints: "ws://test/v1/ws", token: "ada", WebSocket: server.WebSocket, storage: false });
+  /** Like an edge of release 0.2.0, this does not know history by time. */
+  class OldSocket extends server.WebSocket {
+    send(text) {
+      super.send(text.replace(/,"(time_ms|earlier)":\d+/g, ""));
+    }
+  }
+  const WebSocket = old ? OldSocket : server.WebSocket;
+  const client = createClient({ endpoints: "ws://test/v1/ws", token: "ada", WebSocket, storage: false });
   const room = client.room("live", { recent, keep });
   const player = { delay, paused: undefined, gone };
   const clock = () => (player.gone ? null : new Date(player.paused ?? Date.now() - player.delay - skew));
@@ -207,10 +217,11 @@ test("recording: shows the messages around the seek target, then follows playbac
   assert.equal(shown().at(-1), "183");
   assert.deepEqual(events.slice(-3), ["181", "182", "183"]);
   const asked = server.sent.filter((s) => s.command === "history").length;
-  assert.ok(asked < 20, `${asked} questions`);
+  assert.ok(asked < 4, `${asked} questions`);
 
   player.delay = 90 * minute; // a seek forward
   await pass(second);
+  assert.equal(server.sent.filter((s) => s.command === "history").length, asked + 1, "a seek is one call");
   assert.equal(shown().at(-1), "543");
   assert.ok(!shown().includes("183"));
   player.delay = 170 * minute; // and back
@@ -228,6 +239,29 @@ test("recording: shows the messages around the seek target, then follows playbac
   far.publish("live again");
   await pass(11 * second);
   assert.equal(shown().at(-1), "live again");
+});
+
+test("a seek searches by seq if the server ignores or refuses the time", async (t) => {
+  const { room, player, pass, shown, server } = await watch(t, { log: match, delay: 150 * minute, recent: 50, old: true });
+  await pass(second);
+  assert.deepEqual([shown().length, shown().at(-1)], [50, "180"]);
+  await assert.rejects(room.history({ time: start }), { code: "unsupported" });
+
+  server.refuse("history", "unsupported", { times: 1 });
+  player.delay = 90 * minute;
+  await pass(second);
+  assert.equal(shown().at(-1), "540");
+});
+
+test("history is read by time", async (t) => {
+  const { room } = await watch(t, { log: match });
+  const texts = async (options) => (await room.history(options)).messages.map((m) => m.text);
+  const [time] = match[100];
+  assert.deepEqual(await texts({ time, limit: 2 }), ["100", "101"]);
+  assert.deepEqual(await texts({ time: time + 1, earlier: 2, limit: 3 }), ["99", "100", "101"]);
+  assert.deepEqual(await texts({ time: 0, earlier: 1, limit: 2 }), ["0", "1"]);
+  for (const options of [{ time, from: 1 }, { earlier: 1 }, { time: new Date() }, { time, earlier: 100 }])
+    await assert.rejects(room.history(options), { code: "bad_argument" });
 });
 
 test("a recording that is played to its end reads everything once and in order", async (t) => {

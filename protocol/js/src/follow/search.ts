@@ -1,4 +1,4 @@
-// Finds the messages around a moment. History is read by seq, so this takes a binary search.
+// Finds the messages around a moment.
 import type { BarrageError, Page, Room } from "../types.js";
 
 /** How many messages from before the moment are shown. */
@@ -23,6 +23,16 @@ export async function pageFrom<T>(room: Room<T>, seq: number, signal: AbortSigna
 
 /** Reads a page that starts a little before the moment. */
 export async function pageAround<T>(room: Room<T>, moment: number, signal: AbortSignal): Promise<Page<T>> {
+  try {
+    return await room.history({ time: Math.max(Math.floor(moment) + 1, 0), earlier: context, limit: pageSize, signal });
+  } catch (thrown) {
+    if (!["unsupported", "bad_argument"].includes((thrown as BarrageError).code)) throw thrown;
+    return searchAround(room, moment, signal);
+  }
+}
+
+/** Older servers read history only by seq, so this takes a binary search. */
+async function searchAround<T>(room: Room<T>, moment: number, signal: AbortSignal): Promise<Page<T>> {
   const newest = await room.history({ limit: 1, signal });
   if (newest.messages.length === 0) return newest;
   // The first message after the moment is in low…high. The search leaves out the start, which the context covers anyway.

@@ -1,7 +1,7 @@
 // Reads a room's history (docs/reference/protocol.md, section 6).
 import type { Calls } from "../calls.js";
 import type { Deadline } from "../deadline.js";
-import type { BarrageError } from "../errors.js";
+import { BarrageError } from "../errors.js";
 import type * as wire from "../frames.js";
 import type { HistoryOptions, Page } from "../types.js";
 import { type Decode, messageOf } from "./message.js";
@@ -17,6 +17,9 @@ export class History<T> {
 
   async page(query: wire.History, deadline: Deadline): Promise<Page<T>> {
     const reply = await this.calls.add({ history: { room: this.room, ...query } }, deadline);
+    if (query.time_ms && !reply.messages?.timeSeq) {
+      throw new BarrageError("unsupported", 'This server cannot read history by time. Upgrade it, or use "from"');
+    }
     const { epoch = "", first = 0, head = 0, more = false, messages = [] } = reply.messages ?? {};
     return { epoch, first, head, more, messages: messages.map((message) => messageOf(message, epoch, this.decode)) };
   }
@@ -32,7 +35,8 @@ export class History<T> {
   }
 
   /** Serves `room.history()`. */
-  async read({ before, from, limit = defaultLimit }: HistoryOptions, deadline: Deadline): Promise<Page<T>> {
+  async read({ before, from, time, earlier = 0, limit = defaultLimit }: HistoryOptions, deadline: Deadline): Promise<Page<T>> {
+    if (time !== undefined) return this.page({ time_ms: Math.max(time, 1), earlier, limit }, deadline);
     if (from) return this.page({ from, limit }, deadline);
     if (before === undefined) return this.page({ limit, reverse: true }, deadline);
     if (before > 1) return this.page({ from: before - 1, limit, reverse: true }, deadline);

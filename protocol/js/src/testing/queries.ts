@@ -8,10 +8,15 @@ import type { Session } from "./service.js";
 
 const notFound = () => refusal(130, "the room does not exist at the moment");
 
-export function history(session: Session, { room: name = "", from = 0, limit = 0, reverse, epoch }: History): ServerFrame {
+export function history(session: Session, query: History): ServerFrame {
+  const { room: name = "", from = 0, limit = 0, reverse, epoch, time_ms: time = 0, earlier = 0 } = query;
+  const count = limit || maxHistory;
   const refused = readError(session, name) ?? badEpoch(epoch);
   if (refused) return refused;
   if (limit > maxHistory) return refusal(108, `limit must be at most ${maxHistory}`);
+  if (time && from) return refusal(108, "give either from or time_ms, not both");
+  if (earlier && (!time || reverse || earlier >= count))
+    return refusal(108, "earlier needs time_ms, must be less than limit, and does not work with reverse");
   const { service, user } = session;
   const id = user?.id ?? "";
   const room = service.room(name);
@@ -21,11 +26,13 @@ export function history(session: Session, { room: name = "", from = 0, limit = 0
   if (from && from < first)
     return refusal(131, "history no longer has these messages; first is the oldest one that it has", { first, head });
   if (from > head + 1) return refusal(132, "no message with this number has been published yet", { first, head });
-  const count = limit || maxHistory;
-  const low = reverse ? Math.max(first, Math.min(from || head, head) - count + 1) : from || first;
-  const high = reverse ? Math.min(from || head, head) : Math.min(head, low + count - 1);
+  const timeSeq = time ? (room.log.find((message) => (message.time_ms ?? 0) >= time)?.seq ?? head + 1) : 0;
+  const end = time ? timeSeq - 1 : Math.min(from || head, head);
+  const low = Math.max(first, reverse ? end - count + 1 : from || timeSeq - earlier);
+  const high = reverse ? end : Math.min(head, low + count - 1);
   const messages = room.read(low, high, id, service.moderates(id, room));
-  return { messages: { room: name, epoch: room.epoch, first, head, more: reverse ? low > first : high < head, messages } };
+  const more = reverse ? low > first : high < head;
+  return { messages: { room: name, epoch: room.epoch, first, head, more, ...(time ? { time_seq: timeSeq } : {}), messages } };
 }
 
 export function members(session: Session, { room: name = "", cursor = "", limit = 0 }: Members): ServerFrame {
