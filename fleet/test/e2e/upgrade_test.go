@@ -149,8 +149,8 @@ func (u *upgrade) enter(t *testing.T, edge int, name string) *viewer {
 	return v
 }
 
-// addedToHistory matches the member that "room history" has, but the releases did not print.
-var addedToHistory = regexp.MustCompile(`(?m)^ *"time_ms": \d+,\n`)
+// addedToHistory matches what "room history" prints, but the releases did not: a member, and a note on standard error.
+var addedToHistory = regexp.MustCompile(`(?m)^( *"time_ms": \d+,|.*: warning: there are more; .*)\n`)
 
 // tell returns the output of commands about the archive and about the settings of all rooms.
 func (u *upgrade) tell(t *testing.T, o operator) map[string]string {
