@@ -39,7 +39,7 @@ type keyLookUp struct{ *queuedPublish }
 // Answered implements upstream.Owner.
 func (j keyLookUp) Answered(_ *upstream.Publish, r *rpc.Result) {
 	j.resume(func() {
-		switch code := protocol.Code(r.GetCode()); code { //nolint:exhaustive // any other code means that core could not say
+		switch code := protocol.Code(r.GetCode()); code {
 		case protocol.NotFound: // the refusal stands
 		case protocol.OK:
 			j.stored, j.next = r, stepNone
