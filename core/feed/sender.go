@@ -21,7 +21,7 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 			f.mark(w.later.pop())
 		}
 		round = f.take(round)
-		if err := w.serveRound(round); err != nil {
+		if err := w.serveRound(round); err != nil { //nolint:contextcheck // the request for an origin is for all feeds, so it must not end with this one
 			return err
 		}
 		round = shrink.Buffer(round)

@@ -201,7 +201,7 @@ func blockAt(r machine.Reader, info Info, seq uint64) (uint64, *protocol.Error) 
 // scan verifies and visits the blocks that begin in lo … hi.
 func scan(r machine.Reader, info Info, lo, hi uint64, reverse bool, visit func(block) (bool, *protocol.Error)) *protocol.Error {
 	var bad *protocol.Error
-	err := scanBlocks(r, string(appendRoomKey(nil, info.Epoch, info.Room)), lo, hi, reverse, func(b block) (more bool, _ error) {
+	err := scanBlocks(r, string(roomPath(info.Epoch, info.Room)), lo, hi, reverse, func(b block) (more bool, _ error) {
 		if more, bad = visit(b); reverse {
 			hi = b.first - 1
 		} else {

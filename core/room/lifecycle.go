@@ -151,7 +151,7 @@ func (s *Shard) makeRoom(name string) *room {
 
 // setName sets the name and the room key, which share their memory. The epoch must already be set.
 func (r *room) setName(name string) {
-	r.path = string(appendRoomKey(nil, r.epoch, name))
+	r.path = string(roomPath(r.epoch, name))
 	r.name = r.path[len(r.path)-len(name):]
 }
 

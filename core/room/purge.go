@@ -118,7 +118,7 @@ func readPurged(r machine.Reader, info Info, path []byte) (purged, *protocol.Err
 // Wrote reports whether a room stores a message of a user that no purge has retracted yet. That includes messages which
 // have left the history but are kept for webhooks. If there is no such message, it reads all of the room's blocks.
 func Wrote(r machine.Reader, info Info, user string) (found bool, err *protocol.Error) {
-	rules, err := readPurged(r, info, appendRoomKey(nil, info.Epoch, info.Room))
+	rules, err := readPurged(r, info, roomPath(info.Epoch, info.Room))
 	if err != nil {
 		return false, err
 	}

@@ -172,7 +172,7 @@ func applyTombstones(r machine.Reader, info Info, page *Page) *protocol.Error {
 	if page.Count == 0 {
 		return nil
 	}
-	path := appendRoomKey(nil, info.Epoch, info.Room)
+	path := roomPath(info.Epoch, info.Room)
 	gone, bad := readTombstones(r, info, path, page)
 	if bad != nil {
 		return bad

@@ -80,10 +80,10 @@ const (
 	keyPause = 'z'
 )
 
-func appendRoomKey(dst []byte, epoch uint64, name string) []byte {
-	dst = binary.BigEndian.AppendUint64(dst, epoch)
-	dst = append(dst, byte(len(name)))
-	return append(dst, name...)
+func roomPath(epoch uint64, name string) []byte {
+	path := binary.BigEndian.AppendUint64(nil, epoch)
+	path = append(path, byte(len(name)))
+	return append(path, name...)
 }
 
 // put stores a value. It allocates, so it is only for values that are rarely written.
