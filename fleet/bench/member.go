@@ -60,18 +60,11 @@ func (m *member) connect(ctx context.Context) error {
 		room, place := m.number%opt.Rooms, m.number/opt.Rooms
 		target = opt.servers[(room+place)%len(opt.servers)]
 	}
-	nc, err := m.run.dialer.Dial(ctx, target, m.number)
+	nc, received, err := m.run.dialer.Open(ctx, target, m.number)
 	if err != nil {
 		return err
 	}
-	var received []byte
-	s := &session{m: m, live: make(chan struct{}), ended: make(chan struct{})}
-	if s.websocket = isWebSocket(target); s.websocket {
-		if received, err = lean.Upgrade(nc, target, "barrage.v1."+opt.encoding.String()); err != nil {
-			nc.Close()
-			return err
-		}
-	}
+	s := &session{m: m, websocket: isWebSocket(target), live: make(chan struct{}), ended: make(chan struct{})}
 	token, err := m.run.tokens.Issue(fmt.Sprintf("bench-m%d", m.number))
 	if err != nil {
 		nc.Close()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,11 +13,12 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // options are the flags of a run.
 type options struct {
-	Server        string `yaml:"server" value:"URLS" help:"URLs of edges (ws, wss, tcp, tcps), separated by commas; connections are spread over them"`
+	Server        string `yaml:"server" value:"URLS" help:"URLs of edges (ws, wss, tcp, tcps, quic, or https for WebTransport), separated by commas; connections are spread over them"`
 	PublishServer string `yaml:"publish_server" value:"URLS" help:"URLs of edges for the publishers (default --server)"`
 
 	Tokens soak.TokenFlags `yaml:",inline"`
@@ -31,7 +33,9 @@ type options struct {
 	ReadBack    bool          `yaml:"read_back" help:"check the messages by reading the history afterwards, instead of receiving them live; the policy must retain them all"`
 	PublishOnly bool          `yaml:"publish_only" help:"publishers do not join their rooms, so that only --members receive"`
 	Connections int           `yaml:"connections" help:"connections that the publishers share; each sends to its rooms in turn (0: one for each publisher in publish, else one for 200 rooms)"`
-	Encoding    string        `yaml:"encoding" help:"encoding of the members: proto, or json over WebSocket; publishers use proto"`
+	Encoding    string        `yaml:"encoding" help:"encoding: proto, or json over WebSocket, as browsers use it"`
+	Compress    bool          `yaml:"compress" help:"members ask for WebSocket compression, as browsers do"`
+	ResumeTLS   bool          `yaml:"resume_tls" help:"members resume a TLS session, as returning browsers do"`
 	Scatter     bool          `yaml:"scatter" help:"spread the members of each room evenly over all edges of --server"`
 	Settle      time.Duration `yaml:"settle" help:"time for the servers to release memory, in addition to --duration"`
 	Duration    time.Duration `yaml:"duration" help:"how long to measure"`
@@ -118,9 +122,9 @@ func parseServers(flag, text string) ([]*url.URL, error) {
 			if u.Path == "" || u.Path == "/" {
 				u.Path = "/v1/ws"
 			}
-		case "tcp", "tcps":
+		case "tcp", "tcps", "quic", "https":
 		default:
-			return nil, fmt.Errorf("%s %q: begin with ws://, wss://, tcp:// or tcps://", flag, s)
+			return nil, fmt.Errorf("%s %q: begin with ws://, wss://, tcp://, tcps://, quic:// or https://", flag, s)
 		}
 		list = append(list, u)
 	}
@@ -160,6 +164,12 @@ func (o *options) check() error {
 		return fmt.Errorf("--size %d: between %d and %d, since every message carries a marker", o.Size, ledger.MarkerSize, protocol.MaxMessage)
 	case o.Rooms*o.Publishers > 0xffff:
 		return fmt.Errorf("%d publishers: at most %d", o.Rooms*o.Publishers, 0xffff)
+	case o.Compress && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !isWebSocket(u) }):
+		return fmt.Errorf("--compress needs WebSocket: give --server only ws:// or wss:// URLs")
+	case o.ResumeTLS && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return !transport.KindOf(u.String()).Encrypted }):
+		return fmt.Errorf("--resume-tls needs TLS: give --server only encrypted URLs, such as wss://")
+	case o.Spread > 0 && slices.ContainsFunc(o.servers, func(u *url.URL) bool { return transport.OverUDP(u.String()) }):
+		return fmt.Errorf("--spread needs TCP: give --server no quic:// or https:// URL")
 	case o.ReadBack && (o.mode != "publish" || o.Members > 0):
 		return fmt.Errorf("--read-back: only publish without --members can read after the load")
 	case o.PublishOnly && o.Members == 0:

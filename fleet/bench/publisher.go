@@ -46,6 +46,7 @@ func (r *run) openClient(ctx context.Context, n int, rooms []string, publishers 
 		Endpoints:      servers,
 		Token:          func(context.Context) (string, error) { return r.tokens.Issue(fmt.Sprintf("bench-p%d", n)) },
 		Client:         "barrage-bench/1",
+		JSON:           r.opt.encoding == protocol.JSON,
 		PublishTimeout: publishTimeout,
 		MaxPending:     max(r.opt.Outstanding*2, 4*protocol.MaxOutstanding),
 	})

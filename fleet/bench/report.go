@@ -30,6 +30,7 @@ type Report struct {
 
 	AckedPerSecond     float64 `json:"acknowledged_per_second"`
 	DeliveredPerSecond float64 `json:"delivered_per_second"`
+	BytesPerDelivery   float64 `json:"wire_bytes_per_delivery,omitempty"` // with TLS, TCP and IP
 
 	ServerCPUSeconds  float64   `json:"server_cpu_seconds,omitempty"`
 	ClientCPUSeconds  float64   `json:"client_cpu_seconds"`
@@ -76,6 +77,9 @@ func (r *run) report() Report {
 	if delivered > 0 {
 		rep.CPUPerDelivery = rep.ServerCPUSeconds * 1e6 / delivered
 	}
+	if delivered > 0 && o.mode == "fanout" && o.PublishOnly { // otherwise some deliveries are to connections that are not counted
+		rep.BytesPerDelivery = (float64(r.after.bytes) - float64(r.before.bytes)) / delivered
+	}
 	rep.ServerRSS = r.after.usage.RSS
 	if len(r.members) > 0 && o.mode == "idle" {
 		rep.CPUPerJoin = r.joinCPU
@@ -102,6 +106,9 @@ func (rep Report) print(w io.Writer) {
 		fmt.Fprintf(w, "  delivered %d of %d: lost %d, duplicated %d, out of order %d, gaps %d\n",
 			rep.Delivered, rep.Expected, rep.Lost, rep.Duplicated, rep.OutOfOrder, rep.Gaps)
 		fmt.Fprintf(w, "  %.0f acknowledged/s, %.0f delivered/s\n", rep.AckedPerSecond, rep.DeliveredPerSecond)
+		if rep.BytesPerDelivery > 0 {
+			fmt.Fprintf(w, "  %.0f bytes on the wire per delivery\n", rep.BytesPerDelivery)
+		}
 		printLatency(w, "publish to ack     ", rep.Ack)
 		if rep.Delivery.Max > 0 { // not measured with --read-back
 			printLatency(w, "publish to delivery", rep.Delivery)

@@ -53,6 +53,7 @@ type reading struct {
 	usage  proc.Usage
 	self   proc.Usage
 	counts ledger.Progress
+	bytes  uint64 // received by the members
 }
 
 func newRun(opt options, stderr io.Writer) (*run, error) {
@@ -68,10 +69,11 @@ func newRun(opt options, stderr io.Writer) (*run, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &run{
-		opt: opt, tokens: tokens, stderr: stderr, ledger: ledger.New(), loop: loop,
-		dialer: lean.Dialer{Spread: opt.Spread}, began: time.Now(),
-	}, nil
+	dialer := lean.Dialer{Spread: opt.Spread, Subprotocol: "barrage.v1." + opt.encoding.String(), Compress: opt.Compress}
+	if opt.ResumeTLS {
+		dialer.TLS = lean.Resuming()
+	}
+	return &run{opt: opt, tokens: tokens, stderr: stderr, ledger: ledger.New(), loop: loop, dialer: dialer, began: time.Now()}, nil
 }
 
 func (r *run) close() {
@@ -226,6 +228,7 @@ func (r *run) measure() (reading, error) {
 	if s.usage, err = proc.Read(r.opt.pids); err != nil {
 		return s, err
 	}
+	s.bytes = r.loop.Received()
 	s.self, err = proc.Self()
 	return s, err
 }

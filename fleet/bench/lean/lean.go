@@ -7,7 +7,6 @@ package lean
 import (
 	"errors"
 	"io"
-	"net"
 	"sync"
 	"sync/atomic"
 )
@@ -44,6 +43,8 @@ type socket interface {
 	io.Writer
 	// Shutdown ends both directions; a pending read then returns.
 	Shutdown()
+	// received is this socket's part of Loop.Received.
+	received() uint64
 }
 
 // Write sends a small frame in one piece. It may be called by any goroutine. It returns
@@ -110,7 +111,7 @@ func NewLoop() (*Loop, error) {
 
 // Add passes a connection to the loop, with the bytes that were already read from it. Do
 // not use nc afterwards.
-func (l *Loop) Add(nc net.Conn, received []byte, h Handler) (*Conn, error) {
+func (l *Loop) Add(nc io.ReadWriteCloser, received []byte, h Handler) (*Conn, error) {
 	c := &Conn{handler: h, rest: append([]byte(nil), received...)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,6 +143,17 @@ func (l *Loop) Close() {
 	l.wg.Wait()
 }
 
+// Received returns the bytes that the open connections have received, with the headers of
+// TLS, TCP and IP. It counts TCP connections on Linux only.
+func (l *Loop) Received() (bytes uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.conns {
+		bytes += c.net.received()
+	}
+	return bytes
+}
+
 func (l *Loop) forget(c *Conn) {
 	l.mu.Lock()
 	delete(l.conns, c)
@@ -149,7 +161,7 @@ func (l *Loop) forget(c *Conn) {
 }
 
 // read is the portable way to read: one goroutine for each connection.
-func (l *Loop) read(c *Conn, nc net.Conn) {
+func (l *Loop) read(c *Conn, nc io.ReadCloser) {
 	buffer := make([]byte, 16<<10)
 	err := c.deliver(nil)
 	for err == nil {
@@ -165,6 +177,6 @@ func (l *Loop) read(c *Conn, nc net.Conn) {
 	c.closed(err)
 }
 
-type stream struct{ net.Conn }
+type stream struct{ io.ReadWriteCloser }
 
 func (s stream) Shutdown() { s.Close() }

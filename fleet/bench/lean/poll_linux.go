@@ -35,7 +35,7 @@ func (p *poller) open() error {
 	return unix.EpollCtl(p.epoll, unix.EPOLL_CTL_ADD, p.wake, &event)
 }
 
-func (p *poller) add(c *Conn, nc net.Conn) (bool, error) {
+func (p *poller) add(c *Conn, nc io.Closer) (bool, error) {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {
 		return false, nil

@@ -36,8 +36,9 @@ var ErrServerClosed = errors.New("server closed")
 const handshakeTimeout = 30 * time.Second
 
 // Upgrade does the client's WebSocket handshake (RFC 6455, section 4.1). It returns the
-// bytes that the server sent after its answer.
-func Upgrade(nc net.Conn, target *url.URL, subprotocol string) ([]byte, error) {
+// bytes that the server sent after its answer. With compress, it offers compression as
+// browsers do, and fails if the server declines.
+func Upgrade(nc net.Conn, target *url.URL, subprotocol string, compress bool) ([]byte, error) {
 	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, err
 	}
@@ -50,6 +51,9 @@ func Upgrade(nc net.Conn, target *url.URL, subprotocol string) ([]byte, error) {
 		"\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: " + key + "\r\n"
 	if subprotocol != "" {
 		request += "Sec-WebSocket-Protocol: " + subprotocol + "\r\n"
+	}
+	if compress {
+		request += "Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n"
 	}
 	if _, err := nc.Write([]byte(request + "\r\n")); err != nil {
 		return nil, fmt.Errorf("send upgrade: %w", err)
@@ -69,6 +73,9 @@ func Upgrade(nc net.Conn, target *url.URL, subprotocol string) ([]byte, error) {
 	}
 	if got := response.Header.Get("Sec-WebSocket-Protocol"); !strings.EqualFold(got, subprotocol) {
 		return nil, fmt.Errorf("server chose subprotocol %q, not %q", got, subprotocol)
+	}
+	if compress && !strings.Contains(response.Header.Get("Sec-WebSocket-Extensions"), "server_no_context_takeover") {
+		return nil, errors.New("the server, or a proxy before it, does not agree to compress each message by itself: turn compression on there, or measure without it")
 	}
 	rest := make([]byte, reader.Buffered())
 	_, err = reader.Read(rest)
@@ -135,6 +142,11 @@ func Messages(data []byte, write func([]byte) error, each func(payload []byte) e
 		op, payload, size, err := parseFrame(data[used:])
 		if err != nil || size == 0 {
 			return used, err
+		}
+		if data[used]&compressedBit != 0 {
+			if payload, err = inflate(payload); err != nil {
+				return used, err
+			}
 		}
 		used += size
 		switch op {

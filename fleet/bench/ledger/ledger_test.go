@@ -3,6 +3,7 @@ package ledger
 import (
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 // run publishes five messages to two members. deliver decides what they receive.
@@ -120,6 +121,9 @@ func FuzzMarker(f *testing.F) {
 		text := AppendMessage(nil, publisher, n, sent, size)
 		if len(text) != max(size, MarkerSize) {
 			t.Fatalf("%d bytes; want %d", len(text), size)
+		}
+		if !utf8.Valid(text) {
+			t.Fatalf("%q is not valid UTF-8", text)
 		}
 		p, c, s, ok := ParseMarker(text)
 		if !ok || p != publisher || c != n || s != sent {

@@ -1,6 +1,13 @@
 package ledger
 
-import "math"
+import (
+	"bytes"
+	"math"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/filter/corpus"
+)
 
 // MarkerSize is the length of a marker, in bytes. No message can be shorter.
 const MarkerSize = 1 + 4 + 8 + 16
@@ -8,20 +15,35 @@ const MarkerSize = 1 + 4 + 8 + 16
 const (
 	markerStart = '~'
 	hexDigits   = "0123456789abcdef"
-	padding     = "so this is where the crowd is tonight, and everybody is saying the same thing twice over. "
 )
 
+// chat is made-up chat in several languages, without the character that begins a marker.
+var chat = sync.OnceValue(func() []byte {
+	return bytes.ReplaceAll(bytes.Join(corpus.Clean(2000, 1), []byte(" ")), []byte{markerStart}, nil)
+})
+
 // AppendMessage appends the text of a message: the number of its publisher, its own
-// number, counted from 1 for each publisher, its send time, and ordinary words up to size
-// bytes. Words instead of zeros make it as compressible as a real chat message.
+// number, counted from 1 for each publisher, its send time, and chat up to size bytes.
+// The chat differs from message to message, so that a batch compresses no better than a
+// real one.
 func AppendMessage(dst []byte, publisher int, n uint32, sent int64, size int) []byte {
 	start := len(dst)
 	dst = append(dst, markerStart)
 	dst = appendHex(dst, uint64(publisher), 4)
 	dst = appendHex(dst, uint64(n), 8)
 	dst = appendHex(dst, uint64(sent), 16)
-	for len(dst)-start < size {
-		dst = append(dst, padding[:min(len(padding), size-(len(dst)-start))]...)
+	const step = 7919 // a prime, and longer than most messages
+	words := chat()
+	words = words[(uint64(publisher)<<32+uint64(n))*step%uint64(len(words)):]
+	for len(words) > 0 && !utf8.RuneStart(words[0]) {
+		words = words[1:]
+	}
+	end := min(len(words), max(0, size-MarkerSize))
+	for end < len(words) && !utf8.RuneStart(words[end]) {
+		end--
+	}
+	for dst = append(dst, words[:end]...); len(dst)-start < size; {
+		dst = append(dst, '.')
 	}
 	return dst
 }

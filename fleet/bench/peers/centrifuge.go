@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/centrifugal/centrifuge"
 	"github.com/centrifugal/protocol"
+	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/barrage-im/barrage/fleet/bench/lean"
 )
@@ -23,8 +25,12 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	if err != nil {
 		return err
 	}
-	node.OnConnecting(func(context.Context, centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {
-		return centrifuge.ConnectReply{Credentials: &centrifuge.Credentials{UserID: "u"}}, nil
+	node.OnConnecting(func(_ context.Context, e centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {
+		user, err := c.userOf(e.Token)
+		return centrifuge.ConnectReply{
+			Credentials: &centrifuge.Credentials{UserID: user},
+			WriteDelay:  c.Delay, WriteWithTimer: true, MaxMessagesInFrame: -1, ReplyWithoutQueue: c.Delay > 0,
+		}, err
 	})
 	var publish centrifuge.PublishOptions
 	if c.History {
@@ -45,7 +51,7 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	mux.Handle(centrifugePath, centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{
 		CheckOrigin: func(*http.Request) bool { return true },
 	}))
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", c.Port))
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", loopback(c.Port))
 	if err != nil {
 		return err
 	}
@@ -68,14 +74,32 @@ func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
 	return nil
 }
 
+// userOf verifies a token, as Centrifugo does.
+func (c serverConfig) userOf(token string) (string, error) {
+	if len(c.TokenKey) == 0 {
+		return "u", nil
+	}
+	var claims jwt.RegisteredClaims
+	_, err := jwt.ParseWithClaims(token, &claims, func(*jwt.Token) (any, error) { return ed25519.PublicKey(c.TokenKey), nil })
+	return claims.Subject, err
+}
+
 // measureCentrifuge measures fan-out over WebSocket.
 func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "centrifuge protobuf WebSocket", Version: moduleVersion("github.com/centrifugal/centrifuge"), Note: "memory broker, no history"}
-	ports, err := freePorts(ctx, 1)
-	if err != nil {
-		return result, err
+	config, token := serverConfig{TLS: o.tls, History: o.storm, Delay: o.delay}, ""
+	if o.token {
+		public, private, err := ed25519.GenerateKey(nil)
+		if err != nil {
+			return result, err
+		}
+		claims := jwt.RegisteredClaims{Subject: "u", ExpiresAt: jwt.NewNumericDate(time.Now().Add(time.Hour))}
+		if token, err = jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(private); err != nil {
+			return result, err
+		}
+		config.TokenKey = public
 	}
-	s, err := startServer(ctx, "centrifuge", serverConfig{Name: "c1", Port: ports[0], TLS: o.tls, History: o.storm})
+	s, err := startOne(ctx, "centrifuge", config)
 	if err != nil {
 		return result, err
 	}
@@ -85,7 +109,7 @@ func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	}
 	d := centrifugeProtobuf
 	if o.json {
-		d, result.Peer = centrifugeJSON, "centrifuge JSON WebSocket"
+		d, result.Peer = centrifugeJSON(token), "centrifuge JSON WebSocket"
 	}
 	err = fanout(ctx, o, d, []*process{s}, &result)
 	return result, err
@@ -115,17 +139,19 @@ var centrifugeProtobuf = dialect{
 	},
 }
 
-var centrifugeJSON = dialect{
-	path: centrifugePath,
-	op:   lean.OpText,
-	hello: func(room string) []byte {
-		return fmt.Appendf(nil, `{"id":1,"connect":{}}`+"\n"+`{"id":2,"subscribe":{"channel":%q}}`, room)
-	},
-	ready: []byte(`"id":2`),
-	ping:  []byte("{}"), pong: []byte("{}"),
-	publish: func(room string, text []byte) []byte {
-		return fmt.Appendf(nil, `{"id":3,"publish":{"channel":%q,"data":%q}}`, room, text)
-	},
+func centrifugeJSON(token string) dialect {
+	return dialect{
+		path: centrifugePath,
+		op:   lean.OpText,
+		hello: func(room string) []byte {
+			return fmt.Appendf(nil, `{"id":1,"connect":{"token":%q}}`+"\n"+`{"id":2,"subscribe":{"channel":%q}}`, token, room)
+		},
+		ready: []byte(`"id":2`),
+		ping:  []byte("{}"), pong: []byte("{}"),
+		publish: func(room string, text []byte) []byte {
+			return fmt.Appendf(nil, `{"id":3,"publish":{"channel":%q,"data":%s}}`, room, quote(text))
+		},
+	}
 }
 
 // commands encodes commands one after the other, each preceded by its length.

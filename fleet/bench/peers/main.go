@@ -1,6 +1,7 @@
 // Command peers measures other servers under the workloads of "barrage bench", with the
-// same generator, the same checks and the same way of counting CPU: nats-server's
-// JetStream for durable publishes, nats-server and centrifuge over WebSocket for fan-out.
+// same generator, the same checks and the same way of counting CPU: JetStream and
+// hashicorp/raft for durable publishes; nats-server, centrifuge, uWebSockets and quic-go
+// for fan-out.
 // It is a separate module, so that these servers are not among Barrage's dependencies.
 //
 //	go run . jetstream --outstanding 256 --size 128 --dir /var/tmp
@@ -46,6 +47,10 @@ type options struct {
 	remote      bool
 	storm       bool
 	restart     bool
+	delay       time.Duration
+	token       bool
+	resumeTLS   bool
+	bun         string
 }
 
 // A Result is the result of one measurement. CPU is that of all server processes
@@ -67,6 +72,7 @@ type Result struct {
 	ServerCPUSeconds float64   `json:"server_cpu_seconds"`
 	CPUPerAck        float64   `json:"server_cpu_us_per_acknowledged,omitempty"`
 	CPUPerDelivery   float64   `json:"server_cpu_us_per_delivery,omitempty"`
+	BytesPerDelivery float64   `json:"wire_bytes_per_delivery,omitempty"`
 	CPUPerJoin       []float64 `json:"server_cpu_us_per_join,omitempty"`
 	RSSPerConnection float64   `json:"server_rss_bytes_per_connection,omitempty"`
 	ServerRSS        uint64    `json:"server_rss_bytes"`
@@ -98,25 +104,28 @@ func main() {
 }
 
 var peers = map[string]func(context.Context, options) (Result, error){
-	"jetstream":  measureJetStream,
-	"nats":       measureNATS,
-	"centrifuge": measureCentrifuge,
+	"jetstream":   measureJetStream,
+	"nats":        measureNATS,
+	"centrifuge":  measureCentrifuge,
+	"uwebsockets": measureUWebSockets,
+	"quic":        measureQUIC,
+	"raft":        measureRaft,
 }
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 || peers[args[0]] == nil {
-		return errors.New("name what to measure: jetstream, nats or centrifuge")
+		return errors.New("name what to measure: jetstream, raft, nats, centrifuge, uwebsockets or quic")
 	}
 	var o options
 	flags := flag.NewFlagSet("peers "+args[0], flag.ContinueOnError)
 	flags.IntVar(&o.rooms, "rooms", 1, "rooms: subjects or channels")
 	flags.IntVar(&o.streams, "streams", 1, "streams that the rooms are spread over (jetstream)")
 	flags.BoolVar(&o.json, "json", false, "use JSON instead of protobuf (centrifuge)")
-	flags.StringVar(&o.tls, "tls", "", "directory with tls.crt and tls.key for 127.0.0.1; SSL_CERT_FILE must name their authority (nats, centrifuge)")
-	flags.IntVar(&o.members, "members", 1000, "members of each room (nats, centrifuge)")
+	flags.StringVar(&o.tls, "tls", "", "directory with tls.crt and tls.key for 127.0.0.1; SSL_CERT_FILE must name their authority (fan-out)")
+	flags.IntVar(&o.members, "members", 1000, "members of each room (fan-out)")
 	flags.Float64Var(&o.rate, "rate", 20, "messages per second over all rooms; 0: nobody speaks")
 	flags.IntVar(&o.size, "size", 128, "bytes of a message")
-	flags.IntVar(&o.outstanding, "outstanding", 256, "messages without an answer; 0: send at --rate (jetstream)")
+	flags.IntVar(&o.outstanding, "outstanding", 256, "messages without an answer; 0: send at --rate (jetstream, raft)")
 	flags.IntVar(&o.publishers, "publishers", 16, "publishing connections (jetstream)")
 	flags.DurationVar(&o.duration, "duration", 10*time.Second, "how long to measure")
 	flags.DurationVar(&o.warmup, "warmup", 2*time.Second, "how long to load before measuring")
@@ -127,6 +136,10 @@ func run(ctx context.Context, args []string) error {
 	flags.BoolVar(&o.remote, "remote", false, "connect the members of a room to another server than its publisher (nats)")
 	flags.BoolVar(&o.storm, "storm", false, "disconnect all members at once, and let them resume (centrifuge with protobuf)")
 	flags.BoolVar(&o.restart, "restart", false, "publish once to each room, then kill a follower and start it again (jetstream with one stream)")
+	flags.DurationVar(&o.delay, "delay", 0, "WriteDelay: how long to collect messages for one write (centrifuge)")
+	flags.BoolVar(&o.token, "token", false, "verify an Ed25519 token for each connection (centrifuge with --json)")
+	flags.BoolVar(&o.resumeTLS, "resume-tls", false, "members resume a TLS session (fan-out)")
+	flags.StringVar(&o.bun, "bun", "uwebsockets", "folder with server.ts and the node_modules that have Bun (uwebsockets)")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
@@ -135,6 +148,12 @@ func run(ctx context.Context, args []string) error {
 	}
 	if o.storm && (args[0] != "centrifuge" || o.json) {
 		return errors.New("--storm needs centrifuge without --json")
+	}
+	if (o.delay != 0 || o.token) && (args[0] != "centrifuge" || !o.json) {
+		return errors.New("--delay and --token need centrifuge with --json")
+	}
+	if args[0] == "quic" && (o.tls == "" || o.rooms != 1) {
+		return errors.New("quic needs --tls, and has one room")
 	}
 	if o.restart && (args[0] != "jetstream" || o.streams > 1 || o.outstanding < 1) {
 		return errors.New("--restart needs jetstream with one stream, and --outstanding above 0")

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -13,12 +14,14 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench/lean"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
-// A dialect describes the differences between the WebSocket protocols of the servers. The
-// generator needs no more, because it finds messages by their markers.
+// A dialect describes the differences between the protocols of the servers. The generator
+// needs no more, because it finds messages by their markers.
 type dialect struct {
+	quic        bool // instead of WebSocket
 	path        string
 	subprotocol string
 	op          byte
@@ -29,9 +32,23 @@ type dialect struct {
 	publish     func(room string, text []byte) []byte
 }
 
+func (d dialect) frame(payload []byte) []byte {
+	if d.quic {
+		return protocol.AppendFrame(nil, payload)
+	}
+	return lean.AppendFrame(nil, d.op, payload)
+}
+
+// quote returns text as a JSON string.
+func quote(text []byte) []byte {
+	quoted, _ := json.Marshal(string(text)) // a string always marshals
+	return quoted
+}
+
 // member is one connection that listens.
 type member struct {
 	d      dialect
+	dialer lean.Dialer
 	target *url.URL
 	room   string
 	track  *ledger.Track // nil for a publisher
@@ -48,21 +65,26 @@ type member struct {
 }
 
 // Consume implements lean.Handler.
-func (m *member) Consume(c *lean.Conn, data []byte) (int, error) {
+func (m *member) Consume(c *lean.Conn, data []byte) (used int, err error) {
 	m.batch = m.batch[:0]
-	used, err := lean.Messages(data, c.Write, func(payload []byte) error {
+	each := func(payload []byte) error {
 		if !m.isIn && bytes.Contains(payload, m.d.ready) {
 			m.isIn = true
 			close(m.in)
 		}
 		if len(m.d.ping) > 0 && bytes.HasPrefix(payload, m.d.ping) {
-			if err := c.Write(lean.AppendFrame(nil, m.d.op, m.d.pong)); err != nil {
+			if err := c.Write(m.d.frame(m.d.pong)); err != nil {
 				return err
 			}
 		}
 		m.scan(payload)
 		return nil
-	})
+	}
+	if m.d.quic {
+		used, err = len(data), each(data)
+	} else {
+		used, err = lean.Messages(data, c.Write, each)
+	}
 	if m.track != nil && len(m.batch) > 0 {
 		m.track.Deliver(m.batch, ledger.Now())
 		m.last = m.batch[len(m.batch)-1].N
@@ -110,13 +132,8 @@ func (m *member) connect(ctx context.Context, loop *lean.Loop) error {
 	if m.conn != nil {
 		hello = m.d.resume(m.room, m.last)
 	}
-	nc, err := lean.Dialer{}.Dial(ctx, m.target, 0)
+	nc, rest, err := m.dialer.Open(ctx, m.target, 0)
 	if err != nil {
-		return err
-	}
-	rest, err := lean.Upgrade(nc, m.target, m.d.subprotocol)
-	if err != nil {
-		nc.Close()
 		return err
 	}
 	m.tail, m.isIn = nil, false
@@ -124,7 +141,7 @@ func (m *member) connect(ctx context.Context, loop *lean.Loop) error {
 	if m.conn, err = loop.Add(nc, rest, m); err != nil {
 		return err
 	}
-	if err := m.conn.Write(lean.AppendFrame(nil, m.d.op, hello)); err != nil {
+	if err := m.conn.Write(m.d.frame(hello)); err != nil {
 		return err
 	}
 	select {
@@ -173,8 +190,14 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		l.Publisher(room) // it gets the number of its room
 	}
 	scheme := "ws"
-	if o.tls != "" {
+	if d.quic {
+		scheme = "quic"
+	} else if o.tls != "" {
 		scheme = "wss"
+	}
+	dialer := lean.Dialer{Subprotocol: d.subprotocol}
+	if o.resumeTLS {
+		dialer.TLS = lean.Resuming()
 	}
 	empty, err := proc.Read(pidsOf(servers))
 	if err != nil {
@@ -183,8 +206,8 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 	var lost atomic.Uint64
 	var members []*member // the publishers come first
 	add := func(server int, room string, track *ledger.Track) {
-		target := &url.URL{Scheme: scheme, Host: fmt.Sprintf("127.0.0.1:%d", servers[server%len(servers)].config.Port), Path: d.path}
-		members = append(members, &member{d: d, target: target, room: room, track: track, lost: &lost})
+		target := &url.URL{Scheme: scheme, Host: loopback(servers[server%len(servers)].config.Port), Path: d.path}
+		members = append(members, &member{d: d, dialer: dialer, target: target, room: room, track: track, lost: &lost})
 	}
 	for server := range servers {
 		add(server, "publisher", nil) // a room without messages, so that the publisher receives nothing
@@ -221,6 +244,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		})
 	}
 	var failed error
+	before := loop.Received()
 	err = measure(ctx, o, l, servers, result, func(ctx context.Context) {
 		if o.rate <= 0 {
 			return
@@ -229,7 +253,7 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 			id := i % o.rooms
 			n := l.Sent(id)
 			text := ledger.AppendMessage(nil, id, n, due, o.size)
-			if err := members[id%len(servers)].conn.Write(lean.AppendFrame(nil, d.op, d.publish(roomName(id), text))); err != nil {
+			if err := members[id%len(servers)].conn.Write(d.frame(d.publish(roomName(id), text))); err != nil {
 				failed = err
 				l.Refused(id, err.Error())
 				return
@@ -240,6 +264,9 @@ func fanout(ctx context.Context, o options, d dialect, servers []*process, resul
 		})
 	})
 	err = errors.Join(err, storming.Wait())
+	if result.Delivered > 0 && !o.storm {
+		result.BytesPerDelivery = (float64(loop.Received()) - float64(before)) / float64(result.Delivered)
+	}
 	result.Rate, result.CPUPerAck = o.rate, 0
 	result.CPUPerJoin = []float64{(joined.CPU - empty.CPU).Seconds() * 1e6 / float64(len(members))}
 	result.RSSPerConnection = (float64(result.ServerRSS) - float64(empty.RSS)) / float64(len(members))

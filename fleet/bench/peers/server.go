@@ -29,13 +29,16 @@ type serverConfig struct {
 	Name      string
 	Dir       string
 	Port      int
-	Route     int   // NATS: the cluster port; 0: no cluster
-	Routes    []int // NATS: the cluster ports to connect to
+	Route     int   // NATS and Raft: the cluster port; 0: no cluster
+	Routes    []int // NATS and Raft: the cluster ports to connect to
 	Monitor   int   // NATS: the port for monitoring; 0: none
 	Sync      bool
 	JetStream bool
-	History   bool   // centrifuge: keep messages, so that members can resume
-	TLS       string // directory with tls.crt and tls.key; empty: no TLS
+	History   bool          // centrifuge: keep messages, so that members can resume
+	Delay     time.Duration // centrifuge: WriteDelay
+	TokenKey  []byte        // centrifuge: the Ed25519 key that verifies tokens; empty: no tokens
+	Command   []string      // another program, if this one cannot be the server
+	TLS       string        // directory with tls.crt and tls.key; empty: no TLS
 }
 
 func (c serverConfig) tlsConfig() (*tls.Config, error) {
@@ -47,6 +50,8 @@ func (c serverConfig) tlsConfig() (*tls.Config, error) {
 var roles = map[string]func(ctx context.Context, c serverConfig, ready func()) error{
 	"nats":       serveNATS,
 	"centrifuge": serveCentrifuge,
+	"quic":       serveQUIC,
+	"raft":       serveRaft,
 }
 
 // serve runs a server until SIGTERM, or until its standard input ends because the process
@@ -82,6 +87,9 @@ func startServer(ctx context.Context, role string, config serverConfig) (*proces
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, self)
+	if config.Command != nil {
+		cmd = exec.CommandContext(ctx, config.Command[0], config.Command[1:]...)
+	}
 	cmd.Env = append(os.Environ(), roleVariable+"="+role, configVariable+"="+string(text))
 	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
@@ -102,6 +110,18 @@ func startServer(ctx context.Context, role string, config serverConfig) (*proces
 	}
 	return s, nil
 }
+
+// startOne starts a server that has no others beside it, on a free port.
+func startOne(ctx context.Context, role string, config serverConfig) (*process, error) {
+	ports, err := freePorts(ctx, 1)
+	if err != nil {
+		return nil, err
+	}
+	config.Name, config.Port = "s1", ports[0]
+	return startServer(ctx, role, config)
+}
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 func pidsOf(servers []*process) []int {
 	var pids []int

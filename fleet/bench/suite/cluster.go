@@ -29,6 +29,7 @@ type setup struct {
 	shards     int
 	edges      int
 	processors int  // of each process; 0: all
+	released   bool // of the last release, not of this tree
 	fresh      bool // earlier load would change the figure, so the cluster is not shared
 }
 
@@ -48,6 +49,8 @@ type cluster struct {
 	ws       []string // the edges' WebSocket URLs
 	wss      []string
 	tcp      []string
+	quic     []string
+	web      []string // WebTransport
 	key      string   // private key file that tokens are signed with
 	env      []string // of the servers
 	operator *pki.Credentials
@@ -72,6 +75,10 @@ func (s *suite) stopCluster() {
 }
 
 func (s *suite) startCluster(ctx context.Context, on setup) (_ *cluster, err error) {
+	program := s.barrage
+	if on.released {
+		program = s.released
+	}
 	dir, err := os.MkdirTemp(s.work, "cluster")
 	if err != nil {
 		return nil, err
@@ -118,7 +125,7 @@ func (s *suite) startCluster(ctx context.Context, on setup) (_ *cluster, err err
 		} else {
 			args = append(args, "--join", c.address[0])
 		}
-		cmd, err := c.start(ca, pki.Core, name, s.barrage, args)
+		cmd, err := c.start(ca, pki.Core, name, program, args)
 		if err != nil {
 			return nil, err
 		}
@@ -136,9 +143,10 @@ func (s *suite) startCluster(ctx context.Context, on setup) (_ *cluster, err err
 	}
 	for i := range on.edges {
 		name, ws, wss, tcp, ops := fmt.Sprintf("e%d", i+1), next(), next(), next(), next()
-		cmd, err := c.start(ca, pki.Edge, name, s.barrage, []string{
+		cmd, err := c.start(ca, pki.Edge, name, program, []string{
 			"edge-node", "--name", name, "--region", fmt.Sprintf("r%d", i%nodes+1), "--core", c.address[i%nodes], "--anonymous",
 			"--listen-https", wss, "--listen-cert", filepath.Join(s.webTLS(), "tls.crt"), "--listen-key", filepath.Join(s.webTLS(), "tls.key"),
+			"--listen-quic", wss, // the same port, but UDP
 			"--listen-http", ws, "--listen-tcp", tcp, "--ops-listen", ops, "--auth-keys", "EdDSA:" + filepath.Join(dir, "tokens.pub"),
 			"--limits-frame-rate", "1000000", "--limits-frame-burst", "1000000",
 			"--limits-read-rate", "1000000", "--limits-read-burst", "1000000", "--log-level", "warn",
@@ -148,6 +156,7 @@ func (s *suite) startCluster(ctx context.Context, on setup) (_ *cluster, err err
 		}
 		c.edges = append(c.edges, cmd)
 		c.wss = append(c.wss, "wss://"+wss+"/v1/ws")
+		c.quic, c.web = append(c.quic, "quic://"+wss), append(c.web, "https://"+wss)
 		c.ws, c.tcp = append(c.ws, "ws://"+ws+"/v1/ws"), append(c.tcp, "tcp://"+tcp)
 		c.ready = append(c.ready, "http://"+ops+"/readyz")
 	}

@@ -23,27 +23,31 @@ func (s *suite) join(ctx context.Context) {
 		}
 		return sum
 	}}
-	signed := func(c *cluster) []string { return c.flags(c.ws[:1], slices.Concat(c.edges[:1], c.cores)) }
-	unsigned := func(c *cluster) []string { return append(signed(c), "--token-key", "") }
-	var trials []*trial
-	for _, size := range []int{10, 1000} {
-		detail, load := ", rooms of "+number(size, 0), s.crowd(size)+" --warmup 300ms --duration 1ms"
-		own := s.own("Barrage"+detail, fresh, "idle --settle 0s "+load, unsigned)
-		trials = append(trials, own, s.own("Barrage"+detail+", Ed25519 token", fresh, "idle --settle 0s "+load, signed))
-		trials = append(trials, s.webPeers(detail, load+" --rate 0")...)
+	on := func(urls func(*cluster) []string) func(*cluster) []string {
+		return func(c *cluster) []string { return c.flags(urls(c)[:1], slices.Concat(c.edges[:1], c.cores)) }
 	}
+	secure, plain := on(func(c *cluster) []string { return c.wss }), on(func(c *cluster) []string { return c.ws })
+	const brief, idle = " --warmup 300ms --duration 1ms", "idle --settle 0s --encoding json --compress "
+	pair := func(detail, load string) []*trial {
+		return []*trial{
+			s.own("Barrage"+detail, fresh, idle+load+brief, secure),
+			s.secure("centrifuge"+detail, "centrifuge --json --token --rate 0 "+load+brief),
+		}
+	}
+	trials := slices.Concat(pair(", rooms of 1,000", s.crowd(1000)), pair(", rooms of 1,000, resumed sessions", s.crowd(1000)+" --resume-tls"),
+		pair(", rooms of 10", s.crowd(10)), []*trial{
+			s.secure("uWebSockets, rooms of 1,000, no token", "uwebsockets --rate 0 "+s.crowd(1000)+brief),
+			s.own("Barrage, rooms of 1,000, without TLS", fresh, idle+s.crowd(1000)+brief, plain),
+		})
 	s.inTurns(ctx, trials...)
-	s.table("Connect and join: "+count(s.idle, "WebSocket client")+", 32 at a time, into new rooms; without a signed token unless the row names one.",
-		trials, edge, cores)
+	s.table("Connect and join: "+count(s.idle, "client")+" over wss with an Ed25519 token, 32 at a time, into new rooms.", trials, edge, cores)
 }
 
 func (s *suite) idleMemory(ctx context.Context) {
 	resident := column{"resident KB a connection", 1, func(r result) float64 { return r.RSSPerConnection / 1e3 }}
 	load := s.crowd(1000) + " --duration 13s"
-	plain := append([]*trial{s.own("Barrage edge", fresh, "idle --settle 0s "+load, toEdge)}, s.webPeers("", load+" --rate 0")...)
-	secure := append([]*trial{s.own("Barrage edge, TLS", fresh, "idle --settle 0s "+load, func(c *cluster) []string {
-		return c.flags(c.wss[:1], c.edges[:1])
-	})}, s.webPeers(", TLS", load+" --rate 0", "--tls", s.webTLS())...)
+	plain := append([]*trial{s.own("Barrage edge", fresh, "idle --settle 0s "+load, toEdge)}, s.webPeers(load+" --rate 0")...)
+	secure := append([]*trial{s.own("Barrage edge, TLS", fresh, "idle --settle 0s "+load, overTLS)}, s.securePeers(", TLS", load+" --rate 0")...)
 	for range s.rounds {
 		for _, trials := range [][]*trial{plain, secure} {
 			var all sync.WaitGroup // most of the time is waiting, so they run together
@@ -58,7 +62,7 @@ func (s *suite) idleMemory(ctx context.Context) {
 
 var heapLine = regexp.MustCompile(`heap and stacks: (\d+) bytes`)
 
-// quic takes its figures from a test, because the load generator has no QUIC.
+// quic takes its figures from a test, which can read the heap without its garbage.
 func (s *suite) quic(ctx context.Context) {
 	heap := column{"heap and stacks, KB a connection", 1, func(r result) float64 { return r.KB }}
 	test := func(name string, flags ...string) *trial {

@@ -12,9 +12,9 @@ const afterFirstPing = "--warmup 2500ms"
 // toEdge connects to the edge of the leaders' region, and measures it alone.
 func toEdge(c *cluster) []string { return c.flags(c.ws[:1], c.edges[:1]) }
 
-// webPeers makes the trials of the two WebSocket servers. detail follows their names.
-func (s *suite) webPeers(detail, load string, more ...string) []*trial {
-	return []*trial{s.peer("nats-server"+detail, 0, "nats "+load, more...), s.peer("centrifuge"+detail, 0, "centrifuge "+load, more...)}
+// webPeers makes the trials of two WebSocket servers without TLS.
+func (s *suite) webPeers(load string) []*trial {
+	return []*trial{s.peer("nats-server", 0, "nats "+load), s.peer("centrifuge", 0, "centrifuge "+load)}
 }
 
 func (s *suite) quiet(ctx context.Context) {
@@ -29,25 +29,6 @@ func (s *suite) quiet(ctx context.Context) {
 	s.inTurns(ctx, trials...)
 	s.table("A quiet room (5 messages/s, published at the leader's edge): from publish to delivery. "+
 		"nats-server is a cluster of three that stores nothing.", trials, deliveryP50, deliveryP99)
-}
-
-func (s *suite) small(ctx context.Context) {
-	load := fmt.Sprintf("--rooms %d --members 10 %s", s.members, afterFirstPing)
-	own := s.own("Barrage edge, acknowledgement included", fresh, "fanout --rate 1 --publish-only --parallel 256 --encoding json "+load, toEdge)
-	trials := append([]*trial{own}, s.webPeers("", fmt.Sprintf("%s --json --rate %d", load, s.members))...)
-	s.inTurns(ctx, trials...)
-	s.table(fmt.Sprintf("%s rooms of 10 WebSocket members, %[1]s messages/s of 128 B in all. Members of Barrage and centrifuge receive JSON.", number(s.members, 0)),
-		trials, perDelivery, deliveryP50, deliveryP99)
-}
-
-func (s *suite) fanout(ctx context.Context) {
-	at := func(perSecond int) []*trial {
-		detail, load := fmt.Sprintf(", %d messages/s", perSecond), fmt.Sprintf("--members %d --rate %d", s.members, perSecond)
-		return append([]*trial{s.own("Barrage edge"+detail, usual, "fanout "+load, toEdge)}, s.webPeers(detail, load)...)
-	}
-	trials := append(at(20), at(500)...)
-	s.inTurns(ctx, trials...)
-	s.table("One room of "+count(s.members, "WebSocket member")+", binary messages of 128 B.", trials, perDelivery, deliveryP50, deliveryP99)
 }
 
 func (s *suite) scale(ctx context.Context) {

@@ -17,7 +17,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -31,15 +30,16 @@ import (
 )
 
 type options struct {
-	dir     string
-	barrage string
-	peers   string
-	only    string
-	seconds int
-	members int
-	idle    int
-	rounds  int
-	rooms   int
+	dir      string
+	barrage  string
+	released string
+	peers    string
+	only     string
+	seconds  int
+	members  int
+	idle     int
+	rounds   int
+	rooms    int
 }
 
 // A suite is one run.
@@ -58,6 +58,7 @@ var tables = []struct {
 	print func(*suite, context.Context)
 }{
 	{"publish", (*suite).publish},
+	{"busy", (*suite).busy},
 	{"shards", (*suite).shards},
 	{"single", (*suite).single},
 	{"writer", (*suite).writer},
@@ -65,6 +66,8 @@ var tables = []struct {
 	{"quiet", (*suite).quiet},
 	{"small", (*suite).small},
 	{"fanout", (*suite).fanout},
+	{"bytes", (*suite).bytes},
+	{"udp", (*suite).udp},
 	{"scale", (*suite).scale},
 	{"join", (*suite).join},
 	{"idle", (*suite).idleMemory},
@@ -96,6 +99,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags := flag.NewFlagSet("suite", flag.ContinueOnError)
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
 	flags.StringVar(&o.barrage, "barrage", "", "barrage binary (default: built from this tree)")
+	flags.StringVar(&o.released, "released", "", "barrage binary of the last release (default: built from the history; none leaves it out)")
 	flags.StringVar(&o.peers, "peers", "", "peers binary (default: built from this tree; none leaves the peers out)")
 	flags.StringVar(&o.only, "only", strings.Join(tableNames(), ","), "tables to measure")
 	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
@@ -118,17 +122,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	if o.barrage == "" {
-		o.barrage = filepath.Join(work, "barrage")
-		if err := build(ctx, ".", o.barrage, "github.com/barrage-im/barrage"); err != nil {
-			return err
-		}
-	}
-	if o.peers == "" {
-		o.peers = filepath.Join(work, "peers")
-		if err := build(ctx, "fleet/bench/peers", o.peers, "."); err != nil {
-			return err
-		}
+	if err := o.buildPrograms(ctx, work); err != nil {
+		return err
 	}
 	s := &suite{options: o, work: work, stdout: stdout, stderr: stderr}
 	if err := s.writeWebTLS(); err != nil {
@@ -188,15 +183,6 @@ func (s *suite) writeWebTLS() error {
 		return err
 	}
 	return certificate.Write(s.webTLS())
-}
-
-func build(ctx context.Context, dir, out, pkg string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", out, pkg)
-	cmd.Dir = dir
-	if text, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s (run it from the top of the tree): %w\n%s", pkg, err, text)
-	}
-	return nil
 }
 
 func (s *suite) heading(args []string) {

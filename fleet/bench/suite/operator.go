@@ -61,6 +61,9 @@ func (c *cluster) hasRooms(ctx context.Context, node, want int) error {
 	return nil
 }
 
+// roomsWithWindow is the prefix of the rooms whose policy has this flush_window.
+func roomsWithWindow(window string) string { return "window-" + window + "-" }
+
 // openRates raises the limits that a benchmark would reach. All other settings are the
 // defaults.
 func (c *cluster) openRates(ctx context.Context) error {
@@ -74,10 +77,17 @@ func (c *cluster) openRates(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	result, err := operator.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: []*rpc.Policy{{
-		Pattern: "bench-*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
-		RetainMessages: 1_000_000, RetainBytes: 1 << 30, // what one load sends, to be read back
-	}}})
+	open := func(prefix, window string) *rpc.Policy {
+		return &rpc.Policy{
+			Pattern: prefix + "*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000, FlushWindow: window,
+			RetainMessages: 1_000_000, RetainBytes: 1 << 30, // what one load sends, to be read back
+		}
+	}
+	policies := []*rpc.Policy{open("bench-", "")}
+	if !c.setup.released {
+		policies = append(policies, open(roomsWithWindow("off"), "off"), open(roomsWithWindow("short"), "short"))
+	}
+	result, err := operator.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: policies})
 	if err == nil && result.GetCode() != 0 {
 		err = fmt.Errorf("set policies: code %d: %s", result.GetCode(), result.GetMessage())
 	}

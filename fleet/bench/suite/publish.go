@@ -52,6 +52,23 @@ func (s *suite) publish(ctx context.Context) {
 	s.table("Durable publish with one shard: "+saturated, trials, rate, perMessage, ackP50, ackP99)
 }
 
+// busy is one room with so many outstanding messages that entries are full.
+func (s *suite) busy(ctx context.Context) {
+	const outstanding = 2048
+	limits := fmt.Sprintf(" --outstanding %d --duration %ds", outstanding, min(s.seconds, saturateSeconds))
+	load := fmt.Sprintf("publish --rooms 1 --publishers %d --read-back", connections) + limits
+	trials := []*trial{s.own("Barrage", fresh, load, toCores)}
+	if s.released != "none" {
+		trials = append(trials, s.own("Barrage, the last release", setup{shards: 1, edges: nodes, fresh: true, released: true}, load, toCores))
+	}
+	trials = append(trials, s.peer("hashicorp/raft, alone", 0, "raft"+limits))
+	s.inTurnsAlone(ctx, trials...)
+	s.table("Durable publish in one busy room: 128 B, "+number(outstanding, 0)+" outstanding; CPU time of the three servers together. "+raftAlone,
+		trials, rate, perMessage, ackP50, ackP99)
+}
+
+const raftAlone = "hashicorp/raft has raft-wal as its log, no TLS and no state, and puts all waiting messages into one entry."
+
 func (s *suite) shards(ctx context.Context) {
 	own := s.overRooms(setup{shards: 8, edges: nodes})
 	trials := slices.Concat(own, []*trial{s.jetStream(0, 8)})
@@ -108,9 +125,10 @@ func (s *suite) pace(ctx context.Context) {
 			name, load = count(perSecond, "message")+"/s", fmt.Sprintf("fanout --rooms 1000 --members 1 --publish-only --rate %g", float64(perSecond)/1000)
 		}
 		trials = append(trials, s.own("Barrage, "+name, fresh, load, toCores),
-			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)))
+			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),
+			s.peer("hashicorp/raft, "+name, 0, fmt.Sprintf("raft --outstanding 0 --rate %d", perSecond)))
 	}
-	s.inTurns(ctx, trials...)
+	s.inTurnsAlone(ctx, trials...)
 	s.table("An ordinary pace over 1,000 rooms with one member each: the three servers together, and the time until the acknowledgement. "+
-		"JetStream has one stream of 1,000 subjects, and no consumer.", trials, share, ackP50, ackP99)
+		"JetStream has one stream of 1,000 subjects, and no consumer. "+raftAlone, trials, share, ackP50, ackP99)
 }

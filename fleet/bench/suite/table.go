@@ -17,6 +17,7 @@ var (
 	rate        = column{"messages/s", 0, func(r result) float64 { return r.AckedPerSecond }}
 	perMessage  = column{"CPU-µs a message", 1, func(r result) float64 { return r.CPUPerAck }}
 	perDelivery = column{"CPU-µs a delivery", 2, func(r result) float64 { return r.CPUPerDelivery }}
+	wireBytes   = column{"bytes on the wire a delivery", 0, func(r result) float64 { return r.BytesPerDelivery }}
 	ackP50      = column{"p50 ms", 2, func(r result) float64 { return r.Ack.P50 }}
 	ackP99      = column{"p99 ms", 1, func(r result) float64 { return r.Ack.P99 }}
 	deliveryP50 = column{"p50 ms", 2, func(r result) float64 { return r.Delivery.P50 }}

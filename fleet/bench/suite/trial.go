@@ -119,7 +119,7 @@ func (s *suite) peer(name string, processors int, load string, more ...string) *
 	t := &trial{name: name, peer: true}
 	if s.peers != "none" {
 		t.run = func(ctx context.Context) (result, error) {
-			return s.measure(ctx, processors, s.peers, slices.Concat(s.timed(load), more, []string{"--dir", s.work}))
+			return s.measure(ctx, processors, s.peers, slices.Concat(s.timed(load), more, []string{"--dir", s.work, "--bun", bunFolder}))
 		}
 	}
 	return t

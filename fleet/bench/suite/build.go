@@ -1,0 +1,41 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+)
+
+const (
+	lastRelease = "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6"
+	bunFolder   = "fleet/bench/peers/uwebsockets"
+)
+
+// buildPrograms builds, in the folder work, the programs that the flags do not name.
+func (o *options) buildPrograms(ctx context.Context, work string) error {
+	var steps [][]string
+	if o.barrage == "" {
+		o.barrage = filepath.Join(work, "barrage")
+		steps = append(steps, []string{"go", "build", "-o", o.barrage, "."})
+	}
+	if o.peers == "" {
+		o.peers = filepath.Join(work, "peers")
+		steps = append(steps, []string{"go", "-C", "fleet/bench/peers", "build", "-o", o.peers, "."}, []string{"npm", "--prefix", bunFolder, "ci"})
+	}
+	if o.released == "" {
+		o.released = filepath.Join(work, "released")
+		archive := filepath.Join(work, "source.tar")
+		steps = append(steps,
+			[]string{"git", "archive", "--prefix", "source/", "--output", archive, lastRelease},
+			[]string{"tar", "-C", work, "-xf", archive},
+			[]string{"go", "-C", filepath.Join(work, "source"), "build", "-buildvcs=false", "-o", o.released, "./federation/dev/trial"})
+	}
+	for _, step := range steps {
+		cmd := exec.CommandContext(ctx, step[0], step[1:]...)
+		if text, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%s (run the suite from the top of a clone with the whole history): %w\n%s", cmd, err, text)
+		}
+	}
+	return nil
+}
