@@ -96,3 +96,19 @@ func (s *suite) udp(ctx context.Context) {
 	s.inTurns(ctx, trials...)
 	s.table("One room of 300 members, 10 binary messages/s of 128 B, with `flush_window: off`.", trials, perDelivery, deliveryP50, deliveryP99)
 }
+
+// large checks the formulas of docs/guide/sizing.md, which use the costs of the other tables.
+func (s *suite) large(ctx context.Context) {
+	members := 10 * s.members
+	row := func(rooms, perSecond int) *trial {
+		return s.own(fmt.Sprintf("%s of %s, %d messages/s each", count(rooms, "room"), number(members/rooms, 0), perSecond), fresh,
+			fmt.Sprintf("fanout --rooms %d --members %d --rate %d --warmup 3s", rooms, members/rooms, perSecond)+asBrowsers, overTLS)
+	}
+	trials := []*trial{row(10, 2), row(1, 20)}
+	s.inTurns(ctx, trials...)
+	s.table("One edge with "+count(members, "member")+", JSON over wss, texts of 128 B.", trials,
+		column{"CPUs", 2, func(r result) float64 { return r.ServerCPUSeconds / r.Seconds }},
+		column{"MB/s to members", 1, func(r result) float64 { return r.BytesPerDelivery * r.DeliveredPerSecond / 1e6 }},
+		column{"resident MB", 0, func(r result) float64 { return float64(r.ServerRSS) / 1e6 }},
+		deliveryP50, deliveryP99)
+}

@@ -68,6 +68,7 @@ var tables = []struct {
 	{"fanout", (*suite).fanout},
 	{"bytes", (*suite).bytes},
 	{"udp", (*suite).udp},
+	{"large", (*suite).large},
 	{"scale", (*suite).scale},
 	{"join", (*suite).join},
 	{"idle", (*suite).idleMemory},

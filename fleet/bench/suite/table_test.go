@@ -39,7 +39,7 @@ Title.
 func TestAFailedRowFailsTheRunAtItsEnd(t *testing.T) {
 	var out strings.Builder
 	dir := t.TempDir()
-	err := run(t.Context(), []string{"--dir", dir, "--barrage", dir + "/missing", "--peers", "none", "--only", "quiet,storm"}, &out, io.Discard)
+	err := run(t.Context(), []string{"--dir", dir, "--barrage", dir + "/missing", "--released", "none", "--peers", "none", "--only", "quiet,storm"}, &out, io.Discard)
 	if err == nil || strings.Count(out.String(), "**failed**") != 3 {
 		t.Errorf("got %v and\n%s\nwant an error and three failed rows", err, &out)
 	}

@@ -118,13 +118,14 @@ var quickAttacks = []attack{
 	{"a length with its top bit", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
 		breach(t, g, []byte{0x82, 0xff, 0x80, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0}, 1002)
 	}},
-	{"compression", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
+	{"compression that was not agreed on", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
+		breach(t, g, webSocketFrame(0xc2, "\x00"), 1002)
+	}},
+	{"a damaged compressed message", 1, closedAs("malformed"), func(t *testing.T, g *target, _ attack) {
 		s := dialSocket(t, g.http)
-		if answer := s.upgrade("Sec-WebSocket-Extensions: permessage-deflate; client_no_context_takeover\r\n"); strings.Contains(answer, "Extensions") {
-			t.Fatalf("an extension was agreed on: %s", answer)
-		}
-		s.put(webSocketFrame(0xc2, "\x00\x00\xff\xff")) // a compressed message nevertheless
-		if got := s.closeStatus(); got != 1002 {
+		s.upgrade("Sec-WebSocket-Extensions: permessage-deflate\r\n")
+		s.put(webSocketFrame(0xc2, "\x07")) // a block of the reserved type
+		if got := s.closeStatus(); got != 1007 {
 			t.Errorf("closed with %d", got)
 		}
 	}},

@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+)
+
+func TestBenchUsesTheEncryptedTransports(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux takes the authority from SSL_CERT_FILE, and counts the bytes of a connection")
+	}
+	ca, err := pki.NewCA("web", time.Now().Add(-time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	web := t.TempDir()
+	issue(t, ca, pki.Core, "web", web)
+	c := startCluster(t, clusterOptions{edge: []string{
+		"--listen-https", "127.0.0.1:0", "--listen-quic", "127.0.0.1:0",
+		"--listen-cert", filepath.Join(web, "tls.crt"), "--listen-key", filepath.Join(web, "tls.key"),
+	}})
+	// fanout fails the test unless every member gets every message.
+	fanout := func(scheme, flags string) (report bench.Report) {
+		t.Helper()
+		server := regexp.MustCompile(scheme + `://[^ \]]+`).FindString(c.edges[0].said(t))
+		cmd := exec.CommandContext(t.Context(), barrage(t, ""), append(strings.Fields(
+			"bench fanout --members 40 --rate 50 --size 400 --publish-only --warmup 0s --duration 2s --drain 1m "+flags),
+			"--server", server, "--token-key", c.keyFile)...)
+		var progress strings.Builder
+		cmd.Env, cmd.Stderr = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(web, "ca.crt")), &progress
+		out, err := cmd.Output()
+		if err == nil {
+			err = json.Unmarshal(out, &report)
+		}
+		if err != nil || report.Delivered == 0 {
+			t.Fatalf("%s: %v\n%s", cmd, err, &progress)
+		}
+		return report
+	}
+	fanout("quic", "")
+	fanout("https", "")
+	plain := fanout("wss", "--encoding json --resume-tls").BytesPerDelivery
+	compressed := fanout("wss", "--encoding json --compress").BytesPerDelivery
+	if plain < 400 || plain > 1000 || compressed < 100 || compressed >= plain {
+		t.Errorf("a text of 400 B takes %.0f B on the wire, and %.0f B with compression", plain, compressed)
+	}
+}
