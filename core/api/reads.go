@@ -72,6 +72,7 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 		out.Code, out.First, out.Head = uint32(perr.Code), max(perr.First, info.First), info.Head
 		return out, nil
 	}
+	out.First = page.First
 	out.Start, out.Count, out.Records, out.Crc, out.More = page.Start, page.Count, page.Records, page.CRC, page.More
 	return out, nil
 }

@@ -54,7 +54,7 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	case w.feed.isGone(c):
 		return nil
 	case r.refusal != nil && r.refusal.Code == protocol.Trimmed:
-		return nil // trimmed meanwhile; the next round sends the gap
+		return w.skipTrimmed(c, r.refusal.First)
 	case r.refusal != nil:
 		if c.corrupt++; c.corrupt >= maxCorruptReads {
 			return status.Errorf(codes.DataLoss, "feed of a room from %d: %v", c.next, r.refusal)
@@ -68,4 +68,11 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	return w.sendBlock(c, &rpc.Block{
 		Room: c.room, Epoch: c.epoch, First: r.page.Start, Count: r.page.Count, Records: r.page.Records, Crc: r.page.CRC,
 	})
+}
+
+// skipTrimmed moves a cursor forward to where the history begins, and sends the gap.
+func (w *feedWriter) skipTrimmed(c *cursor, first uint64) error {
+	from := c.next
+	c.tails.advance(c, first)
+	return w.sendGap(c, c.epoch, from, first-1, "trimmed")
 }

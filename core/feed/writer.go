@@ -76,12 +76,11 @@ func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
 		return false, false, nil // the tail cache marks the cursor when the room is created
 	}
 	c.tails.place(c, c.epoch, c.next, info.Head)
-	switch first := c.next; {
-	case first > info.Head:
+	switch {
+	case c.next > info.Head:
 		return c.tails.hasUpdate(c), false, nil
-	case first < info.First:
-		c.tails.advance(c, info.First)
-		return true, false, w.sendGap(c, info.Epoch, first, info.First-1, "trimmed")
+	case c.next < info.First:
+		return true, false, w.skipTrimmed(c, info.First)
 	}
 	c.behind, w.behind = true, append(w.behind, c)
 	return false, false, nil

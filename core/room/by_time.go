@@ -17,13 +17,10 @@ type TimeQuery struct {
 // or Head+1. The time of day can step back; near such a step, the result is approximate.
 func HistoryAt(r machine.Reader, info Info, q TimeQuery) (page Page, seq uint64, err *protocol.Error) {
 	// The caller names no seq, so it must not get Trimmed because the store is newer than info.
-	key := append([]byte{keyRoom}, info.Room...)
-	if value, ok, _ := r.Get(key); ok { // the next read reports any error
-		if now, err := openRoom(key, value); err == nil && now.epoch == info.Epoch {
-			info.First = min(max(info.First, now.first), info.Head+1)
-		}
+	if info, err = skipBacklog(r, withStoredFirst(r, info), 0); err != nil {
+		return Page{}, 0, err
 	}
-	if seq, err = seqAt(r, info, int64(min(q.TimeMS, maxTime))); err != nil {
+	if seq, err = search(r, info, func(b blockInfo) bool { return b.day >= int64(min(q.TimeMS, maxTime)) }); err != nil {
 		return Page{}, 0, err
 	}
 	switch {
@@ -32,13 +29,25 @@ func HistoryAt(r machine.Reader, info Info, q TimeQuery) (page Page, seq uint64,
 	case seq > info.First:
 		page, err = History(r, info, seq-1, q.Limit, q.MaxBytes, true)
 	default:
-		page = Page{Start: seq, CRC: protocol.CRC(nil)}
+		page = Page{Start: seq, First: info.First, CRC: protocol.CRC(nil)}
 	}
 	return page, seq, err
 }
 
-// seqAt is a binary search over the blocks, so it reads at most 20 of them.
-func seqAt(r machine.Reader, info Info, dayMS int64) (uint64, *protocol.Error) {
+// withStoredFirst advances info.First if the store is newer than info.
+func withStoredFirst(r machine.Reader, info Info) Info {
+	key := append([]byte{keyRoom}, info.Room...)
+	if value, ok, _ := r.Get(key); ok { // the next read reports any error
+		if now, err := openRoom(key, value); err == nil && now.epoch == info.Epoch {
+			info.First = min(max(info.First, now.first), info.Head+1)
+		}
+	}
+	return info
+}
+
+// search returns the first seq in the history whose block is late enough, or Head+1. It is a binary search, so it reads at
+// most 20 blocks.
+func search(r machine.Reader, info Info, lateEnough func(blockInfo) bool) (uint64, *protocol.Error) {
 	low, high := info.First, info.Head+1
 	for low < high {
 		middle := low + (high-low)/2
@@ -52,7 +61,7 @@ func seqAt(r machine.Reader, info Info, dayMS int64) (uint64, *protocol.Error) {
 			return 0, err
 		case found.count == 0 || found.last() < middle:
 			return 0, missing(r, info, middle)
-		case found.day >= dayMS:
+		case lateEnough(found):
 			high = max(found.first, low)
 		default:
 			low = min(found.last()+1, high)

@@ -156,21 +156,6 @@ func TestOldRecordsAreConvertedOnlyAfterTheLevelRises(t *testing.T) {
 	}
 }
 
-func TestALowerRetentionIsReachedInSteps(t *testing.T) {
-	c := newChat(rpc.LevelColdHistory)
-	c.fill("a", 300, 100)
-	c.wait(pastKeyWindow)
-	c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 10})))
-	c.fill("a", 1, 1)
-	if first := info(t, c.replica, "a").First; first == 1 || first > 10_000 {
-		t.Errorf("one entry has trimmed %d of 30,000 cold messages", first-1)
-	}
-	c.wait(1000)
-	if got, blocks := info(t, c.replica, "a"), len(machinetest.Keys(&c.store, 'b')); got.Head+1-got.First != 10 || blocks != 2 {
-		t.Errorf("a second later: %+v, in %d blocks", got, blocks)
-	}
-}
-
 func TestOnlyTrimmingReadsColdBlocks(t *testing.T) {
 	c := newChat(rpc.LevelColdHistory)
 	c.fill("a", 100, 1)
@@ -210,6 +195,11 @@ func TestDamageOfColdHistoryIsFound(t *testing.T) {
 				}
 				if kind != 'b' || i > 4 {
 					continue
+				}
+				if name := string(key[10:11]); i < 4 {
+					if page, err := room.History(&c.store, info(t, c.replica, name), uint64(2*i+1), 0, 0, false); err == nil || err.Code != protocol.Corrupt {
+						t.Errorf("%q, lost %t, was read: %+v, %v", key, lost, page, err)
+					}
 				}
 				expired := c.now + rpc.MaxRetainAge.Milliseconds()
 				if _, err := c.apply(expired, section(0, 0, 0, tick())); !errors.Is(err, room.ErrCorrupt) {

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -18,6 +19,7 @@ type Page struct {
 	Records []byte // as in Block
 	CRC     uint32 // CRC-32C of Records
 	More    bool   // whether there are more records in the direction of reading
+	First   uint64 // as in Info, or later if the read has found that
 }
 
 // History reads a page that begins at from (0: at the oldest message) or, in reverse, ends at from (0: at the
@@ -34,6 +36,15 @@ func History(r machine.Reader, info Info, from uint64, limit, maxBytes int, reve
 	if maxBytes <= 0 || maxBytes > maxPageBytes {
 		maxBytes = maxPageBytes
 	}
+	lowest := from
+	if reverse {
+		lowest = cmp.Or(from, info.Head)
+		lowest -= min(lowest, uint64(limit)+1)
+	}
+	info, err := skipBacklog(r, info, lowest)
+	if err != nil {
+		return Page{}, err
+	}
 	empty := info.First > info.Head
 	switch {
 	case from == 0 && reverse:
@@ -49,7 +60,7 @@ func History(r machine.Reader, info Info, from uint64, limit, maxBytes int, reve
 		from = info.Head
 	}
 	if empty || from > info.Head {
-		return Page{Start: info.Head + 1, CRC: protocol.CRC(nil)}, nil
+		return Page{Start: info.Head + 1, First: info.First, CRC: protocol.CRC(nil)}, nil
 	}
 	read := readForward
 	if reverse {
@@ -62,7 +73,7 @@ func History(r machine.Reader, info Info, from uint64, limit, maxBytes int, reve
 	if err != nil {
 		return Page{}, err
 	}
-	page.CRC = protocol.CRC(page.Records)
+	page.First, page.CRC = info.First, protocol.CRC(page.Records)
 	return page, nil
 }
 

@@ -26,6 +26,7 @@ type room struct {
 	first, head uint64
 	trimmedDay  int64 // time of day of message first-1; 0: unknown, or there is none
 	extent
+	backlog     backlog
 	keys        keys             // keys of records keys.first … head
 	sizes       queue[uint32]    // sizes of the same records
 	blocks      queue[blockInfo] // their blocks
@@ -103,7 +104,7 @@ func (r *room) needed() uint64 {
 // nextDue returns when the room must be checked next, even if nobody uses it: the first full second after the
 // earliest reason.
 func (r *room) nextDue(now int64) int64 {
-	if r.exceedsRetention(now) {
+	if r.mustTrim() {
 		return now + trimPauseMS
 	}
 	at := never
@@ -197,7 +198,7 @@ func (s *Shard) storeRoom(b machine.Batch, r *room) {
 		v = binary.AppendUvarint(v, uint64(r.trimmedDay))
 	}
 	if r.storesExtent {
-		v = r.encode(v)
+		v = r.backlog.encode(r.encode(v))
 	}
 	b.Set(k, machine.EndValue(k, v))
 	s.key, s.value = k, v
@@ -211,9 +212,9 @@ func (s *Shard) info(r *room) Info {
 		policy = s.table.match(r.name).Policy
 	}
 	return Info{
-		Room: r.name, Epoch: r.epoch, First: r.first, Head: r.head, Members: r.members, Bytes: r.bytes,
+		Room: r.name, Epoch: r.epoch, First: max(r.first, r.backlog.first), Head: r.head, Members: r.members, Bytes: r.bytes,
 		CreatedMS: s.day.Of(r.created), ActiveMS: s.day.Of(r.active), TrimmedMS: r.trimmedDay,
-		Policy: policyOf(policy, r.mod), Moderation: r.mod.current(), Reactions: r.reactions,
+		Policy: policyOf(policy, r.mod), Moderation: r.mod.current(), Reactions: r.reactions, backlog: r.backlog,
 	}
 }
 

@@ -148,7 +148,7 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 	r.countsOnly, f.b = f.b[0]&1 != 0, f.b[1:]
 	r.trimmedDay = int64(f.optional())
 	if r.storesExtent = len(f.b) > 0; r.storesExtent {
-		r.extent = decodeExtent(&f)
+		r.extent, r.backlog = decodeExtent(&f), decodeBacklog(&f)
 	}
 	if f.bad || len(f.b) > 0 || r.storesExtent && !r.extentFits() {
 		return nil, false

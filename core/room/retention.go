@@ -24,25 +24,20 @@ func (s *Shard) trimBudget() int {
 	return trimBytes
 }
 
-// exceedsRetention reports whether the oldest message must leave the history.
-func (r *room) exceedsRetention(now int64) bool {
-	p := r.policy
-	return r.first <= r.head &&
-		(r.head-r.first >= uint64(p.RetainMessages) || r.bytes > p.RetainBytes || r.frontTime < now-int64(p.RetainAgeMs))
-}
-
-// trim advances first as far as the retention requires. Readers no longer get the messages from then on; sweep
-// deletes the records. It returns the rest of the budget.
+// trim advances first as far as the retention requires and the budget allows. The rest stays in the room's backlog.
+// Readers get neither from then on; sweep deletes the records. It returns the rest of the budget.
 func (s *Shard) trim(r *room, budget int) int {
-	for s.failed == nil && r.exceedsRetention(s.time) {
+	r.extendBacklog(s.time)
+	for s.failed == nil && r.mustTrim() {
 		cold := r.front < r.keys.first
 		if cold && budget <= 0 {
-			break
+			return 0
 		}
 		b := s.blockFrom(r, r.front)
-		for ; r.first <= b.last() && r.exceedsRetention(s.time); r.first++ {
+		for ; r.first <= b.last() && r.mustTrim(); r.first++ {
 			size := b.sizes[r.first-b.first]
 			r.bytes -= uint64(size)
+			r.backlog.bytes -= min(r.backlog.bytes, uint64(size))
 			if cold {
 				budget -= int(size) + trimOverhead
 			}
@@ -57,6 +52,7 @@ func (s *Shard) trim(r *room, budget int) int {
 			r.front, r.frontTime = r.first, s.blockFrom(r, r.first).time
 		}
 	}
+	r.backlog = backlog{}
 	return max(budget, 0)
 }
 

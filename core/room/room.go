@@ -85,4 +85,7 @@ type Info struct {
 	// Moderation has the sanctions and the slow mode of the room's name; nil: none. It is shared and read only.
 	Moderation *rpc.ModerationState
 	Reactions  []*rpc.ReactionCount // the totals; shared, read only
+
+	// If there is a backlog, Bytes includes it, and First may be within it. History skips it.
+	backlog backlog
 }

@@ -16,7 +16,7 @@ import (
 //	l edge                     lane
 //	h edge room                a room that a lane holds
 //	r room                     room; from level 2 on it may end with the time of its newest trimmed message,
-//	                           and from level 3 on with that time and its extent
+//	                           and from level 3 on with that time, its extent and maybe its backlog
 //	b roomkey seq              block that begins with seq
 //	e roomkey edge             sessions of an edge in a room
 //	u roomkey edge user        sessions of a user on an edge

@@ -1,0 +1,79 @@
+package room
+
+import (
+	"encoding/binary"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// A backlog names the oldest messages of a room that retention has removed, and that trim has not read yet. Readers skip
+// them, and a later, higher retention does not bring them back. It is zero unless an entry has used up its budget.
+type backlog struct {
+	first uint64 // the messages before this seq
+	time  int64  // those before this time of the shard
+	bytes uint64 // as many as it takes to free this size
+}
+
+// extendBacklog adds what the room's policy no longer retains.
+func (r *room) extendBacklog(now int64) {
+	p, b := r.policy, &r.backlog
+	b.first = max(b.first, r.head+1-min(r.head, uint64(p.RetainMessages)))
+	b.time = max(b.time, now-int64(p.RetainAgeMs))
+	b.bytes = max(b.bytes, r.bytes-min(r.bytes, p.RetainBytes))
+}
+
+// mustTrim reports whether the oldest message is in the backlog.
+func (r *room) mustTrim() bool {
+	b := &r.backlog
+	return r.first <= r.head && (r.first < b.first || r.frontTime < b.time || b.bytes > 0)
+}
+
+// encode appends nothing if there is no backlog.
+func (b backlog) encode(dst []byte) []byte {
+	if b != (backlog{}) {
+		for _, n := range []uint64{b.first, uint64(b.time), b.bytes} {
+			dst = binary.AppendUvarint(dst, n)
+		}
+	}
+	return dst
+}
+
+func decodeBacklog(f *fields) backlog {
+	if len(f.b) == 0 {
+		return backlog{}
+	}
+	return backlog{first: f.uvarint(), time: int64(f.uvarint()), bytes: f.uvarint()}
+}
+
+// skipBacklog returns info with First after the backlog. If that is at lowest or earlier, First may stay too low: a
+// backlog of bytes ends where the newer messages fill the retention, so they must be read to find it.
+func skipBacklog(r machine.Reader, info Info, lowest uint64) (Info, *protocol.Error) {
+	b := info.backlog
+	if b == (backlog{}) {
+		return info, nil
+	}
+	info.backlog = backlog{}
+	first, err := search(r, withStoredFirst(r, info), func(found blockInfo) bool { return found.time >= b.time })
+	if info.First = first; err != nil || b.bytes == 0 {
+		return info, err
+	}
+	space, next := int64(info.Bytes-b.bytes), info.Head
+	var sizes []int64
+	err = scan(r, info, 0, info.Head, true, func(found block) (bool, *protocol.Error) {
+		sizes = sizes[:0]
+		if found.last() != next || found.eachRecord(func(_ uint64, _ protocol.RecordMark, record []byte) {
+			sizes = append(sizes, int64(len(record)))
+		}) != nil {
+			return false, damaged(info, next)
+		}
+		for ; next >= found.first; next-- {
+			if space -= sizes[next-found.first]; space < 0 {
+				info.First = max(info.First, next+1)
+				return false, nil
+			}
+		}
+		return next >= max(info.First, lowest), nil
+	})
+	return info, err
+}
