@@ -60,6 +60,7 @@ type Shard struct {
 	restored atomic.Uint64 // position.restored, for readers without the lock
 	due      atomic.Int64  // machine.Due, for readers without the lock
 	level    atomic.Uint32 // the machine's level, for readers without the lock
+	verified atomic.Bool   // whether all of the state was verified since the start
 
 	leadership
 	checksums

@@ -173,6 +173,9 @@ func (s *snapshots) stream(mark raft.SnapshotMeta) (*raft.SnapshotMeta, io.ReadC
 	}
 	h := streamHeader{shard: sh.id, marker: mark.Index, applied: max(pos.index, mark.Index), term: max(pos.term, mark.Term)}
 	if err == nil {
+		err = sh.verifyBeforeSending(reader{snap, prefix(sh.id, pos.generation)})
+	}
+	if err == nil {
 		mark.Size, err = writeStream(io.Discard, h, snap, prefix(sh.id, pos.generation))
 	}
 	if err != nil {

@@ -25,7 +25,24 @@ func (s *Shard) verify(r machine.Reader) error {
 func (s *Shard) verifyInBackground(ctx context.Context) {
 	r, closer := s.Reader()
 	paced := &pacedReader{Reader: r, stop: ctx.Done(), since: time.Now()}
-	if err := errors.Join(s.verify(paced), closer.Close()); err != nil && ctx.Err() == nil {
+	if err := errors.Join(s.verify(paced), closer.Close()); ctx.Err() == nil {
+		s.noteVerified(err)
+	}
+}
+
+// verifyBeforeSending verifies a state for a peer, unless verifyInBackground has already finished.
+func (s *Shard) verifyBeforeSending(r machine.Reader) error {
+	if s.verified.Load() {
+		return nil
+	}
+	err := s.verify(r)
+	s.noteVerified(err)
+	return err
+}
+
+// noteVerified takes the result of verifying this node's own state.
+func (s *Shard) noteVerified(err error) {
+	if s.verified.Store(err == nil); err != nil {
 		s.node.fatal(fmt.Errorf("verify the state of shard %d: %w", s.id, err))
 	}
 }

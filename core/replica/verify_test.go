@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"github.com/barrage-im/barrage/core/machine"
@@ -54,4 +55,40 @@ func TestAShardServesWhileItsStateIsVerified(t *testing.T) {
 	if err := <-m.fatal; !errors.Is(err, machine.ErrCorrupt) {
 		t.Errorf("the node has stopped with %v", err)
 	}
+}
+
+// damagedTally has a damaged state. The pass after the start does not get to the damage before stuck is closed.
+type damagedTally struct {
+	tally
+	passes atomic.Int32
+	stuck  chan struct{}
+}
+
+func (d *damagedTally) Verify(machine.Reader) error {
+	if d.passes.Add(1) == 1 {
+		<-d.stuck
+	}
+	return machine.ErrCorrupt
+}
+
+func TestAStateIsVerifiedBeforeItIsSent(t *testing.T) {
+	t.Parallel()
+	damaged := &damagedTally{stuck: make(chan struct{})}
+	defer close(damaged.stuck)
+	c, m := one(t, nil)
+	c.put(1, "old")
+	c.snapshot(m)
+	c.stop(m.cfg.Node)
+	m = c.must(c.restart(m, func(cfg *Config) { cfg.Machine = func(uint32) machine.Machine { return damaged } }))
+	eventually(t, "the pass to begin", func() bool { return damaged.passes.Load() == 1 })
+	marks, _ := m.Shard(1).snaps.List()
+	_, stream, err := m.Shard(1).snaps.Open(marks[0].ID)
+	if err == nil {
+		_ = stream.Close()
+	}
+	if !errors.Is(err, machine.ErrCorrupt) {
+		t.Fatalf("opening the snapshot for a peer: %v", err)
+	}
+	eventually(t, "the node to stop", func() bool { return len(m.fatal) > 0 })
+	<-m.fatal
 }
