@@ -2,6 +2,7 @@ package hub
 
 import (
 	"context"
+	"slices"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -95,11 +96,14 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	waiters := r.earlier.waiters
 	r.earlier.waiters = nil
 	r.mu.Unlock()
-	h.answerJoins(waiters[served:]) // they may want more
-	for _, m := range waiters[:served] {
+	h.answerJoins(slices.DeleteFunc(waiters[served:], (*Member).isAnswered)) // they may want more
+	for _, m := range slices.DeleteFunc(waiters[:served], (*Member).isAnswered) {
 		h.answerFromTail(m)
 	}
 }
+
+// isAnswered reports whether m's join has its answer. sweep answers joins that have waited for too long.
+func (m *Member) isAnswered() bool { return m.answered.Load() }
 
 // readTail reads the messages in (after, to] that history still has, or the newest ones of them
 // that fit into a tail; nil if that fails. first is the oldest seq in history; 0: unknown.

@@ -235,7 +235,14 @@ func (h *Hub) pushLate(now time.Time) {
 // sweep removes rooms that have been empty for Config.Linger, and refuses joins that have
 // waited for core for longer than Config.JoinTimeout.
 func (h *Hub) sweep(now time.Time) {
-	overdue := h.overdue(now)
+	var overdue []*Member
+	for _, m := range h.overdue(now) {
+		if m.Join.Resume {
+			overdue = append(overdue, m)
+		} else { // it waits only for recent messages, and can do without them
+			h.answerFromTail(m)
+		}
+	}
 	h.mu.Lock()
 	for name, r := range h.rooms {
 		if r.refs == 0 {

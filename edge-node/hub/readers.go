@@ -35,7 +35,7 @@ func (h *Hub) readFor(j job) {
 	h.reads.put(j)
 }
 
-// await notes that a join waits for a read. sweep refuses it if core does not answer in time.
+// await notes that a join waits for a read. sweep ends the wait if core does not answer in time.
 func (h *Hub) await(m *Member) {
 	h.lateMu.Lock()
 	h.asking = append(h.asking, waitingJoin{m, h.now()})

@@ -15,6 +15,7 @@ type RoomState struct {
 	Joined    bool   // false while disconnected, and if Err is set
 	Recovered bool   // this join continued where the previous one ended
 	Missed    uint64 // messages lost between the last one delivered and this join; OnGap reports them
+	First     uint64 // oldest seq in the history at this join, or an older one; History reads what Recent has left out
 	Members   uint64
 	Survive   string
 	SlowMode  time.Duration // minimum time between a user's messages
@@ -59,7 +60,7 @@ func (r *Room) stateLocked(s RoomState) {
 // joinedStateLocked returns the state that the reply to a join on l describes.
 func (r *Room) joinedStateLocked(l *connection, m *wire.Joined) RoomState {
 	s := RoomState{
-		Joined: true, Recovered: m.GetRecovered(), Members: m.GetMembers(), Survive: m.GetSurvive(), User: l.info.User,
+		Joined: true, Recovered: m.GetRecovered(), First: m.GetFirst(), Members: m.GetMembers(), Survive: m.GetSurvive(), User: l.info.User,
 		SlowMode: milliseconds(m.GetState().GetSlowModeMs()), MaxBytes: m.GetState().GetMessageBytes(),
 	}
 	r.guessed = nil
