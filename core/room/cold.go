@@ -17,6 +17,9 @@ import (
 const (
 	aheadBlocks = 32
 	aheadBytes  = 32 << 10
+	// A room that has read nothing lately fetches only the block that leaves and the next ones. It may be so quiet
+	// that releaseAhead frees the others before it needs them.
+	firstBlocks = 3
 )
 
 // sizedBlock is what retention must know about a block.
@@ -55,8 +58,9 @@ func (s *Shard) blockFrom(r *room, first uint64) sizedBlock {
 		b := r.blockOf(first)
 		return sizedBlock{*b, r.sizes.items[r.sizes.head+int(first-hot):][:b.count]}
 	}
+	most := aheadBlocks
 	if r.ahead == nil {
-		r.ahead = &readAhead{}
+		r.ahead, most = &readAhead{}, firstBlocks
 	}
 	a := r.ahead
 	if b, ok := a.front.find(first); ok {
@@ -72,7 +76,7 @@ func (s *Shard) blockFrom(r *room, first uint64) sizedBlock {
 		}
 		run = &a.front
 	}
-	*run = s.readRun(r, first, hot-1)
+	*run = s.readRun(r, first, hot-1, most)
 	b, ok := run.find(first)
 	if !ok {
 		s.fail(missingBlock(r.name, first))
@@ -81,9 +85,9 @@ func (s *Shard) blockFrom(r *room, first uint64) sizedBlock {
 	return b
 }
 
-// readRun reads the first few of the blocks that begin in lo … hi.
-func (s *Shard) readRun(r *room, lo, hi uint64) (run blockRun) {
-	run.blocks = make([]blockInfo, 0, min(aheadBlocks, hi+1-lo))
+// readRun reads the first ones of the blocks that begin in lo … hi.
+func (s *Shard) readRun(r *room, lo, hi uint64, most int) (run blockRun) {
+	run.blocks, run.sizes = make([]blockInfo, 0, most), make([]uint32, 0, most)
 	next, size := lo, 0
 	s.fail(scanBlocks(s.store, r.path, lo, hi, false, func(b block) (bool, error) {
 		if b.first != next {
@@ -97,7 +101,7 @@ func (s *Shard) readRun(r *room, lo, hi uint64) (run blockRun) {
 			run.blocks = append(run.blocks, b.blockInfo)
 		}
 		next, size = b.last()+1, size+len(b.records)
-		return len(run.blocks) < aheadBlocks && size < aheadBytes, err
+		return len(run.blocks) < most && size < aheadBytes, err
 	}))
 	return run
 }

@@ -172,6 +172,28 @@ func TestOnlyTrimmingReadsColdBlocks(t *testing.T) {
 	}
 }
 
+func TestAFullRoomReadsEachOldBlockAboutOnce(t *testing.T) {
+	for pause, most := range map[int64]int{10_000: 2, pastKeyWindow: 4} {
+		c := newChat(rpc.LevelColdHistory)
+		c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 100})))
+		c.fill("a", 100, 1)
+		c.wait(pastKeyWindow)
+		key := machinetest.Keys(&c.store, 'b')[99]
+		value, _, _ := c.store.Get(key)
+		store := &countingReader{Reader: &c.store}
+		if err := c.Load(store); err != nil {
+			t.Fatal(err)
+		}
+		for range 64 {
+			c.fill("a", 1, 1)
+			c.wait(pause)
+		}
+		if blocks := store.bytes / (len(key) + len(value)); blocks > 64*most {
+			t.Errorf("64 messages, %d ms apart, have read %d blocks", pause, blocks)
+		}
+	}
+}
+
 func TestDamageOfColdHistoryIsFound(t *testing.T) {
 	prepare := func() *chat {
 		c := newChat(rpc.LevelColdHistory)
