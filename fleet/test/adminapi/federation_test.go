@@ -293,6 +293,8 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			return history["messages"].([]any)[0].(map[string]any)["gone"] == "retracted"
 		})
 	})
+	t.Run("history is read by time", func(t *testing.T) { historyByTime(t, o, ann) })
+	t.Run("sanctions are read in pages", func(t *testing.T) { sanctionsInPages(t, o) })
 	t.Run("policies change if nobody else changed them", func(t *testing.T) {
 		_, table := o.ask(t, "ada", "admin", "GET /v1/policies", "")
 		text, err := json.Marshal(table)
