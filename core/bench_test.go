@@ -15,7 +15,7 @@ import (
 // stream to one node. cpu-µs/op includes this whole process: three nodes and the edge.
 func BenchmarkPublish(b *testing.B) {
 	const outstanding = 256
-	c := startCluster(b, 3)
+	c := startSteadyCluster(b, 3)
 	c.setPolicy(&rpc.Policy{Pattern: "*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000})
 	stream, err := rpc.NewCoreClient(c.dial(c.nodes[1], pki.Edge, "edge")).Attach(b.Context(), grpc.WaitForReady(true))
 	if err != nil {
