@@ -33,6 +33,7 @@ type cursor struct {
 	heldUntil   time.Time     // do not send an update before this time
 	corrupt     int           // consecutive reads that found damaged records
 	members     uint64        // as last sent
+	countsOnly  bool          // the same
 	moderation  moderationCursor
 	postponed   bool // it is in feedWriter.bulk
 	behind      bool // it is in feedWriter.behind, or its page is being read

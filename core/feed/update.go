@@ -10,6 +10,7 @@ type update struct {
 	pending      bool
 	epoch        uint64
 	members      uint64
+	countsOnly   bool
 	joined, left []*rpc.UserPresence
 	policy       *rpc.Policy
 	moderation   *rpc.ModerationState
@@ -22,7 +23,7 @@ func (u *update) add(n *room.Update) {
 	if u.epoch != n.Epoch {
 		*u = update{all: u.all}
 	}
-	u.pending, u.epoch, u.members = true, n.Epoch, n.Members
+	u.pending, u.epoch, u.members, u.countsOnly = true, n.Epoch, n.Members, n.CountsOnly
 	if n.Policy != nil {
 		u.policy = n.Policy
 	}

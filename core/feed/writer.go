@@ -108,10 +108,10 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	case ask.GetEpoch() != info.Epoch, start < info.First-1:
 		start = info.First - 1
 	}
-	c.answered, c.updated, c.members = true, time.Time{}, info.Members
+	c.answered, c.updated, c.members, c.countsOnly = true, time.Time{}, info.Members, info.CountsOnly
 	c.tails.place(c, info.Epoch, start+1, info.Head)
 	m := &rpc.Subscribed{
-		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members,
+		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members, CountsOnly: info.CountsOnly,
 		Policy: info.Policy, Survive: w.s.shards.Survives(c.shard), Start: start, Reactions: info.Reactions,
 	}
 	if c.feed.moderationChanges {
@@ -201,12 +201,12 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 		if !exists || info.Epoch != c.epoch {
 			return false, nil // the room was dropped meanwhile; the tail cache has marked the cursor
 		}
-		u.epoch, u.members, u.policy, u.reactions = info.Epoch, info.Members, info.Policy, info.Reactions
+		u.epoch, u.members, u.countsOnly, u.policy, u.reactions = info.Epoch, info.Members, info.CountsOnly, info.Policy, info.Reactions
 		u.moderation = cmp.Or(info.Moderation, &rpc.ModerationState{})
 	}
 	c.updated = now
 	m := &rpc.RoomUpdate{
-		Room: c.room, Epoch: u.epoch, Members: u.members, Joined: u.joined, Left: u.left, Policy: u.policy,
+		Room: c.room, Epoch: u.epoch, Members: u.members, CountsOnly: u.countsOnly, Joined: u.joined, Left: u.left, Policy: u.policy,
 		Survive: w.s.shards.Survives(c.shard), Reactions: u.reactions,
 	}
 	switch {
@@ -216,12 +216,12 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 	default:
 		m.Moderation = u.moderation.Whole()
 	}
-	c.members = u.members
+	c.members, c.countsOnly = u.members, u.countsOnly
 	return false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: m}})
 }
 
 // sendSanctions sends the next page of an unfinished series.
 func (w *feedWriter) sendSanctions(c *cursor) error {
-	m := &rpc.RoomUpdate{Room: c.room, Epoch: c.epoch, Members: c.members, ModerationChanges: c.moderation.next()}
+	m := &rpc.RoomUpdate{Room: c.room, Epoch: c.epoch, Members: c.members, CountsOnly: c.countsOnly, ModerationChanges: c.moderation.next()}
 	return w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: m}})
 }

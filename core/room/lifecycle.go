@@ -212,7 +212,7 @@ func (s *Shard) info(r *room) Info {
 		policy = s.table.match(r.name).Policy
 	}
 	return Info{
-		Room: r.name, Epoch: r.epoch, First: max(r.first, r.backlog.first), Head: r.head, Members: r.members, Bytes: r.bytes,
+		Room: r.name, Epoch: r.epoch, First: max(r.first, r.backlog.first), Head: r.head, Members: r.members, CountsOnly: r.countsOnly, Bytes: r.bytes,
 		CreatedMS: s.day.Of(r.created), ActiveMS: s.day.Of(r.active), TrimmedMS: r.trimmedDay,
 		Policy: policyOf(policy, r.mod), Moderation: r.mod.current(), Reactions: r.reactions, backlog: r.backlog,
 	}

@@ -227,7 +227,7 @@ func (s *Shard) update(r *room) {
 	if e.members == r.members && !e.renamed && !e.policy && e.moderation == nil && e.reactions == nil && e.was == nil {
 		return
 	}
-	u := Update{Room: r.name, Epoch: r.epoch, Members: r.members, Moderation: e.moderation, Reactions: e.reactions}
+	u := Update{Room: r.name, Epoch: r.epoch, Members: r.members, CountsOnly: r.countsOnly, Moderation: e.moderation, Reactions: e.reactions}
 	changed := e.members != r.members || e.renamed || e.policy || e.moderation != nil || e.reactions != nil
 	for _, id := range slices.Sorted(maps.Keys(e.was)) {
 		was, now := e.was[id], r.users[id]

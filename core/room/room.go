@@ -58,6 +58,7 @@ type Update struct {
 	Room         string
 	Epoch        uint64
 	Members      uint64
+	CountsOnly   bool                 // as in Info
 	Joined, Left []*rpc.UserPresence  // only if the policy enables presence events; at most MaxPresenceEvents each
 	Policy       *rpc.Policy          // effective, with the moderators' slow mode; nil unless it changed
 	Moderation   *rpc.ModerationState // complete; nil unless it changed, empty if there is none left
@@ -72,16 +73,17 @@ type Gone struct {
 
 // Info is the current state of a room.
 type Info struct {
-	Room      string
-	Epoch     uint64 // index of the entry that created the room
-	First     uint64 // oldest seq in the history; Head+1 if the history is empty
-	Head      uint64 // newest seq; 0 if there is none yet
-	Members   uint64 // sessions on all edges
-	Bytes     uint64 // size of the retained records
-	CreatedMS int64  // time of day as people see it, like ActiveMS
-	ActiveMS  int64
-	TrimmedMS int64       // time of day of message First-1; 0: unknown, or there is none
-	Policy    *rpc.Policy // effective, with defaults and the moderators' slow mode; shared, read only
+	Room       string
+	Epoch      uint64 // index of the entry that created the room
+	First      uint64 // oldest seq in the history; Head+1 if the history is empty
+	Head       uint64 // newest seq; 0 if there is none yet
+	Members    uint64 // sessions on all edges
+	CountsOnly bool   // the room has exceeded its roster limit, and keeps no names yet
+	Bytes      uint64 // size of the retained records
+	CreatedMS  int64  // time of day as people see it, like ActiveMS
+	ActiveMS   int64
+	TrimmedMS  int64       // time of day of message First-1; 0: unknown, or there is none
+	Policy     *rpc.Policy // effective, with defaults and the moderators' slow mode; shared, read only
 	// Moderation has the sanctions and the slow mode of the room's name; nil: none. It is shared and read only.
 	Moderation *rpc.ModerationState
 	Reactions  []*rpc.ReactionCount // the totals; shared, read only

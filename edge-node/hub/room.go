@@ -35,6 +35,7 @@ type Room struct {
 	epoch    uint64
 	first    uint64 // oldest seq in history, as far as this edge knows
 	members  uint64 // on all edges
+	unnamed  bool   // core keeps no names of them
 	survive  string
 	tail     tail
 	flushed  uint64 // newest seq that was sent to members; tail.base <= flushed <= tail.head
@@ -98,7 +99,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	if !begin && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
 		r.presence = true
 	}
-	r.first, r.members, r.survive = s.GetFirst(), s.GetMembers(), s.GetSurvive()
+	r.first, r.members, r.unnamed, r.survive = s.GetFirst(), s.GetMembers(), s.GetCountsOnly(), s.GetSurvive()
 	r.reactions.totals = s.GetReactions()
 	was, known := r.moderation.Load(), r.moderationFeed.known
 	r.moderationFeed.pages = nil
@@ -240,6 +241,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 		r.mu.Unlock()
 		return
 	}
+	r.unnamed = u.GetCountsOnly()
 	if u.GetMembers() != r.members || len(u.GetJoined())+len(u.GetLeft()) > 0 {
 		r.members, r.presence = u.GetMembers(), true
 		r.joined = addMembers(withoutUsers(r.joined, u.GetLeft()), u.GetJoined())
@@ -285,14 +287,15 @@ func withoutUsers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member
 	})
 }
 
-// reportCrowded reports to upstream whether the room has more members than its roster limit.
+// reportCrowded reports to upstream whether the room has more members than its roster limit,
+// or has had and not shrunk enough since.
 func (r *Room) reportCrowded() {
 	limit := uint64(r.policy.Load().GetRosterLimit())
 	r.mu.Lock()
-	members := r.members
+	members, unnamed := r.members, r.unnamed
 	r.mu.Unlock()
 	if limit > 0 {
-		r.hub.core.Crowded(r.name, members > limit)
+		r.hub.core.Crowded(r.name, unnamed || members > limit)
 	}
 }
 

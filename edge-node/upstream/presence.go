@@ -54,7 +54,6 @@ type roomRoster struct {
 	full     bool // core knows nothing of this room: send all users
 	// countsOnly: the room is above its roster limit, so core ignores names.
 	countsOnly bool
-	named      bool // core has the names of this edge's users
 }
 
 type userRoster struct {
@@ -78,7 +77,7 @@ func (c *Client) Enter(room, user, name string) {
 	rr := r.rooms[room]
 	first, alone := rr == nil, false
 	if first {
-		rr = &roomRoster{name: room, users: make(map[string]*userRoster), changed: make(map[string]*userRoster), named: true, unsent: true}
+		rr = &roomRoster{name: room, users: make(map[string]*userRoster), changed: make(map[string]*userRoster), unsent: true}
 		alone = time.Since(r.newest) > timerEvery
 		r.unsent, r.newest = r.unsent+1, time.Now()
 		r.rooms[room] = rr
@@ -152,8 +151,8 @@ func (rr *roomRoster) settle(name string, u *userRoster) {
 	}
 }
 
-// Crowded sets whether a room is above its roster limit. Then core keeps only counts, and
-// names are not sent.
+// Crowded sets whether core keeps only counts of a room. Meanwhile names are not sent, and
+// afterwards all of them are, because core has forgotten them.
 func (c *Client) Crowded(room string, crowded bool) {
 	shard, known := c.shard(room)
 	r := &c.roster
@@ -164,8 +163,7 @@ func (c *Client) Crowded(room string, crowded bool) {
 		return
 	}
 	rr.countsOnly = crowded
-	if !crowded && !rr.named && known {
-		rr.full = true
+	if rr.full = rr.full || !crowded; rr.full && known {
 		r.mark(shard, rr)
 	}
 }
@@ -290,12 +288,9 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 	}
 	changed := rr.full || rr.sessions != rr.stated
 	if rr.countsOnly {
-		rr.named = false
 		for name, u := range rr.changed {
 			rr.settle(name, u)
 		}
-	} else {
-		rr.named = true
 	}
 	for name, u := range rr.changed {
 		if len(p.Users) == limit {

@@ -27,7 +27,7 @@ func say(p *rpc.RoomPresence) string {
 }
 
 func newRoom() *roomRoster {
-	return &roomRoster{name: "r", users: map[string]*userRoster{}, changed: map[string]*userRoster{}, named: true}
+	return &roomRoster{name: "r", users: map[string]*userRoster{}, changed: map[string]*userRoster{}}
 }
 
 func (rr *roomRoster) enter(user string) {

@@ -2223,6 +2223,7 @@ type Subscribed struct {
 	Moderation        *Moderation            `protobuf:"bytes,9,opt,name=moderation,proto3" json:"moderation,omitempty"`                                         // all of it; unset: none
 	Reactions         []*ReactionCount       `protobuf:"bytes,10,rep,name=reactions,proto3" json:"reactions,omitempty"`                                          // the totals
 	ModerationChanges *ModerationChanges     `protobuf:"bytes,11,opt,name=moderation_changes,json=moderationChanges,proto3" json:"moderation_changes,omitempty"` // in place of moderation: the first page; unset: there is no moderation
+	CountsOnly        bool                   `protobuf:"varint,12,opt,name=counts_only,json=countsOnly,proto3" json:"counts_only,omitempty"`                     // as in RoomUpdate
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2332,6 +2333,13 @@ func (x *Subscribed) GetModerationChanges() *ModerationChanges {
 		return x.ModerationChanges
 	}
 	return nil
+}
+
+func (x *Subscribed) GetCountsOnly() bool {
+	if x != nil {
+		return x.CountsOnly
+	}
+	return false
 }
 
 // ModerationChanges is one page of the changes of a room's moderation. The edge applies
@@ -2656,6 +2664,7 @@ type RoomUpdate struct {
 	Moderation        *Moderation            `protobuf:"bytes,8,opt,name=moderation,proto3" json:"moderation,omitempty"`                                         // all of it, set when it changed
 	Reactions         []*ReactionCount       `protobuf:"bytes,9,rep,name=reactions,proto3" json:"reactions,omitempty"`                                           // all totals, set when one changed
 	ModerationChanges *ModerationChanges     `protobuf:"bytes,10,opt,name=moderation_changes,json=moderationChanges,proto3" json:"moderation_changes,omitempty"` // in place of moderation
+	CountsOnly        bool                   `protobuf:"varint,11,opt,name=counts_only,json=countsOnly,proto3" json:"counts_only,omitempty"`                     // the room keeps no names; when that ends, edges send theirs again
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2758,6 +2767,13 @@ func (x *RoomUpdate) GetModerationChanges() *ModerationChanges {
 		return x.ModerationChanges
 	}
 	return nil
+}
+
+func (x *RoomUpdate) GetCountsOnly() bool {
+	if x != nil {
+		return x.CountsOnly
+	}
+	return false
 }
 
 type RoomGone struct {
@@ -5152,7 +5168,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03gap\x18\x03 \x01(\v2\x17.barrage.rpc.v1.FeedGapH\x00R\x03gap\x124\n" +
 	"\x06update\x18\x04 \x01(\v2\x1a.barrage.rpc.v1.RoomUpdateH\x00R\x06update\x12.\n" +
 	"\x04gone\x18\x05 \x01(\v2\x18.barrage.rpc.v1.RoomGoneH\x00R\x04goneB\a\n" +
-	"\x05frame\"\xa5\x03\n" +
+	"\x05frame\"\xc6\x03\n" +
 	"\n" +
 	"Subscribed\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -5168,7 +5184,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"moderation\x12;\n" +
 	"\treactions\x18\n" +
 	" \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\x12P\n" +
-	"\x12moderation_changes\x18\v \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\"\xdb\x01\n" +
+	"\x12moderation_changes\x18\v \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\x12\x1f\n" +
+	"\vcounts_only\x18\f \x01(\bR\n" +
+	"countsOnly\"\xdb\x01\n" +
 	"\x11ModerationChanges\x12\x18\n" +
 	"\areplace\x18\x01 \x01(\bR\areplace\x12.\n" +
 	"\x05given\x18\x02 \x03(\v2\x18.barrage.rpc.v1.SanctionR\x05given\x12.\n" +
@@ -5193,7 +5211,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xcd\x03\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xee\x03\n" +
 	"\n" +
 	"RoomUpdate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -5208,7 +5226,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"moderation\x12;\n" +
 	"\treactions\x18\t \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\x12P\n" +
 	"\x12moderation_changes\x18\n" +
-	" \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\"4\n" +
+	" \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\x12\x1f\n" +
+	"\vcounts_only\x18\v \x01(\bR\n" +
+	"countsOnly\"4\n" +
 	"\bRoomGone\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xf6\x01\n" +
