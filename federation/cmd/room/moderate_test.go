@@ -75,9 +75,9 @@ func TestModeratingAsOperator(t *testing.T) {
 	}{
 		{[]string{"mute", "lobby", "ann", "--for", "10m", "--reason", "spam"}, &rpc.Moderate{Action: "mute", User: "ann", DurationMs: 600_000, Reason: "spam"}, "ann can no longer publish in lobby until " + human.Time(noon.Add(10*time.Minute)) + "\n"},
 		{[]string{"mute", "lobby", "ann"}, &rpc.Moderate{Action: "mute", User: "ann"}, "ann can no longer publish in lobby\n"},
-		{[]string{"unmute", "lobby", "ann"}, &rpc.Moderate{Action: "unmute", User: "ann"}, "ann may publish in lobby\n"},
+		{[]string{"unmute", "lobby", "ann"}, &rpc.Moderate{Action: "unmute", User: "ann"}, "ann is not muted in lobby\n"},
 		{[]string{"ban", "lobby", "auth0|eve", "--reason", "enough"}, &rpc.Moderate{Action: "ban", User: "auth0|eve", Reason: "enough"}, "auth0|eve is banned in lobby\n"},
-		{[]string{"unban", "lobby", "eve"}, &rpc.Moderate{Action: "unban", User: "eve"}, "eve may come back in lobby\n"},
+		{[]string{"unban", "lobby", "eve"}, &rpc.Moderate{Action: "unban", User: "eve"}, "eve is not banned in lobby\n"},
 		{[]string{"retract", "lobby", "42", "--reason", "off topic"}, &rpc.Moderate{Action: "retract", Seq: 42, Reason: "off topic"}, "message 42 of lobby was retracted by message 77\n"},
 		{[]string{"purge", "lobby", "eve", "--reason", "spam"}, &rpc.Moderate{Action: "purge", User: "eve", Reason: "spam"}, "everything that eve wrote in lobby was retracted by message 77\n"},
 		{[]string{"ban", "lobby", "eve", "--purge"}, &rpc.Moderate{Action: "ban", User: "eve", Purge: true}, "eve is banned in lobby\neverything that eve wrote in lobby was retracted by message 77\n"},

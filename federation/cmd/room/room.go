@@ -71,7 +71,7 @@ func Command() *cli.Command {
 			{
 				Name: "unmute", Args: "ROOM USER", Summary: "Let a muted user publish again", About: patternNote, Group: moderation,
 				Examples: "barrage room unmute lobby ann",
-				Action:   operator.Do(plain, lift(protocol.Unmute, "may publish")), Refused: []string{"for", "purge", "reason"},
+				Action:   operator.Do(plain, lift(protocol.Unmute, "is not muted")), Refused: []string{"for", "purge", "reason"},
 			},
 			{
 				Name: "ban", Args: "ROOM USER", Summary: "Remove a user from a room, and keep them out", About: patternNote, Group: moderation,
@@ -81,7 +81,7 @@ func Command() *cli.Command {
 			{
 				Name: "unban", Args: "ROOM USER", Summary: "Let a banned user join again", About: patternNote, Group: moderation,
 				Examples: "barrage room unban lobby eve",
-				Action:   operator.Do(plain, lift(protocol.Unban, "may come back")), Refused: []string{"for", "purge", "reason"},
+				Action:   operator.Do(plain, lift(protocol.Unban, "is not banned")), Refused: []string{"for", "purge", "reason"},
 			},
 			{
 				Name: "sanctions", Args: "ROOM", Summary: "List the mutes and bans in a room", Group: moderation,

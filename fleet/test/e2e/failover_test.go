@@ -171,8 +171,8 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 		k.mu.Unlock()
 	}
 
-	says(t, other.run(t, "room", "unmute", room, "troll"), "troll may publish in square")
-	says(t, other.run(t, "room", "unban", room, "villain"), "villain may come back")
+	says(t, other.run(t, "room", "unmute", room, "troll"), "troll is not muted in square")
+	says(t, other.run(t, "room", "unban", room, "villain"), "villain is not banned")
 	for _, k := range trolls {
 		k.more(t, "accepted", 3)
 		k.end()
