@@ -143,6 +143,7 @@ func (s *session) Consume(c *lean.Conn, data []byte) (int, error) {
 	}
 	if len(s.m.batch) > 0 {
 		s.m.track.Deliver(s.m.batch, ledger.Now())
+		s.m.run.toMembers.Add(uint64(len(s.m.batch)))
 	}
 	s.checkLive()
 	return used, err

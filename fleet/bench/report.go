@@ -16,6 +16,9 @@ type Report struct {
 	Mode        string    `json:"mode"`
 	Began       time.Time `json:"began"`
 	Servers     []string  `json:"servers"`
+	Encoding    string    `json:"encoding"`
+	Compress    bool      `json:"compress"`
+	ResumeTLS   bool      `json:"resume_tls"`
 	Rooms       int       `json:"rooms"`
 	Members     int       `json:"members_per_room"`
 	Publishers  int       `json:"publishers_per_room"`
@@ -53,7 +56,7 @@ func (r *run) report() Report {
 		Mode: o.mode, Began: r.began.UTC(), Rooms: o.Rooms, Members: o.Members, Publishers: o.Publishers,
 		Connections: len(r.members) + len(r.clients), Rate: o.Rate, Size: o.Size, CPUs: runtime.NumCPU(),
 		Seconds: r.after.at.Sub(r.before.at).Seconds(), UnmeasuredSeconds: o.Warmup.Seconds(),
-		Account: r.ledger.Close(), Storm: r.recovery,
+		Account: r.ledger.Close(), Storm: r.recovery, Encoding: o.Encoding, Compress: o.Compress, ResumeTLS: o.ResumeTLS,
 	}
 	if o.mode == "publish" {
 		rep.Rate, rep.Outstanding = 0, o.Outstanding
@@ -77,8 +80,8 @@ func (r *run) report() Report {
 	if delivered > 0 {
 		rep.CPUPerDelivery = rep.ServerCPUSeconds * 1e6 / delivered
 	}
-	if delivered > 0 && o.mode == "fanout" && o.PublishOnly { // otherwise some deliveries are to connections that are not counted
-		rep.BytesPerDelivery = (float64(r.after.bytes) - float64(r.before.bytes)) / delivered
+	if n := r.after.messages - r.before.messages; n > 0 && o.mode != "storm" { // its first connections are gone
+		rep.BytesPerDelivery = (float64(r.after.bytes) - float64(r.before.bytes)) / float64(n)
 	}
 	rep.ServerRSS = r.after.usage.RSS
 	if len(r.members) > 0 && o.mode == "idle" {

@@ -3,11 +3,13 @@ package bench
 import (
 	"context"
 	"crypto/rand"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,6 +36,7 @@ type run struct {
 	members    []*member
 	publishers []*publisher
 	clients    []*client.Client
+	toMembers  atomic.Uint64 // deliveries, without those to publishers
 
 	began    time.Time
 	before   reading // at the end of the warm-up
@@ -53,7 +56,8 @@ type reading struct {
 	usage  proc.Usage
 	self   proc.Usage
 	counts ledger.Progress
-	bytes  uint64 // received by the members
+	// What the members have received, without the publishers.
+	bytes, messages uint64
 }
 
 func newRun(opt options, stderr io.Writer) (*run, error) {
@@ -134,6 +138,9 @@ func (r *run) nextClient(first int) int {
 
 // withAdvice adds advice to a network error.
 func withAdvice(err error) error {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return fmt.Errorf("%w: on Linux, set SSL_CERT_FILE to a file with the authority's certificate", err)
+	}
 	if _, ok := errors.AsType[*net.OpError](err); ok {
 		return fmt.Errorf("%w: check that an edge is running at that address, and that --server is correct", err)
 	}
@@ -228,7 +235,7 @@ func (r *run) measure() (reading, error) {
 	if s.usage, err = proc.Read(r.opt.pids); err != nil {
 		return s, err
 	}
-	s.bytes = r.loop.Received()
+	s.bytes, s.messages = r.loop.Received(), r.toMembers.Load()
 	s.self, err = proc.Self()
 	return s, err
 }

@@ -34,7 +34,7 @@ func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 		t.Helper()
 		server := regexp.MustCompile(scheme + `://[^ \]]+`).FindString(c.edges[0].said(t))
 		cmd := exec.CommandContext(t.Context(), barrage(t, ""), append(strings.Fields(
-			"bench fanout --members 40 --rate 50 --size 400 --publish-only --warmup 0s --duration 2s --drain 1m "+flags),
+			"bench fanout --members 40 --rate 50 --size 400 --warmup 0s --duration 2s --drain 1m "+flags),
 			"--server", server, "--token-key", c.keyFile)...)
 		var progress strings.Builder
 		cmd.Env, cmd.Stderr = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(web, "ca.crt")), &progress
