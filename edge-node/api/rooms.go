@@ -10,7 +10,7 @@ import (
 type historyIn struct {
 	Room    string `path:"room" max:"room"`
 	From    uint64 `query:"from" doc:"seq of the first message; absent: the oldest or, with reverse, the newest"`
-	TimeMS  uint64 `query:"time_ms" doc:"in place of from: begin at this time or, with reverse, end before it; Unix milliseconds"`
+	TimeMS  uint64 `query:"time_ms" doc:"in place of from: begin at this time or, with reverse, end before it; Unix milliseconds, and 0 is the same as none"`
 	Earlier uint32 `query:"earlier" doc:"with time_ms: begin this many messages earlier"`
 	Limit   uint32 `query:"limit" doc:"default and maximum: 1000"`
 	Reverse bool   `query:"reverse" doc:"read backward, starting at from; the messages in the response are still in ascending order"`

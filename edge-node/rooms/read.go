@@ -83,8 +83,10 @@ func historyRequest(h *wire.History, user string, rank rpc.Rank) (*rpc.HistoryRe
 		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxHistory)
 	case req.TimeMs != 0 && req.From != 0:
 		return nil, protocol.Errorf(protocol.BadArgument, "give either from or time_ms, not both")
-	case req.Earlier != 0 && (req.TimeMs == 0 || req.Reverse || req.Earlier >= req.Limit):
-		return nil, protocol.Errorf(protocol.BadArgument, "earlier needs time_ms, must be less than limit, and does not work with reverse")
+	case req.Earlier != 0 && (req.TimeMs == 0 || req.Reverse):
+		return nil, protocol.Errorf(protocol.BadArgument, "earlier needs a time_ms above 0, and does not work with reverse")
+	case req.Earlier >= req.Limit:
+		return nil, protocol.Errorf(protocol.BadArgument, "earlier must be less than limit, which is %d", req.Limit)
 	}
 	if h.GetEpoch() != "" {
 		epoch, err := protocol.ParseEpoch(h.GetEpoch())

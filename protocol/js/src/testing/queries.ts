@@ -15,8 +15,8 @@ export function history(session: Session, query: History): ServerFrame {
   if (refused) return refused;
   if (limit > maxHistory) return refusal(108, `limit must be at most ${maxHistory}`);
   if (time && from) return refusal(108, "give either from or time_ms, not both");
-  if (earlier && (!time || reverse || earlier >= count))
-    return refusal(108, "earlier needs time_ms, must be less than limit, and does not work with reverse");
+  if (earlier && (!time || reverse)) return refusal(108, "earlier needs a time_ms above 0, and does not work with reverse");
+  if (earlier >= count) return refusal(108, `earlier must be less than limit, which is ${count}`);
   const { service, user } = session;
   const id = user?.id ?? "";
   const room = service.room(name);
