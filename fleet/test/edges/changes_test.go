@@ -16,19 +16,23 @@ import (
 
 func TestCostsWithManyEdges(t *testing.T) {
 	t.Parallel()
-	manyEdges(t, 1, 30, 0)
+	manyEdges(t, 1, 30, 1, 0)
 }
 
+// The four cases have every pair of values.
 func TestLongCostsWithManyEdges(t *testing.T) {
-	for _, edges := range []int{30, 300} {
-		for _, roundTrip := range []time.Duration{0, far} {
-			t.Run(fmt.Sprint(edges, " edges at ", roundTrip), func(t *testing.T) { manyEdges(t, 3, edges, roundTrip) })
-		}
+	for _, c := range []struct {
+		edges, history int
+		roundTrip      time.Duration
+	}{{30, 1, 0}, {30, 100, far}, {300, 1, far}, {300, 100, 0}} {
+		t.Run(fmt.Sprintf("%d edges, %d times the history, at %s", c.edges, c.history, c.roundTrip), func(t *testing.T) {
+			manyEdges(t, 3, c.edges, c.history, c.roundTrip)
+		})
 	}
 }
 
-// The bounds are the same for every number of edges and every distance.
-func manyEdges(t *testing.T, nodes, n int, roundTrip time.Duration) {
+// The bounds are the same for every number of edges, amount of history and distance.
+func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	const (
 		renewal     = 5 * time.Second // of leases
 		idleEntries = 2 * 2           // per second: two for control, and two for the rooms' shard
@@ -36,11 +40,25 @@ func manyEdges(t *testing.T, nodes, n int, roundTrip time.Duration) {
 		busyBlocks  = 40 // per second
 	)
 	c := startCluster(t, nodes)
-	policies := []*rpc.Policy{{Pattern: "busy", PublishRate: 100_000, PublishBurst: 100_000}}
+	policies := []*rpc.Policy{{Pattern: "busy", PublishRate: 100_000, PublishBurst: 100_000}, {Pattern: "lobby", PublishRate: 100_000, PublishBurst: 100_000, RetainMessages: 100_000, RetainBytes: 1 << 30}}
 	for i := range 200 {
 		policies = append(policies, &rpc.Policy{Pattern: fmt.Sprintf("channel-%d:*", i), Moderators: []string{"ann", "bob"}})
 	}
 	c.setPolicies(policies...)
+	writer := c.startLight(n+1, 0).connected()
+	await.True(t, "the policies are in force", func() bool {
+		writer.publish("lobby", "bob", -1)
+		writer.pending.Wait()
+		return must(c.operator.ShowRoom(t.Context(), &rpc.HeadRequest{Room: "lobby"}))(t).GetPolicy().GetRetainMessages() > 1000
+	})
+	for i := range history { // each time 200 messages and 10 sanctions
+		for j := range 200 {
+			writer.publish("lobby", "bob", 200*i+j)
+		}
+		writer.pending.Wait()
+	}
+	writer.banMany("lobby", 10*history)
+	writer.Close()
 	e := c.startEdge(roundTrip)
 	var edges []*lightEdge
 	var feeds []*countingFeed
@@ -73,7 +91,6 @@ func manyEdges(t *testing.T, nodes, n int, roundTrip time.Duration) {
 	}
 
 	viewer := e.connect("viewer")
-	edges[0].banMany("lobby", 1000)
 	viewer.join(&wire.Join{Room: "lobby"})
 	cheap := func(what string, f func()) {
 		all, beyondIdle := e.link.cost(f)

@@ -38,7 +38,9 @@ func TestLongJoinsToNewRoomsFarFromCore(t *testing.T) {
 	if t.Logf("the joins took %v", time.Since(began)); failed > 0 {
 		t.Fatalf("%d joins have failed", failed)
 	}
+	began = time.Now()
 	await.True(t, "core counts all members", func() bool { return c.members() == rooms })
+	t.Logf("the counts were right %v after the last join", time.Since(began))
 	began = time.Now()
 	for _, u := range users {
 		_ = u.Close()
