@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
 )
 
 // Accept is called for each new connection, before its first byte is read. It returns the
@@ -24,6 +25,7 @@ type connSet struct {
 
 	mu     sync.Mutex       // guards the fields below
 	conns  map[uint64]*conn // by id
+	peak   shrink.Peak      // of conns
 	lastID uint64
 	poller *poller // started by the first connection that can be parked, stopped by wait
 	closed bool
@@ -117,7 +119,7 @@ func (c *conn) serve() {
 // forget removes a connection from the set.
 func (s *connSet) forget(c *conn) {
 	s.mu.Lock()
-	delete(s.conns, c.id)
+	shrink.Delete(&s.conns, &s.peak, c.id)
 	s.mu.Unlock()
 	s.wg.Done()
 }

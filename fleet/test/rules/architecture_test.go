@@ -76,7 +76,7 @@ var light = map[string][]string{
 	"protocol/wire":      nil,
 	"protocol/history":   nil,
 	"protocol/token":     {"protocol"},
-	"protocol/transport": {"protocol", "protocol/peer/dialer", "protocol/peer/socket"},
+	"protocol/transport": {"protocol", "protocol/ops/shrink", "protocol/peer/dialer", "protocol/peer/socket"},
 	"protocol/client":    {"protocol", "protocol/wire", "protocol/transport"},
 	"filter":             {"filter/fold"},
 }
