@@ -1,6 +1,7 @@
 package edges_test
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -51,19 +52,45 @@ func owner(stack []uintptr) string {
 	}
 }
 
-func TestLongNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 100_000, 5000) }
+// idleWork counts what core and the edge do in a second while nobody uses them. Allocations stand for the work of
+// their timers.
+func idleWork(c *cluster) (entries float64, allocatedKB int) {
+	var before, after runtime.MemStats
+	began := time.Now()
+	first, _ := c.totals()
+	runtime.ReadMemStats(&before)
+	<-time.After(2 * time.Second)
+	runtime.ReadMemStats(&after)
+	last, _ := c.totals()
+	seconds := time.Since(began).Seconds()
+	return float64(last-first) / seconds, int(float64(after.TotalAlloc-before.TotalAlloc)/seconds) >> 10
+}
 
-func TestNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 2000, 2000) }
+func TestLongNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 100_000) }
+
+func TestNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 2000) }
 
 // churn lets users come in waves. Each visits a room of their own and the lobby, reads, reacts, and leaves.
-func churn(t *testing.T, users, wave int) {
-	const keptBytes = 400 << 10
+func churn(t *testing.T, users int) {
+	const (
+		wave = 2000
+		// What may be more than before, for any number of users.
+		keptBytes      = 512 << 10 // small tables and the runtime's timers do not shrink
+		keptGoroutines = 100       // the transport keeps up to 64 idle workers
+		idleEntries    = 1         // a second: the renewal of a lease may fall into either count
+		idleKB         = 64        // a second: the same
+	)
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = sampleBytes
 	c := startCluster(t, 1)
 	c.setPolicies(&rpc.Policy{Pattern: "*", IdleMs: 1000})
-	e := c.startEdge(0, func(cfg *edgenode.Config) { cfg.Tails.Linger = time.Second })
-	e.connect("host").join(&wire.Join{Room: "lobby"})
+	e := c.startEdge(0, func(cfg *edgenode.Config) {
+		// A session that has ended is freed when its next heartbeat, or the answer to it, would be due.
+		cfg.Tails.Linger, cfg.Limits.Heartbeat, cfg.Limits.HeartbeatTimeout = time.Second, 10*time.Second, time.Minute
+	})
+	host := e.connect("host")
+	host.join(&wire.Join{Room: "lobby"})
+	host.stay()
 	visit := func(first, n int) {
 		list := make([]*user, n)
 		for i := range list {
@@ -96,25 +123,31 @@ func churn(t *testing.T, users, wave int) {
 	}
 	visit(0, 10) // what is made once, at the first use
 	allGone()
+	entriesBefore, allocatedBefore := idleWork(c)
 	before, had := ownHeap()
 	goroutines := runtime.NumGoroutine()
 	for first := 10; first < users; first += wave {
 		visit(first, wave)
 	}
 	allGone()
-	var now int
-	var has map[string]int
-	defer func() {
-		t.Logf("%d users and rooms have left %d KB", users, (now-before)>>10)
+	await.Success(t, "heap and idle work are as before", func() error {
+		entries, allocated := idleWork(c)
+		now, has := ownHeap()
+		more := runtime.NumGoroutine() - goroutines
+		report := fmt.Sprintf("%d users and rooms have left %d KB and %d goroutines; an idle second has %.1f log entries (before: %.1f) and allocates %d KB (before: %d)",
+			users, (now-before)>>10, more, entries, entriesBefore, allocated, allocatedBefore)
 		for name, size := range has {
 			if size-had[name] > keptBytes/10 {
-				t.Logf("%s keeps %d KB", name, (size-had[name])>>10)
+				report += fmt.Sprintf("\n%s keeps %d KB", name, (size-had[name])>>10)
 			}
 		}
-	}()
-	await.True(t, "the heap is as before", func() bool {
-		<-time.After(time.Second) // collections in a row would keep the others from running
-		now, has = ownHeap()
-		return now-before <= keptBytes && runtime.NumGoroutine() <= goroutines+100 // the transport keeps up to 64 idle workers
+		if now-before > keptBytes || more > keptGoroutines || entries > entriesBefore+idleEntries || allocated > allocatedBefore+idleKB {
+			return errors.New(report)
+		}
+		t.Log(report)
+		return nil
 	})
+	if rooms := e.metric("rooms"); rooms != 1 {
+		t.Errorf("the edge has %d rooms, want the lobby: its host has stayed", rooms)
+	}
 }

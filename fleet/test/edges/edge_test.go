@@ -166,12 +166,32 @@ func (u *user) next(match func(*wire.ServerFrame) bool) *wire.ServerFrame {
 	for {
 		f := must(protocol.DecodeServer(protocol.Proto, must(u.ReadFrame())(t)))(t)
 		if f.GetHeartbeat() != nil {
-			_ = u.WriteFrames(protocol.AppendClient(nil, protocol.Proto, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{}}})) // the next read reports an error
+			u.answerHeartbeat()
 		}
 		if match(f) {
 			return f
 		}
 	}
+}
+
+// stay reads and answers heartbeats until the test ends.
+func (u *user) stay() {
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for frame, err := u.ReadFrame(); err == nil; frame, err = u.ReadFrame() {
+			if f, _ := protocol.DecodeServer(protocol.Proto, frame); f.GetHeartbeat() != nil {
+				u.answerHeartbeat()
+			}
+		}
+	})
+	u.edge.cluster.t.Cleanup(func() {
+		_ = u.Close()
+		reading.Wait()
+	})
+}
+
+func (u *user) answerHeartbeat() {
+	_ = u.WriteFrames(protocol.AppendClient(nil, protocol.Proto, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{}}})) // the next read reports an error
 }
 
 func (u *user) reply() *wire.ServerFrame {
