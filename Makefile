@@ -74,7 +74,7 @@ test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real 
 		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && fleet/dev/web/build.sh --check; \
 	fi
 	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /fleet/test/e2e) && \
-		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults)' -count=1 -parallel 3 -timeout 20m ./fleet/test/e2e; } | $(REPORT)
+		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults|Soak)' -count=1 -parallel 3 -timeout 20m ./fleet/test/e2e; } | $(REPORT)
 	@command -v npm >/dev/null || { echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$${NO_SKIPS:-}" ]; }
 
 .PHONY: test-all
@@ -87,6 +87,12 @@ test-upgrade: bin/barrage $(GOTESTSUM) ## a cluster of the last release is upgra
 .PHONY: test-history
 test-history: ## ten million old messages cost no more memory or start time than ten thousand
 	go test -run '^TestHistoryCostsNoMemoryAndNoStart$$' -count=1 -v -timeout 20m ./core/room -old-messages 10000000
+
+MINUTES ?= 30
+
+.PHONY: test-soak
+test-soak: ## users, rooms and edges come and go for MINUTES (default 30); fails if heap, goroutines or descriptors keep rising
+	go test -vet=off -run '^TestSoak$$' -count=1 -v -timeout 0 ./fleet/test/e2e -soak-minutes "$(or $(MINUTES),0)"
 
 # Which seeds make test-faults and make test-model run, and where the first keeps its results. FAULTS replaces their schedules.
 SEEDS   ?= 1-200

@@ -45,13 +45,16 @@ type clusterOptions struct {
 	tags    string   // of the build
 	program string   // runs instead of a new build
 	shards  int      // 0: the default
+	core    []string // further flags of the core nodes
 	edge    []string // further flags of the edges
+	env     []string // further environment of all processes
 	regions []string // of the core nodes and of the edges, by their number; empty: all are in one region
 
 	plant string   // a bug to plant, in a build with the tag plantedbugs
 	data  []string // directories of the cores; empty: temporary ones
 
-	anyDay bool // certificates and tokens are valid for a month before today and after it
+	noEdges bool // the test starts its own
+	anyDay  bool // certificates and tokens are valid for a month before today and after it
 }
 
 func (o clusterOptions) region(i int) []string {
@@ -98,10 +101,10 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 		if o.shards > 0 {
 			args = append(args, "--shards", fmt.Sprint(o.shards))
 		}
-		args = append(args, o.region(i)...)
+		args = slices.Concat(args, o.region(i), o.core)
 		c.cores = append(c.cores, newProcess(t, name, bin, ops, args...))
 	}
-	for i := range edgeCount {
+	for i := 0; i < edgeCount && !o.noEdges; i++ {
 		name := fmt.Sprintf("e%d", i+1)
 		_, tlsDir := c.issue(t, pki.Edge, name)
 		http, tcp, ops := freeAddress(t), freeAddress(t), freeAddress(t)
@@ -121,7 +124,7 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 		backdate(t, c.ca, c.dir)
 	}
 	for _, p := range c.all() {
-		p.env = append(p.env, "BARRAGE_PLANT="+o.plant)
+		p.env = append(slices.Clone(o.env), "BARRAGE_PLANT="+o.plant)
 	}
 	// The first node creates the cluster when the others have said that they have no data. Earlier releases do not
 	// answer until they have found a cluster, so their first node starts alone.
@@ -347,5 +350,12 @@ func eventually(t *testing.T, ctx context.Context, what string, f func() error) 
 			t.Fatalf("%s: %v", what, err)
 		case <-time.After(100 * time.Millisecond):
 		}
+	}
+}
+
+func succeed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

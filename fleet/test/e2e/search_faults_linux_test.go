@@ -309,10 +309,3 @@ func commandError(out string, err error) error {
 	}
 	return nil
 }
-
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
