@@ -58,6 +58,8 @@ type Room struct {
 	lastPresence time.Time
 	joined, gone []*wire.Member
 
+	dropped bool // core has dropped the room, and the feed waits for the next one of this name
+
 	moderationFeed moderationFeed
 
 	reactions reactions
@@ -95,7 +97,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		r.epoch = s.GetEpoch()
 		r.restartTail(s.GetStart())
 	}
-	r.live = true
+	r.live, r.dropped = true, false
 	if !begin && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
 		r.presence = true
 	}
@@ -221,12 +223,13 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 }
 
 // Gone implements upstream.Feed. Core has dropped the room. The next presence command
-// creates it again, under another epoch.
+// creates it again, under another epoch. Core answers the new subscription with Gone too, and
+// then waits for the room.
 func (r *Room) Gone(g *rpc.RoomGone) {
 	r.mu.Lock()
-	again := !r.closed && r.live && g.GetEpoch() == r.epoch
+	again := !r.closed && r.live && !r.dropped && g.GetEpoch() == r.epoch
 	if again {
-		r.members = 0
+		r.members, r.dropped = 0, true
 	}
 	r.mu.Unlock()
 	if again {

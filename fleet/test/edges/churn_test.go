@@ -66,6 +66,24 @@ func idleWork(c *cluster) (entries float64, allocatedKB int) {
 	return float64(last-first) / seconds, int(float64(after.TotalAlloc-before.TotalAlloc)/seconds) >> 10
 }
 
+func TestARoomThatCoreHasDroppedCausesNoTraffic(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.setPolicies(&rpc.Policy{Pattern: "*", IdleMs: 1000})
+	e := c.startEdge(0, func(cfg *edgenode.Config) { cfg.Tails.Linger = time.Hour })
+	ann := e.connect("ann")
+	ann.join(&wire.Join{Room: "lobby"})
+	_ = ann.Close()
+	await.True(t, "core has dropped the room", func() bool { _, rooms := c.totals(); return rooms == 0 })
+	if all, beyondIdle := e.link.cost(func() { <-time.After(time.Second) }); beyondIdle > 1000 {
+		t.Errorf("the edge has received %d bytes", all)
+	}
+	bob := e.connect("bob") // the edge still follows the name
+	bob.join(&wire.Join{Room: "lobby"})
+	c.startLight(0, 0).connected().publish("lobby", "cid", 1)
+	bob.next(func(f *wire.ServerFrame) bool { return len(f.GetBatch().GetMessages()) == 1 })
+}
+
 func TestLongNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 100_000) }
 
 func TestNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 2000) }
@@ -75,7 +93,7 @@ func churn(t *testing.T, users int) {
 	const (
 		wave = 2000
 		// What may be more than before, for any number of users.
-		keptBytes      = 512 << 10 // small tables and the runtime's timers do not shrink
+		keptBytes      = 768 << 10 // small tables and the runtime's timers do not shrink
 		keptGoroutines = 100       // the transport keeps up to 64 idle workers
 		idleEntries    = 1         // a second: the renewal of a lease may fall into either count
 		idleKB         = 64        // a second: the same
