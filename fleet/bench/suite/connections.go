@@ -10,9 +10,9 @@ import (
 	"sync"
 )
 
-// crowd returns the flags for --idle connections in rooms of this size.
-func (s *suite) crowd(size int) string {
-	return fmt.Sprintf("--rooms %d --members %d", s.idle/size, size)
+// crowd returns the flags for that many connections in rooms of this size.
+func crowd(connections, size int) string {
+	return fmt.Sprintf("--rooms %d --members %d", connections/size, size)
 }
 
 func (s *suite) join(ctx context.Context) {
@@ -27,6 +27,7 @@ func (s *suite) join(ctx context.Context) {
 		return func(c *cluster) []string { return c.flags(urls(c)[:1], slices.Concat(c.edges[:1], c.cores)) }
 	}
 	secure, plain := on(func(c *cluster) []string { return c.wss }), on(func(c *cluster) []string { return c.ws })
+	clients := min(s.idle, 2000) // handshakes are slow
 	const brief, idle = " --warmup 300ms --duration 1ms", "idle --settle 0s --encoding json --compress "
 	pair := func(detail, load string) []*trial {
 		return []*trial{
@@ -34,18 +35,18 @@ func (s *suite) join(ctx context.Context) {
 			s.secure("centrifuge"+detail, "centrifuge --json --token --rate 0 "+load+brief),
 		}
 	}
-	trials := slices.Concat(pair(", rooms of 1,000", s.crowd(1000)), pair(", rooms of 1,000, resumed sessions", s.crowd(1000)+" --resume-tls"),
-		pair(", rooms of 10", s.crowd(10)), []*trial{
-			s.secure("uWebSockets, rooms of 1,000, no token", "uwebsockets --rate 0 "+s.crowd(1000)+brief),
-			s.own("Barrage, rooms of 1,000, without TLS", fresh, idle+s.crowd(1000)+brief, plain),
+	trials := slices.Concat(pair(", rooms of 1,000", crowd(clients, 1000)), pair(", rooms of 1,000, resumed sessions", crowd(clients, 1000)+" --resume-tls"),
+		pair(", rooms of 10", crowd(clients, 10)), []*trial{
+			s.secure("uWebSockets, rooms of 1,000, no token", "uwebsockets --rate 0 "+crowd(clients, 1000)+brief),
+			s.own("Barrage, rooms of 1,000, without TLS", fresh, idle+crowd(clients, 1000)+brief, plain),
 		})
 	s.inTurns(ctx, trials...)
-	s.table("Connect and join: "+count(s.idle, "client")+" over wss with an Ed25519 token, 32 at a time, into new rooms.", trials, edge, cores)
+	s.table("Connect and join: "+count(clients, "client")+" over wss with an Ed25519 token, 32 at a time, into new rooms.", trials, edge, cores)
 }
 
 func (s *suite) idleMemory(ctx context.Context) {
 	resident := column{"resident KB a connection", 1, func(r result) float64 { return r.RSSPerConnection / 1e3 }}
-	load := s.crowd(1000) + " --duration 13s"
+	load := crowd(s.idle, 1000) + " --duration 13s"
 	plain := append([]*trial{s.own("Barrage edge", fresh, "idle --settle 0s "+load, toEdge)}, s.webPeers(load+" --rate 0")...)
 	secure := append([]*trial{s.own("Barrage edge, TLS", fresh, "idle --settle 0s "+load, overTLS)}, s.securePeers(", TLS", load+" --rate 0")...)
 	for range s.rounds {

@@ -105,7 +105,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.only, "only", strings.Join(tableNames(), ","), "tables to measure")
 	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
 	flags.IntVar(&o.members, "members", 1000, "members of fanout and storm; rooms of small")
-	flags.IntVar(&o.idle, "idle", 5000, "connections of join and idle")
+	flags.IntVar(&o.idle, "idle", 5000, "connections of idle, and up to 2000 of them for join")
 	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each row; the rows of a table take turns")
 	flags.IntVar(&o.rooms, "rooms", 600_000, "rooms on the node that is killed")
 	if err := flags.Parse(args); err != nil {
