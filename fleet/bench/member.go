@@ -43,6 +43,7 @@ type session struct {
 	websocket bool
 	resumes   bool
 	joined    bool          // Owned by Consume
+	in        chan struct{} // closed when the join is answered
 	head      uint64        // live once all messages up to here have arrived. Owned by Consume
 	live      chan struct{} // closed when the member has caught up
 	isLive    bool          // Owned by Consume
@@ -51,8 +52,7 @@ type session struct {
 	expected  atomic.Bool   // the connection was closed by this side
 }
 
-// connect opens a connection, joins, and waits until the member has everything
-// up to the room's head.
+// connect opens a connection and joins.
 func (m *member) connect(ctx context.Context) error {
 	opt := &m.run.opt
 	target := opt.servers[m.number%len(opt.servers)]
@@ -64,7 +64,7 @@ func (m *member) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s := &session{m: m, websocket: isWebSocket(target), live: make(chan struct{}), ended: make(chan struct{})}
+	s := &session{m: m, websocket: isWebSocket(target), in: make(chan struct{}), live: make(chan struct{}), ended: make(chan struct{})}
 	token, err := m.run.tokens.Issue(fmt.Sprintf("bench-m%d", m.number))
 	if err != nil {
 		nc.Close()
@@ -87,8 +87,19 @@ func (m *member) connect(ctx context.Context) error {
 	if m.conn, err = m.run.loop.Add(nc, received, s); err != nil {
 		return err
 	}
+	return s.await(ctx, s.in)
+}
+
+// catchUp waits until the member has everything up to the room's head at its join. In a
+// crowd, the newest messages come with the next flush.
+func (m *member) catchUp(ctx context.Context) error {
+	s := m.session.Load()
+	return s.await(ctx, s.live)
+}
+
+func (s *session) await(ctx context.Context, event <-chan struct{}) error {
 	select {
-	case <-s.live:
+	case <-event:
 		return nil
 	case <-s.ended:
 		return s.err
@@ -250,6 +261,9 @@ func (s *session) control(c *lean.Conn, frame []byte) error {
 }
 
 func (s *session) onJoined(j *wire.Joined) {
+	if !s.joined {
+		defer close(s.in)
+	}
 	s.joined, s.head = true, j.GetHead()
 	if !s.resumes {
 		s.m.track.Begin(j.GetEpoch(), j.GetHead())

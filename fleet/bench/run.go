@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/x509"
@@ -147,17 +148,18 @@ func withAdvice(err error) error {
 	return err
 }
 
-// connectMembers connects the members, a few at a time, and shows the progress with verb.
+// connectMembers connects the members, a few at a time, and waits until all have caught up.
+// It shows the progress with verb.
 func (r *run) connectMembers(ctx context.Context, verb string) error {
-	group, ctx := errgroup.WithContext(ctx)
+	group, joining := errgroup.WithContext(ctx)
 	group.SetLimit(r.opt.Parallel)
 	shown := time.Now()
 	for i, m := range r.members {
-		if ctx.Err() != nil {
+		if joining.Err() != nil {
 			break
 		}
 		group.Go(func() error {
-			if err := m.connect(ctx); err != nil {
+			if err := m.connect(joining); err != nil {
 				return fmt.Errorf("member %d: %w", m.number, err)
 			}
 			return nil
@@ -167,7 +169,15 @@ func (r *run) connectMembers(ctx context.Context, verb string) error {
 			fmt.Fprintf(r.stderr, "%6.1fs  %d of %d %s\n", time.Since(r.began).Seconds(), i, len(r.members), verb)
 		}
 	}
-	return group.Wait()
+	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
+		return err
+	}
+	for _, m := range r.members {
+		if err := m.catchUp(ctx); err != nil {
+			return fmt.Errorf("member %d: %w", m.number, err)
+		}
+	}
+	return nil
 }
 
 // load runs the senders during warm-up and measurement, then waits for pending messages.

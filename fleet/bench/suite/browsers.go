@@ -49,8 +49,7 @@ func (s *suite) fanout(ctx context.Context) {
 
 	detail, load, own = at(500)
 	trials = append(trials, own, s.windowed(detail, load, "short"), s.secure("uWebSockets"+detail, "uwebsockets "+load),
-		s.delayedCentrifuge(detail, load, 200*time.Millisecond), s.delayedCentrifuge(detail, load, 50*time.Millisecond),
-		s.secure("nats-server"+detail, "nats "+load+" "+afterFirstPing))
+		s.delayedCentrifuge(detail, load, 200*time.Millisecond), s.delayedCentrifuge(detail, load, 50*time.Millisecond)) // on two CPUs, nats-server falls behind for good
 
 	s.inTurns(ctx, trials...)
 	s.table("One room of "+count(s.members, "member")+", JSON over wss, texts of 128 B. Barrage compresses batches; the peers do not, which costs them less.",
