@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -57,12 +56,7 @@ func (s *Shard) Load(r machine.Reader) error {
 			return fmt.Errorf("load shard %d: %w", s.id, err)
 		}
 	}
-	var err error
-	s.order.after("", func(r *room) bool {
-		err = s.loadBlocks(r)
-		return err == nil
-	})
-	if err != nil {
+	if err := s.loadBlocks(); err != nil {
 		return fmt.Errorf("load shard %d: %w", s.id, err)
 	}
 	s.findOldRecords()
@@ -155,52 +149,6 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 	}
 	r.setName(name)
 	return r, true
-}
-
-// loadBlocks reads a room's blocks of the key window. If its record has no extent, it reads the cold ones too.
-func (s *Shard) loadBlocks(r *room) error {
-	next := uint64(0) // where the next block begins; 0: anywhere
-	if r.storesExtent {
-		if next = r.keys.first; next > r.head {
-			return nil
-		}
-	}
-	err := scanBlocks(s.store, r.path, next, r.head, false, func(b block) (bool, error) {
-		if next != 0 && b.first != next {
-			return false, missingBlock(r.name, next)
-		}
-		next = b.last() + 1
-		if !r.storesExtent {
-			if err := r.measure(b, r.first); err != nil {
-				return false, err
-			}
-		}
-		if b.first < r.keys.first {
-			return true, nil
-		}
-		s.window += b.memory()
-		return true, r.loadKeys(b)
-	})
-	if err == nil && (next != 0 && next != r.head+1 || uint64(r.keys.len()) != r.head+1-r.keys.first || !r.extentFits()) {
-		return fmt.Errorf("blocks of room %q are missing: %w", r.name, ErrCorrupt)
-	}
-	return err
-}
-
-// loadKeys adds a block of the key window.
-func (r *room) loadKeys(b block) error {
-	err := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
-		b.retracts = b.retracts || mark.Retracts != 0
-		r.sizes.push(uint32(len(record)))
-		h, bodyHash := b.hashes(uint32(seq - b.first))
-		plantForgottenKey(&h)
-		r.keys.add(&h, bodyHash)
-		if _, masked := maskedText(record, bodyHash); masked {
-			r.keys.masked.push(seq)
-		}
-	})
-	r.blocks.push(b.blockInfo)
-	return err
 }
 
 func (s *Shard) loadEdge(k, v []byte) bool {
