@@ -90,5 +90,7 @@ func TestAStateIsVerifiedBeforeItIsSent(t *testing.T) {
 		t.Fatalf("opening the snapshot for a peer: %v", err)
 	}
 	eventually(t, "the node to stop", func() bool { return len(m.fatal) > 0 })
-	<-m.fatal
+	if err := <-m.fatal; !errors.Is(err, machine.ErrCorrupt) {
+		t.Errorf("the node stopped with: %v", err)
+	}
 }
