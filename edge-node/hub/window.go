@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The flush window of a room is the least time between two flushes. A write costs about 7 µs,
+// The flush window of a room is the least time between two flushes. A write costs about the same,
 // however many messages it has. With r messages per second and a window of w seconds, one
 // write replaces r·w writes, to every member. See docs/adr/0050-crowds-get-a-longer-flush-window.md.
 const (
