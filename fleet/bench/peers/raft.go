@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft"         //nolint:depguard // measured alone
+	wal "github.com/hashicorp/raft-wal" //nolint:depguard // measured alone
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
