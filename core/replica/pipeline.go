@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,10 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport is Raft's transport with three changes:
+// transport is Raft's transport with these changes:
 //
 //   - A follower's answer waits until the leader has written the same entries (overlap.go).
 //   - A leadership transfer does not wait for a voter that does not respond.
+//   - The requests of an election are not lost on old connections (election.go).
 //   - A pipeline ends when a follower refuses a request.
 //
 // At the first refusal, which happens at every change of leaders, Raft stops reading the answers of a pipeline but
@@ -35,21 +34,6 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 		return err
 	}
 	return t.hold(id, target, args)
-}
-
-// TimeoutNow asks a voter to take over the leadership. Raft accepts no entries until this returns, so it returns
-// after one heartbeat at the latest. A voter that receives the request later still takes over, as after any election.
-func (t transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
-	answer := make(chan error, 1)
-	t.node.run(func(context.Context) { // until rpcTimeout, or until the shard closes its connections
-		answer <- t.NetworkTransport.TimeoutNow(id, target, args, &raft.TimeoutNowResponse{})
-	})
-	select {
-	case err := <-answer:
-		return err
-	case <-time.After(t.node.cfg.Heartbeat):
-		return fmt.Errorf("no answer within %s", t.node.cfg.Heartbeat)
-	}
 }
 
 func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {

@@ -106,7 +106,7 @@ func (s *Shard) startRaft() (err error) {
 	logger := hcLog{log: n.log, args: []any{"shard", s.id}, dedup: &logDedup{at: map[string]time.Time{}}}
 	s.layer = newStreamLayer(n, s.id)
 	s.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: s.layer, MaxPool: 3, MaxRPCsInFlight: farInFlight, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
+		Stream: s.layer, MaxPool: idleConns, MaxRPCsInFlight: farInFlight, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
 	})
 	defer func() {
 		if r := recover(); r != nil { // Raft panics if it cannot read a log record

@@ -67,7 +67,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 		// Raft's own transfer would wait for the disk at each step. If this election fails, an ordinary one follows.
 		s.node.run(func(context.Context) {
 			request := &raft.TimeoutNowRequest{RPCHeader: s.header()}
-			if err := s.trans.TimeoutNow(to.server().ID, to.server().Address, request, &raft.TimeoutNowResponse{}); err != nil {
+			if err := timeoutNow(s.trans, to.server().ID, to.server().Address, request); err != nil {
 				s.log.Warn("could not hand over the leadership", "shard", s.id, "to", to.ID, "error", err)
 			}
 		})

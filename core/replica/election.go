@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// idleConns is how many unused connections to one peer Raft's transport keeps.
+const idleConns = 3
+
+// onLiveConn repeats a request that has failed at once, as on a connection that the peer has closed. Followers do not
+// talk to each other, so their connections are often from before a restart, and Raft finds that out only by using
+// them. It sends the requests of an election once, so each such connection would cost a whole election.
+func onLiveConn(send func() error) error {
+	began := time.Now()
+	err := send()
+	for tries := 0; err != nil && tries < idleConns && time.Since(began) < rpcTimeout/2; tries++ {
+		err = send()
+	}
+	return err
+}
+
+func (t transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return onLiveConn(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+}
+
+func (t transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return onLiveConn(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+}
+
+// TimeoutNow asks a voter to take over the leadership. Raft accepts no entries until this returns, so it returns
+// after one heartbeat at the latest. A voter that receives the request later still takes over, as after any election.
+func (t transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
+	answer := make(chan error, 1)
+	t.node.run(func(context.Context) { // until rpcTimeout, or until the shard closes its connections
+		answer <- timeoutNow(t.NetworkTransport, id, target, args)
+	})
+	select {
+	case err := <-answer:
+		return err
+	case <-time.After(t.node.cfg.Heartbeat):
+		return fmt.Errorf("no answer within %s", t.node.cfg.Heartbeat)
+	}
+}
+
+func timeoutNow(t *raft.NetworkTransport, id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest) error {
+	return onLiveConn(func() error { return t.TimeoutNow(id, target, args, &raft.TimeoutNowResponse{}) })
+}
