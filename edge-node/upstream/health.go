@@ -129,6 +129,13 @@ func (t *trouble) judged(node string, useless error, now time.Time) {
 	}
 }
 
+// served records that a node serves every shard. So most nodes work, whatever the edge has found before.
+func (t *trouble) served() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	clear(t.noBetter)
+}
+
 // ended records the end of the last link, whose node had been silent for a while.
 func (t *trouble) ended(silent time.Duration, now time.Time) {
 	t.mu.Lock()

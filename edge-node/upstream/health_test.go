@@ -163,6 +163,22 @@ func TestAnEdgeWithOnlyUselessNodesStaysAndSaysSo(t *testing.T) {
 	}
 }
 
+// The edge would keep its clients, although other edges can serve them.
+func TestAProblemThatIsOverDoesNotCountForTheNextOne(t *testing.T) {
+	inCluster(t, "abc", func(f *fakeCluster) { f.core["a"].Problems(1) }, func(f *fakeCluster) {
+		f.dropped.Store("c", true)
+		f.isAt(0, "b")
+		f.core["a"].Problems()
+		f.isAt(3*time.Second, "b")
+		f.dropped.Store("a", true)
+		f.core["b"].Problems(1)
+		f.isAt(4*time.Second, "b")
+		if s := f.Service(); !s.Useless || s.Everywhere {
+			t.Errorf("got %+v", s)
+		}
+	})
+}
+
 func TestAnEdgeRefusesAnotherCluster(t *testing.T) {
 	inCluster(t, "ab", func(f *fakeCluster) { f.core["b"].Member("theirs", "b", "b") }, func(f *fakeCluster) {
 		if got := f.core["a"].Edge(f.Incarnation()).GetLevel(); got != rpc.Level {

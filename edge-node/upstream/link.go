@@ -346,6 +346,9 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			}
 			v := c.judge(l, now)
 			c.trouble.judged(l.welcome.GetNode(), v.useless, now)
+			if v.problems == 0 && v.useless == nil && now.Sub(l.welcomed) >= problemLimit {
+				c.trouble.served()
+			}
 			if v.useless != nil {
 				c.met.useless.Set(1)
 			} else {
