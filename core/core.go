@@ -338,6 +338,15 @@ func (c *Core) ShardTime(shard uint32) (ms int64, sure bool) { return c.node.Sha
 // Ready returns the reason why this node cannot serve edges yet, or nil if it can.
 func (c *Core) Ready() error { return c.server.Ready() }
 
+// AtFirstLevel returns an error until a new cluster uses all that its first node understands. With several nodes, that
+// is a moment after they are ready.
+func (c *Core) AtFirstLevel() error {
+	if c.server.BelowFirstLevel() {
+		return errors.New("the new cluster has not reached its first level yet")
+	}
+	return nil
+}
+
 // WaitReady waits until the node is ready or has a fatal error.
 func (c *Core) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(checkEvery)

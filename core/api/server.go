@@ -219,6 +219,9 @@ func (s *Server) State() (*rpc.ControlState, <-chan struct{}) { return s.shards.
 // Members returns the part that joins the cluster and gives up leadership.
 func (s *Server) Members() *members.Manager { return s.members }
 
+// BelowFirstLevel reports whether a new cluster does not use all that its first node understands yet.
+func (s *Server) BelowFirstLevel() bool { return s.level.BelowFirst() }
+
 // Ready returns the reason why this node cannot serve edges yet, or nil if it can.
 func (s *Server) Ready() error {
 	if err := cmp.Or(s.health.Ready(), s.members.NotJoined()); err != nil {

@@ -199,9 +199,12 @@ func (l *Level) awaitDecision(ctx context.Context, d *rpc.LevelDecision) {
 
 // Starting reports whether this is the only node of a new cluster whose shards are about to reach their first level.
 // Until then it would refuse new commands with the advice to upgrade.
-func (l *Level) Starting() bool {
-	nodes := l.shards.State().GetNodes()
-	if len(nodes) != 1 || l.cfg.PinnedBy != nil && l.cfg.PinnedBy() != "" {
+func (l *Level) Starting() bool { return len(l.shards.State().GetNodes()) == 1 && l.BelowFirst() }
+
+// BelowFirst reports whether the cluster is new, and edges do not have the level of its founder yet. The level rises
+// only while all nodes are up.
+func (l *Level) BelowFirst() bool {
+	if l.cfg.PinnedBy != nil && l.cfg.PinnedBy() != "" {
 		return false // the level may not rise for a long time
 	}
 	var first uint32

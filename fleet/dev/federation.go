@@ -98,6 +98,9 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 		return nil, err
 	}
 	for _, s := range f.sites {
+		if err := until(ctx, s.core.AtFirstLevel); err != nil {
+			return nil, fmt.Errorf("core of %s: %w", s.region, err)
+		}
 		if err := f.startEdge(ctx, s); err != nil {
 			return nil, fmt.Errorf("start edge of %s: %w", s.region, err)
 		}
