@@ -48,7 +48,7 @@ func TestOnlyASeriesThatKeepsRisingIsALeak(t *testing.T) {
 // The slack of keepsRising for each kind of series. Raft's pools of connections fill whenever the machine stalls, and
 // hold up to 24 connections of a node.
 const (
-	slackHeapKB      = 512
+	slackHeapKB      = 256
 	slackGoroutines  = 10
 	slackDescriptors = 8
 )

@@ -103,6 +103,7 @@ func startSoak(t *testing.T) *soakCluster {
 	s.flags = []string{
 		"--listen-http=", "--listen-cert", cert, "--listen-key", key, "--auth-keys", "EdDSA:" + s.publicFile,
 		"--drain", "2s", "--core-age", "1m",
+		"--tails-tail-messages", "100", // the lobby's would grow for most of the soak
 	}
 	for i := range s.places {
 		s.places[i] = []string{"wss://" + freeAddress(t), "quic://" + freeAddress(t), "tcp://" + freeAddress(t)}
