@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
+	"github.com/barrage-im/barrage/predictor/habit"
 )
 
 // levels of the published quantiles; the plan's level is added.
@@ -16,7 +17,8 @@ type engine struct {
 	levels   []float64
 	f        *forecast.Forecaster
 	forecast forecast.Forecast
-	made     bool // forecast is valid
+	made     bool          // forecast is valid
+	habits   *habit.Finder // nil before the first sample
 	plan     planner
 	accuracy *accuracy
 	rows     []float64
@@ -53,6 +55,8 @@ func (e *engine) fit(h *history, s schedule) error {
 		return err
 	}
 	e.f, e.made = f, false
+	e.habits = habit.New(h.begin(), h.step, e.cfg.Plan.Lead)
+	e.habits.Add(h.load...)
 	if from := h.first(); from < len(h.load) {
 		var known []float64
 		if e.cfg.inputs() > 0 {
@@ -72,6 +76,10 @@ func (e *engine) step(y float64, at time.Time, s schedule) {
 		e.rows = s.appendRows(e.rows[:0], at, e.cfg.Step, e.cfg.horizon()+1)
 		known = e.rows
 	}
+	if e.habits == nil {
+		e.habits = habit.New(at, e.cfg.Step, e.cfg.Plan.Lead)
+	}
+	e.habits.Add(y)
 	e.f.Update(y, known)
 	e.made = e.f.Forecast(&e.forecast) == nil
 	if e.made {
@@ -79,4 +87,12 @@ func (e *engine) step(y float64, at time.Time, s schedule) {
 	} else {
 		e.accuracy.step(y, nil)
 	}
+}
+
+// want adds the load of a tick, and returns the load for which capacity is needed: see planner.
+func (e *engine) want(load, announced float64) float64 {
+	if e.habits != nil {
+		announced = max(announced, e.habits.Expected())
+	}
+	return e.plan.Want(load, announced)
 }

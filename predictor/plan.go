@@ -2,9 +2,11 @@ package predictor
 
 import (
 	"math"
+	"time"
 
 	"github.com/barrage-im/barrage/predictor/capacity"
 	"github.com/barrage-im/barrage/predictor/forecast"
+	"github.com/barrage-im/barrage/predictor/habit"
 )
 
 // A planner determines the load for which capacity is needed.
@@ -12,8 +14,9 @@ type planner interface {
 	// Fit learns from the complete steps before the first Want; NaN means missing.
 	Fit(history []float64)
 	// Want adds the load of the tick that has just ended, and returns the load for
-	// which capacity is needed. NaN means that the load is not known.
-	Want(load float64) float64
+	// which capacity is needed. NaN means that the load is not known. announced is the
+	// highest load that is expected within the lead; the result covers it.
+	Want(load, announced float64) float64
 	// SetFleet sets the learnt load per pod, and the number of pods that serve; 0: not
 	// known.
 	SetFleet(perPod float64, ready int)
@@ -24,7 +27,7 @@ type planner interface {
 // method always uses the quantile.
 func newPlanner(cfg Config, f *forecast.Forecast, made *bool, level int) (planner, error) {
 	if cfg.Plan.PerPod == 0 || cfg.Forecast.Method != Ensemble {
-		return &peak{forecast: f, made: made, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, more: 1}, nil
+		return &peak{forecast: f, made: made, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, more: 1, tick: cfg.Tick}, nil
 	}
 	p := &pods{cfg: cfg.capacity()}
 	return p, p.renew()
@@ -38,6 +41,8 @@ type peak struct {
 	level    int
 	perPod   float64 // as configured; 0: not known
 	more     float64 // configured load per pod / learnt load per pod
+	tick     time.Duration
+	ceiling  habit.Ceiling
 }
 
 func (*peak) Fit([]float64) {}
@@ -51,13 +56,13 @@ func (p *peak) SetFleet(perPod float64, _ int) {
 }
 
 // Want is never below the current load.
-func (p *peak) Want(load float64) float64 {
-	want := 0.0
+func (p *peak) Want(load, announced float64) float64 {
+	want := announced
 	if *p.made {
-		want = p.forecast.Maximum[p.step][p.level]
+		want = max(want, p.forecast.Maximum[p.step][p.level])
 	}
 	if !math.IsNaN(load) {
-		want = max(want, load)
+		want = min(max(want, load), p.ceiling.Pass(p.tick, load, announced))
 	}
 	return want * p.more
 }
@@ -95,8 +100,8 @@ func (p *pods) Fit(history []float64) {
 	}
 }
 
-func (p *pods) Want(load float64) float64 {
-	t := capacity.Tick{Load: load}
+func (p *pods) Want(load, announced float64) float64 {
+	t := capacity.Tick{Load: load, Announced: announced}
 	lead := int((p.cfg.Startup + p.cfg.Tick - 1) / p.cfg.Tick)
 	if n := len(p.wanted); n > 0 {
 		t.Replicas = p.wanted[n-1]
@@ -112,7 +117,7 @@ func (p *pods) Want(load float64) float64 {
 	if len(p.wanted) > lead {
 		p.wanted = p.wanted[1:]
 	}
-	if math.IsNaN(load) && t.Replicas == 0 {
+	if math.IsNaN(load) && t.Replicas == 0 && announced == 0 {
 		return 0 // the load has never been known
 	}
 	return float64(d.Replicas) * p.cfg.PerPod // the autoscaler's target is the configured load

@@ -344,7 +344,7 @@ func (s *service) failed(at time.Time, err error) {
 // publish updates the load for autoscalers after a sample. If the sample is missing, the
 // load is not lowered; it only ages.
 func (s *service) publish(at time.Time, y float64) {
-	want := s.engine.plan.Want(y)
+	want := s.engine.want(y, 0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"time"
+
+	"github.com/barrage-im/barrage/predictor/habit"
 )
 
 // Limits of the price of a shortage, in pods, and of the share of minutes with too
@@ -33,13 +35,17 @@ type decider struct {
 	short     bool    // the current minute had too few pods in some tick
 	usual     float64 // usual number of pods
 	last      Decision
+	undoubted int // replicas before the load came into doubt; 0: it is not in doubt
+
+	ceiling     habit.Ceiling
+	least, most int // pods for what is announced, and the most that are worth it
 
 	manner      int // index of the manner in use
 	simulations [len(manners)]*simulation
 }
 
 func newDecider(cfg Config) *decider {
-	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice)}
+	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice), most: maxReplicas}
 	for i := range c.simulations {
 		c.simulations[i] = newSimulation(cfg.ticks(cfg.Startup), cfg.ticks(cfg.Drain))
 	}
@@ -47,11 +53,16 @@ func newDecider(cfg Config) *decider {
 }
 
 func (c *decider) decide(b *PolicySet, t Tick) Decision {
-	if !usable(t.Load) {
-		c.last.Fresh = false
-		c.last.Replicas = max(c.last.Replicas, t.Replicas, c.cfg.MinReplicas)
-		c.last.High = float64(c.last.Replicas) * c.perPod
-		return c.last
+	c.least = c.whole(t.Announced)
+	c.most = c.whole(c.ceiling.Pass(c.cfg.Tick, b.f.highest(c.cfg.ticks(time.Minute)), t.Announced))
+	switch {
+	case !usable(t.Load):
+		return c.hold(t.Replicas)
+	case b.doubted:
+		c.undoubted = cmp.Or(c.undoubted, t.Replicas)
+		return c.hold(max(t.Replicas, c.whole(t.Load)))
+	case c.undoubted > 0: // if the load was wrong, its pods go at once
+		t.Replicas, c.undoubted = min(t.Replicas, max(c.undoubted, c.whole(t.Load))), 0
 	}
 	c.judge(t)
 	need := c.need(b)
@@ -70,6 +81,14 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 	d.High = float64(d.Replicas) * c.perPod
 	c.last = d
 	return d
+}
+
+// hold is the decision without a load to learn from: no pod is removed.
+func (c *decider) hold(replicas int) Decision {
+	c.last.Fresh = false
+	c.last.Replicas = max(c.last.Replicas, replicas, c.least)
+	c.last.High = float64(c.last.Replicas) * c.perPod
+	return c.last
 }
 
 // try lets each manner decide for a simulated fleet of its own. It changes to the
@@ -94,8 +113,10 @@ func (c *decider) try(b *PolicySet, load float64) {
 	}
 }
 
-// need is the number of pods for the load of the last minute.
-func (c *decider) need(b *PolicySet) int { return c.whole(b.f.recent(c.cfg.ticks(time.Minute))) }
+// need is the number of pods for the load of the last minute, or for what is announced.
+func (c *decider) need(b *PolicySet) int {
+	return max(c.least, c.whole(b.f.recent(c.cfg.ticks(time.Minute))))
+}
 
 // whole is the number of pods for a load, within the limits.
 func (c *decider) whole(load float64) int {

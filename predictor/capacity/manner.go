@@ -44,9 +44,9 @@ const (
 // choose returns how many pods a fleet should have, if it has "have" pods now and
 // needs at least "need".
 func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *float64) int {
-	most := maxReplicas
+	most := c.most
 	if m.most > 0 {
-		most = c.whole(m.most * max(b.f.highest(c.cfg.ticks(usualWindow)), b.up.quantile(0.5)))
+		most = min(most, c.whole(m.most*max(b.f.highest(c.cfg.ticks(usualWindow)), b.up.quantile(0.5))))
 	}
 	want := max(need, min(most, c.zoned(c.cheapest(&b.up, m.start))))
 	if want < have {
@@ -55,7 +55,7 @@ func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *floa
 		// (hold). Also keep those that would soon be started again.
 		keep := max(c.cheapest(&b.up, m.keep), c.cheapest(&b.hold, m.keep))
 		want = min(have, max(want, min(most, c.zoned(keep))))
-		for n := have; n > want; n-- {
+		for n := min(have, c.most); n > want; n-- {
 			if b.again.exceeds(float64(n-1)*c.perPod) >= bridge {
 				want = n
 			}

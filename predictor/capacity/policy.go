@@ -9,11 +9,20 @@
 // package is pure: no clock, no I/O, and the same calls give the same bits.
 package capacity
 
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/predictor/series"
+)
+
 // A Tick is what is known at the time of a decision.
 type Tick struct {
 	Load     float64 // of the tick that just ended; NaN: not known
 	Replicas int     // wanted now, including pods that are starting
 	Ready    int     // pods that serve
+	// Announced is the highest load that is expected until a pod started now serves, by a schedule or a habit. There
+	// are always pods for it, and hardly more for a while after it has come.
+	Announced float64
 }
 
 // A Decision is the number of pods to run, and its basis.
@@ -67,6 +76,8 @@ type PolicySet struct {
 	// serve, the ticks before it, and the ticks until a removed pod could be replaced.
 	up, hold, again tail
 	fresh           bool // the tails are up to date
+	outliers        series.Outliers
+	doubted         bool // the newest load may be wrong, so nothing was learnt from it
 	deciders        []*decider
 }
 
@@ -79,6 +90,7 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	lead := cfg.ticks(cfg.Startup)
 	back := lead + cfg.ticks(cfg.Drain)
 	b := &PolicySet{f: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
+	b.outliers = series.NewOutliers(cfg.Tick)
 	b.deciders = append(b.deciders, newDecider(cfg))
 	for _, price := range prices {
 		cfg.ShortageCost = price
@@ -92,10 +104,11 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 
 // Fit learns from a history, like Policy.Fit.
 func (b *PolicySet) Fit(history []float64) {
-	steps, cfg := repaired(history), b.deciders[0].cfg
+	cfg := b.deciders[0].cfg
+	steps := repaired(history, cfg.Step)
 	recalled := len(steps)*b.f.perStep - int(recall/cfg.Tick)
 	b.f.seed(steps, cfg.Noise, func(i int, load float64) {
-		if i < recalled {
+		if b.outliers.Doubts(load); i < recalled {
 			return
 		}
 		if b.see(); b.fresh {
@@ -110,7 +123,8 @@ func (b *PolicySet) Fit(history []float64) {
 // Observe adds the load of the tick that has just ended. Call it before the Decide
 // calls of the same tick.
 func (b *PolicySet) Observe(load float64) {
-	if b.fresh = usable(load); !b.fresh {
+	b.doubted = usable(load) && b.outliers.Doubts(load)
+	if b.fresh = usable(load) && !b.doubted; !b.fresh {
 		b.f.miss()
 		return
 	}
@@ -126,12 +140,12 @@ func (b *PolicySet) see() {
 // Decide returns the decision of policy i. t.Load must be the observed load.
 func (b *PolicySet) Decide(i int, t Tick) Decision { return b.deciders[i].decide(b, t) }
 
-// repaired replaces missing values by the last one before them. Missing values at the
-// beginning are dropped.
-func repaired(y []float64) []float64 {
-	out := make([]float64, 0, len(y))
+// repaired replaces missing values and outliers by the last value before them. Missing
+// values at the beginning are dropped.
+func repaired(y []float64, step time.Duration) []float64 {
+	out, outliers := make([]float64, 0, len(y)), series.NewOutliers(step)
 	for _, v := range y {
-		if !usable(v) {
+		if !usable(v) || outliers.Doubts(v) {
 			if len(out) == 0 {
 				continue
 			}

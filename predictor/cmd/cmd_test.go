@@ -151,7 +151,7 @@ func TestToolsRefuseWhatCannotBeRun(t *testing.T) {
 		{"simulate " + good + " --violated 200", "use percent"},
 		{"simulate " + good + " --target 2", "target 2"},
 		{"simulate " + good + " --told hearsay", "use ensemble or emd-arima"},
-		{"simulate made:waves", "use one of bursts, calls, festival, square"},
+		{"simulate made:waves", "use one of bursts, calls, festival, raids, shows, spikes, square"},
 		{"simulate made:bursts:x", "as in made:bursts:7"},
 		{"serve-lines " + good, "unexpected argument"},
 	} {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -34,6 +35,7 @@ type lineOpening struct {
 	Min      int       `json:"min"`
 	Periods  []int     `json:"season_steps"`
 	History  []float64 `json:"history"`
+	Start    time.Time `json:"start"` // of the history; optional
 }
 
 // A lineQuestion is a line after the first one.

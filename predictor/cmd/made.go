@@ -26,5 +26,5 @@ func makeLoad(name string) (y series.Series, err error) {
 	if err != nil {
 		return y, ops.Usagef("%v", err)
 	}
-	return series.Series{Start: time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC), Step: time.Minute, Values: values}, nil
+	return series.Series{Start: sim.MadeStart(kind), Step: time.Minute, Values: values}, nil
 }

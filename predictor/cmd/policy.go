@@ -4,7 +4,10 @@ import (
 	"math"
 	"time"
 
+	"gonum.org/v1/gonum/stat"
+
 	"github.com/barrage-im/barrage/predictor/capacity"
+	"github.com/barrage-im/barrage/predictor/habit"
 	"github.com/barrage-im/barrage/predictor/study/sim"
 )
 
@@ -24,8 +27,12 @@ type ticksOf struct {
 // decrease.
 const forgetTicks = 0.05
 
+// afresh is the factor by which the metric must fall for the ticks to be assumed anew. The errors from such a high
+// load would be larger than the load that is left.
+const afresh = 10
+
 func (o *ticksOf) next(metric float64) float64 {
-	if o.n == 0 {
+	if o.n == 0 || metric < o.last/afresh {
 		o.last = metric
 		for i := range o.four {
 			o.four[i] = metric
@@ -57,26 +64,66 @@ func policyOf(t *sim.Trace, perPod float64, s sim.Settings) capacity.Config {
 	return c
 }
 
+// replayedPolicies are capacity policies that get the metric of a replay. Like the service, they prepare for habits.
+type replayedPolicies struct {
+	set     *capacity.PolicySet
+	habits  *habit.Finder
+	perStep int // ticks
+
+	begun    bool
+	ticks    ticksOf
+	step     []float64 // ticks of the unfinished step
+	load     float64   // of the newest tick
+	expected float64   // by the habits
+}
+
+// newReplayedPolicies fits a policy for cfg, and one for each price, to a history that begins at start.
+func newReplayedPolicies(cfg capacity.Config, start time.Time, history []float64, prices ...float64) (*replayedPolicies, error) {
+	set, err := capacity.NewPolicySet(cfg, prices...)
+	if err != nil {
+		return nil, err
+	}
+	p := &replayedPolicies{set: set, habits: habit.New(start, cfg.Step, cfg.Startup), perStep: int(cfg.Step / cfg.Tick)}
+	set.Fit(history)
+	p.habits.Add(history...)
+	p.expected = p.habits.Expected()
+	return p, nil
+}
+
+// observe begins a tick. NaN means that the metric is not known.
+func (p *replayedPolicies) observe(metric float64) {
+	if p.load = metric; !math.IsNaN(metric) {
+		p.load = p.ticks.next(metric)
+	}
+	if !p.begun { // the history ends with the tick before the first
+		p.begun = true
+		return
+	}
+	p.set.Observe(p.load)
+	if p.step = append(p.step, p.load); len(p.step) == p.perStep {
+		p.habits.Add(stat.Mean(p.step, nil))
+		p.step, p.expected = p.step[:0], p.habits.Expected()
+	}
+}
+
+func (p *replayedPolicies) decide(i, replicas, ready int) capacity.Decision {
+	return p.set.Decide(i, capacity.Tick{Load: p.load, Replicas: replicas, Ready: ready, Announced: p.expected})
+}
+
 // own replays the capacity policy with the default configuration and at each price.
 func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (policyResult, error) {
 	r := policyResult{Name: "barrage"}
-	set, err := capacity.NewPolicySet(policyOf(t, perPod, s), prices()...)
+	all, err := newReplayedPolicies(policyOf(t, perPod, s), t.Start, t.History, prices()...)
 	if err != nil {
 		return r, err
 	}
-	set.Fit(t.History)
-	var ticks ticksOf
-	var load float64
 	policies := make([]sim.Policy, 0, 1+len(prices()))
 	for i := range cap(policies) {
 		policies = append(policies, func(v sim.View) (int, bool) {
 			if i == 0 { // once per tick, for the first policy
-				load = ticks.next(v.Metric)
-				if v.Tick > 0 { // the history ends with the tick before the first
-					set.Observe(load)
-				}
+				all.observe(v.Metric)
 			}
-			return set.Decide(i, capacity.Tick{Load: load, Replicas: v.Replicas, Ready: v.Ready}).Replicas, true
+			return all.decide(i, v.Replicas, v.Ready).Replicas, true
 		})
 	}
 	replays := sim.ReplayAll(t, perPod, s, policies...)
@@ -86,31 +133,18 @@ func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (pol
 }
 
 // linePolicy answers the lines of a conversation with Trace.
-type linePolicy struct {
-	set   *capacity.PolicySet
-	ticks ticksOf
-}
+type linePolicy struct{ *replayedPolicies }
 
 func newLinePolicy(o lineOpening) (*linePolicy, error) {
 	c := policyOf(&sim.Trace{StepSeconds: o.Step, Seasons: o.Periods}, o.Capacity, sim.Settings{StartupSeconds: o.Startup, DrainSeconds: o.Drain, Min: o.Min})
 	c.Tick = time.Duration(o.Tick) * time.Second
-	b, err := capacity.NewPolicySet(c)
-	if err != nil {
-		return nil, err
-	}
-	b.Fit(o.History)
-	return &linePolicy{set: b}, nil
+	p, err := newReplayedPolicies(c, o.Start, o.History)
+	return &linePolicy{p}, err
 }
 
 func (l *linePolicy) answer(q lineQuestion) (any, error) {
-	t := capacity.Tick{Load: math.NaN(), Replicas: q.Replicas, Ready: q.Ready}
-	if q.Metric != nil {
-		t.Load = l.ticks.next(*q.Metric)
-	}
-	if l.ticks.n > 1 || q.Metric == nil { // the history ends with the tick before the first
-		l.set.Observe(t.Load)
-	}
-	d := l.set.Decide(0, t)
+	l.observe(values([]*float64{q.Metric})[0])
+	d := l.decide(0, q.Replicas, q.Ready)
 	return struct {
 		Desired  int     `json:"desired"`
 		Forecast float64 `json:"forecast"`

@@ -124,6 +124,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 	if err != nil {
 		return nil, err
 	}
+	trace.Start = y.Start
 	for _, startup := range o.startups {
 		c.Progressf("%s: replaying with a start-up time of %s", name, human.Duration(startup))
 		r, err := o.replay(trace, startup)

@@ -10,6 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/predictor/series"
 )
 
 // Limits. A configuration beyond them is refused; a sample beyond them counts as
@@ -63,7 +66,7 @@ type Weight struct {
 // Stats has counts since the start.
 type Stats struct {
 	Samples int // all samples, including missing ones
-	Missing int // NaN, infinite, negative or beyond MaxLoad
+	Missing int // NaN, infinite, negative, beyond MaxLoad or in doubt
 	Changes int // changes of the load's level or pattern
 }
 
@@ -80,6 +83,7 @@ type Forecaster struct {
 	track   *tracker
 	peaks   *maxima
 	guard   changeDetector
+	doubt   series.Outliers
 
 	ring   int
 	pred   []float64 // origin × horizon × expert
@@ -131,11 +135,12 @@ func New(cfg Config) (*Forecaster, error) {
 	if cfg.Guest != nil {
 		f.guest = newGuest(cfg.Guest, cfg.Alone, h)
 	}
-	season := 1
+	season, step := 1, time.Minute
 	if len(cfg.Seasons) > 0 {
 		season = cfg.Seasons[0]
+		step = 24 * time.Hour / time.Duration(season)
 	}
-	f.spread = newSpread(h, season)
+	f.spread, f.doubt = newSpread(h, season), series.NewOutliers(step)
 	levels := cfg.Quantiles
 	f.track = newTracker(h, append(slices.Clone(levels), 0.5))
 	f.peaks = newPeaks(h, levels)
@@ -183,18 +188,18 @@ func (f *Forecaster) Fit(y, known []float64) {
 }
 
 // Update adds the sample of the next step, and updates the forecast. A sample that is
-// NaN, infinite, negative or above MaxLoad counts as missing. The forecaster then
-// continues with the expected value, and the quantiles are as wide as those of a
-// forecast from the last valid sample. known has the known inputs of the sample's
-// step and of the steps after it, row by row. Missing rows repeat the last one.
-// Update does not allocate memory.
+// NaN, infinite, negative, above MaxLoad or in doubt (see series.Outliers) counts as
+// missing. The forecaster then continues with the expected value, and the quantiles are
+// as wide as those of a forecast from the last valid sample.
+// known has the known inputs of the sample's step and of the steps after it, row by row.
+// Missing rows repeat the last one. Update does not allocate memory.
 func (f *Forecaster) Update(y float64, known []float64) { f.take(y, known, false) }
 
 // take is Update. If light is true, only the experts learn, as they do from old
 // samples.
 func (f *Forecaster) take(y float64, known []float64, light bool) {
 	f.known.set(known)
-	ok := y >= 0 && y <= MaxLoad
+	ok := y >= 0 && y <= MaxLoad && !f.doubt.Doubts(y)
 	if !ok {
 		f.missing++
 		if f.n == f.gap { // there has been no valid sample yet

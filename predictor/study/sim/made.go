@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Days of a generated load, and the steps (minutes) in a day and an hour.
@@ -23,11 +24,22 @@ var made = map[string]func(r *rand.Rand, y []float64){
 	"square":   square,
 	"calls":    calls,
 	"festival": festival,
+	"raids":    raids,
+	"shows":    shows,
+	"spikes":   spikes,
 }
 
 // MadeKinds returns the kinds of load that Made generates.
 func MadeKinds() []string {
 	return slices.Sorted(maps.Keys(made))
+}
+
+// MadeStart returns the time of the first sample of a kind of load.
+func MadeStart(kind string) time.Time {
+	if kind == "shows" {
+		return time.Date(2026, 3, 2, 0, 0, 0, 0, time.UTC) // Europe's clocks change on its last day
+	}
+	return time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC)
 }
 
 // Made generates four weeks of load in steps of a minute, starting on a Monday. The same
@@ -117,6 +129,59 @@ func festival(r *rand.Rand, y []float64) {
 		if day := float64(i)/aDay - begin; day > 0 {
 			grown := min(day/1.5, 1) / (1 + math.Exp(6*(day-4)))
 			y[i] *= 1 + size*grown
+		}
+	}
+}
+
+// spikes are short bursts at irregular times, many of which are over before a new pod serves: 2.5 to 5 times the load
+// for 2 to 14 minutes, every 30 to 200 minutes. Each seed has its own daily pattern.
+func spikes(r *rand.Rand, y []float64) {
+	swing, peak := drawn(r, 0, 200), drawn(r, 0, 24)
+	for i := range y {
+		y[i] = 400 + swing*wave(i, peak)
+	}
+	for at := int(drawn(r, 30, 200)); at < len(y); at += int(drawn(r, 30, 200)) {
+		size, until := drawn(r, 2.5, 5), min(len(y), at+2+r.IntN(13))
+		for i := at; i < until; i++ {
+			y[i] *= size
+		}
+	}
+}
+
+// raids come about once a day, when a streamer sends the viewers to another one: three to ten times the load within
+// a minute, of which half leave every 10 to 40 minutes.
+func raids(r *rand.Rand, y []float64) {
+	for i := range y {
+		y[i] = 400 + 400*wave(i, 20)
+	}
+	for at := int(aDay * r.ExpFloat64()); at < len(y); at += anHour + int(aDay*r.ExpFloat64()) {
+		crowd, halfLife := y[at]*drawn(r, 2, 9), drawn(r, 10, 40)
+		for i := at; i < len(y); i++ {
+			y[i] += crowd * math.Exp2(-float64(i-at)/halfLife)
+		}
+	}
+}
+
+// shows are one every night at 20:00 in Berlin, with about ten times the load within a minute, and a smaller one on
+// Saturdays at noon.
+func shows(r *rand.Rand, y []float64) {
+	const summerTime = 27 // its first day
+	for i := range y {
+		y[i] = 7000 + 2000*wave(i, 20)
+	}
+	show := func(at, minutes int, crowd float64) {
+		for i := range minutes {
+			y[at+i] += crowd * min(1, float64(minutes-i)/10) // they leave over ten minutes
+		}
+	}
+	for day := range madeDays {
+		midnight := day*aDay - anHour
+		if day >= summerTime {
+			midnight -= anHour
+		}
+		show(midnight+20*anHour, 2*anHour, 72_000*drawn(r, 0.95, 1.05))
+		if day%7 == 5 {
+			show(midnight+12*anHour, anHour, 32_000*drawn(r, 0.95, 1.05))
 		}
 	}
 }

@@ -50,6 +50,7 @@ type Result struct {
 	ViolationPct     float64 `json:"violation_pct"`
 	UnderPodSeconds  float64 `json:"under_pod_s"`
 	Overload         float64 `json:"overload_fraction"` // share of the load that was above the capacity
+	Deepest          float64 `json:"deepest_shortage"`  // the largest such share in a tick
 	BilledPodHours   float64 `json:"billed_pod_h"`
 	OverPodSeconds   float64 `json:"over_pod_s"`
 	MeanUtil         float64 `json:"mean_util"`
@@ -95,7 +96,7 @@ func (r Replayed) Score(t *Trace, capacity float64) Result {
 }
 
 func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Result {
-	var under, over, lost, needs, paid, all float64
+	var under, over, lost, deepest, needs, paid, all float64
 	minutes, violated, bad := 0, 0, false
 	for i, x := range load {
 		need := x / capacity
@@ -107,6 +108,9 @@ func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Resu
 			}
 			bad = false
 		}
+		if need > float64(ready[i]) {
+			deepest = max(deepest, 1-float64(ready[i])/need)
+		}
 		under += max(0, need-float64(ready[i]))
 		lost += max(0, x-float64(ready[i])*capacity)
 		over += max(0, float64(billed[i])-math.Ceil(need))
@@ -117,7 +121,7 @@ func score(load []float64, ready, billed []int, f *Fleet, capacity float64) Resu
 	overload, _ := strconv.ParseFloat(strconv.FormatFloat(lost/all, 'g', 4, 64), 64)
 	return Result{
 		ViolationMinutes: violated, ViolationPct: round(100*float64(violated)/float64(minutes), 4),
-		UnderPodSeconds: round(under*TickSeconds, 1), Overload: overload,
+		UnderPodSeconds: round(under*TickSeconds, 1), Overload: overload, Deepest: round(deepest, 4),
 		BilledPodHours: round(podHours(paid), 2), OverPodSeconds: round(over*TickSeconds, 0),
 		MeanUtil: round(needs/paid, 4), ScaleEvents: f.events, PodsStarted: f.started,
 	}

@@ -1,0 +1,162 @@
+// Package habit finds steps of the load that come at the same minute every day or every week, such as the start of a
+// nightly show. Forecasts miss them, because they are fitted to the usual minute. The package is pure: no clock, no I/O.
+package habit
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"gonum.org/v1/gonum/stat/distuv"
+
+	"github.com/barrage-im/barrage/predictor/series"
+)
+
+const (
+	day  = 24 * time.Hour
+	week = 7 * day
+	// MaxStep is the longest time between two samples with which habits are found.
+	MaxStep = 5 * time.Minute
+	// punctual is how much the times of a habit may differ.
+	punctual = 3 * time.Minute
+	// byChance is the highest probability that as many steps agree with one, if steps come at random.
+	byChance = 0.02
+	// kept is how long a step is remembered.
+	kept = 4*week + 2*time.Hour
+)
+
+// A period is how often a habit comes, and how many of its dates are looked at.
+type period struct {
+	length time.Duration
+	dates  int
+	least  int // dates on which it must have come
+}
+
+var periods = [...]period{{day, 7, 3}, {week, 4, 2}}
+
+// A Finder gets one sample after another. It is not safe for concurrent use.
+type Finder struct {
+	start    time.Time // of the first sample; zero: not known
+	every    time.Duration
+	lead     int // samples
+	outliers series.Outliers
+	latest   []float64 // what stepIn needs
+	n        int       // samples so far
+	steps    []step    // by time
+}
+
+// New returns a Finder for samples that begin at start, which is zero if the date is not known. lead is how long
+// before a step it is expected.
+func New(start time.Time, every, lead time.Duration) *Finder {
+	return &Finder{start: start, every: every, lead: int((lead+every-1)/every) + 1, outliers: series.NewOutliers(every)}
+}
+
+func (f *Finder) samples(d time.Duration) int { return int((d + f.every - 1) / f.every) }
+
+// Add adds the next samples. NaN means missing.
+func (f *Finder) Add(samples ...float64) {
+	if f.every > MaxStep {
+		return
+	}
+	need := 3 * f.samples(riseWithin)
+	for _, y := range samples {
+		f.n++
+		if !(y >= 0) || math.IsInf(y, 0) || f.outliers.Doubts(y) {
+			if len(f.latest) == 0 {
+				continue
+			}
+			y = f.latest[len(f.latest)-1]
+		}
+		if f.latest = append(f.latest, y); len(f.latest) < need {
+			continue
+		}
+		f.latest = f.latest[len(f.latest)-need:]
+		if s, ok := stepIn(f.latest); ok {
+			s.at, s.top = s.at+f.n-need, s.top+f.n-need
+			f.steps = append(f.from(f.n-f.samples(kept)), s)
+		}
+	}
+}
+
+// from returns the steps that began at a sample or later.
+func (f *Finder) from(sample int) []step {
+	i, _ := slices.BinarySearchFunc(f.steps, sample, func(s step, at int) int { return cmp.Compare(s.at, at) })
+	return f.steps[i:]
+}
+
+// near returns the step that began at about a sample.
+func (f *Finder) near(sample int) (step, bool) {
+	slack := f.samples(punctual)
+	if later := f.from(sample - slack); len(later) > 0 && later[0].at <= sample+slack {
+		return later[0], true
+	}
+	return step{}, false
+}
+
+// Expected returns the load after a step that is due within the lead, or is under way. It is 0 without one.
+func (f *Finder) Expected() (load float64) {
+	slack := f.samples(punctual)
+	for _, p := range periods {
+		for _, moved := range []time.Duration{0, -time.Hour, time.Hour} {
+			for date := 1; date <= p.dates; date++ {
+				ago := int((time.Duration(date)*p.length + moved) / f.every)
+				for _, s := range f.from(f.n - ago - slack - f.samples(riseWithin)) {
+					if s.at+ago > f.n+f.lead {
+						break
+					}
+					if s.top+ago+slack >= f.n {
+						load = max(load, f.expectedAt(s.at+ago, p, moved))
+					}
+				}
+			}
+		}
+	}
+	return load
+}
+
+// expectedAt returns the load after a step at a sample, or 0 if there is no such habit. moved is how much later the
+// habit comes than it used to.
+func (f *Finder) expectedAt(sample int, p period, moved time.Duration) float64 {
+	length, usual := int(p.length/f.every), sample-int(moved/f.every)
+	var loads []float64 // the latest first
+	for date := 1; date <= p.dates; date++ {
+		if s, ok := f.near(usual - date*length); ok {
+			loads = append(loads, s.load)
+		}
+	}
+	if !f.regular(len(loads), p) || moved != 0 && !f.hasMoved(usual, sample, p) {
+		return 0
+	}
+	loads = loads[:min(len(loads), 3)]
+	slices.Sort(loads)
+	return loads[len(loads)/2]
+}
+
+// regular reports whether steps at the same time on so many dates are no coincidence.
+func (f *Finder) regular(dates int, p period) bool {
+	if dates < p.least {
+		return false
+	}
+	seen := min(f.n, f.samples(kept))
+	chance := min(0.5, float64(len(f.from(f.n-seen))*(2*f.samples(punctual)+1))/float64(seen))
+	others := distuv.Binomial{N: float64(p.dates - 1), P: chance}
+	return others.Survival(float64(dates-2)) <= byChance
+}
+
+// hasMoved reports whether there is a sign that a habit comes at another sample than the usual one, as after a change
+// of clocks.
+func (f *Finder) hasMoved(usual, sample int, p period) bool {
+	length := int(p.length / f.every)
+	_, cameThen := f.near(sample - length)
+	_, cameAsUsual := f.near(usual - length)
+	if cameThen && !cameAsUsual {
+		return true
+	}
+	if f.start.IsZero() {
+		_, came := f.near(usual)
+		return usual < sample && !came
+	}
+	at := f.start.Add(time.Duration(sample) * f.every)
+	return clocksWentBack(at.Add(-p.length), at, time.Duration(sample-usual)*f.every)
+}

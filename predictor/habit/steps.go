@@ -1,0 +1,42 @@
+package habit
+
+import (
+	"slices"
+	"time"
+
+	"gonum.org/v1/gonum/stat"
+)
+
+// A step is a sudden rise of the load. Its times are indexes of samples.
+type step struct {
+	at   int     // the first sample that has risen
+	top  int     // the first sample near load
+	load float64 // the highest load soon after at
+}
+
+const (
+	// riseWithin is how long a step may take. It is also how long the load is compared before and after it.
+	riseWithin = 10 * time.Minute
+	// leastRise is the smallest step, as a multiple of the load before it.
+	leastRise = 1.4
+)
+
+// stepIn reports whether a step begins after the first third of the samples. A rise that is part of a longer one is
+// not a step: forecasts follow those.
+func stepIn(samples []float64) (s step, ok bool) {
+	n := len(samples) / 3
+	before, during, after := samples[:n], samples[n:2*n], samples[2*n:]
+	base, load := slices.Max(before), slices.Max(during)
+	rise := load - base
+	roseBefore := stat.Mean(before[n/2:], nil) - stat.Mean(before[:n/2], nil)
+	if !(load > leastRise*base) || roseBefore > rise/8 || slices.Max(after)-load > rise {
+		return step{}, false
+	}
+	reaches := func(share float64) int {
+		return slices.IndexFunc(during, func(y float64) bool { return y >= base+share*rise })
+	}
+	if slices.Min(during[:reaches(0.5)+1]) < base+rise/20 { // it begins later
+		return step{}, false
+	}
+	return step{at: n, top: n + reaches(0.9), load: load}, true
+}
