@@ -60,9 +60,7 @@ func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
 	if err != nil {
 		return nil, err
 	}
-	post := in.post(in.Room, made != "")
-	post.Traceparent = []byte(in.Traceparent)
-	p := a.backend.Post(ctx, claimsOf(ctx), []rooms.Post{post})[0]
+	p := a.backend.Post(ctx, claimsOf(ctx), []rooms.Post{in.post(in.Room, made != "", in.Traceparent)})[0]
 	if p.Err != nil {
 		r := refusalOf(p.Err)
 		r.Key = made
@@ -86,8 +84,9 @@ func (c *content) complete() (made string, err error) {
 	return c.Key, nil
 }
 
-func (c *content) post(room string, newKey bool) rooms.Post {
+func (c *content) post(room string, newKey bool, traceparent string) rooms.Post {
 	p := rooms.Post{Room: room, Key: []byte(c.Key), NewKey: newKey, Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
+	p.Traceparent = []byte(traceparent)
 	if c.SentMS != 0 {
 		p.Made = time.UnixMilli(c.SentMS)
 	}
@@ -104,6 +103,7 @@ func storedOf(p *rooms.Outcome) *stored {
 
 type batchIn struct {
 	Idempotency string  `header:"Idempotency-Key" doc:"base for the keys of messages that have none"`
+	Traceparent string  `header:"Traceparent" doc:"trace to which the messages belong; needs the verb trace"`
 	Messages    []entry `json:"messages" max:"messages"`
 }
 
@@ -151,7 +151,7 @@ func (a *API) publishAll(ctx context.Context, in *batchIn) (*batchOut, error) {
 		}
 		for _, room := range names {
 			if err == nil {
-				posts, at = append(posts, e.post(room, made != "")), append(at, len(out.Results))
+				posts, at = append(posts, e.post(room, made != "", in.Traceparent)), append(at, len(out.Results))
 			}
 			r := result{Room: room, Key: cmp.Or(made, derived)}
 			if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 )
 
 const (
@@ -101,6 +102,9 @@ func (c *Client) Post(ctx context.Context, question, answer any) error {
 	}
 	post.Header.Set("Content-Type", "application/json")
 	post.Header.Set("User-Agent", "barrage/"+ops.Version().Version)
+	if parent, ok := trace.Parent(ctx); ok {
+		post.Header.Set(trace.Header, parent)
+	}
 	// Allows net/http to repeat the request when the service has closed an idle connection
 	// at the same moment. The header itself is not sent.
 	post.Header["Idempotency-Key"] = nil

@@ -28,7 +28,7 @@ func hasHook(p *rpc.Policy) bool { return p.GetHook() == hookOpen || p.GetHook()
 // askAdmission asks the admission check whether the sender may use the room.
 func (j *queuedPublish) askAdmission() (waits bool) {
 	svc := j.from.svc
-	ctx, cancel := context.WithCancel(svc.ctx)
+	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
 	if waits = svc.start(func() {
 		defer cancel()
@@ -44,7 +44,7 @@ func (j *queuedPublish) askAdmission() (waits bool) {
 // askHook sends the message to the moderation hook, unless that cannot be asked now.
 func (j *queuedPublish) askHook() (waits bool) {
 	svc, m := j.from.svc, &j.message
-	ctx, cancel := context.WithCancel(svc.ctx)
+	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
 	if svc.hook != nil && svc.hook.Ask(ctx, &rpc.CheckRequest{
 		Room: j.out.Room, User: m.User, Name: m.Name, Key: string(m.Key), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,

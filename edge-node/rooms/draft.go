@@ -7,6 +7,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -19,6 +20,7 @@ type draft struct {
 	newKey  bool // this edge has made the key, so the message is no retry
 	policy  *rpc.Policy
 	refusal *protocol.Error // why the message is refused, unless it is stored already
+	trace   trace.Context   // the message's span, or else its sender's
 }
 
 // An author is the user that a message is published as. The zero value is the caller.

@@ -133,11 +133,14 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	if err := s.to.Expect(d.room, p.Order); err != nil {
 		return err
 	}
-	if parent, chosen := svc.tracer.choose(claims, d.room, p.Traceparent, now); chosen && d.refusal == nil {
-		out.Trace = beginTrace(parent, &out, d.policy)
+	var chosen bool
+	if d.trace, chosen = svc.tracer.choose(claims, d.room, p.Traceparent, now); chosen {
+		out.Trace = beginTrace(d.trace, &out, d.policy)
 		out.Trace.Set(trace.AttrSize, len(p.Text)+len(p.Data))
+		d.trace = out.Trace.Context
 	}
 	if err := s.forward(&out, d, &v, !known); err != nil {
+		svc.tracer.end(&out, nil, err.Code, time.Since(now))
 		return err
 	}
 	s.to.Sent(d.room, p.Order)

@@ -7,6 +7,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -44,6 +45,7 @@ type queuedPublish struct {
 	policy  *rpc.Policy
 	size    int
 	newKey  bool
+	trace   trace.Context // for the external checks
 	out     upstream.Publish
 	message upstream.Message
 
@@ -103,7 +105,7 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 }
 
 func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedPublish {
-	j := &queuedPublish{from: s, policy: d.policy, newKey: d.newKey, out: *out, message: d.message, verdict: *v, err: d.refusal}
+	j := &queuedPublish{from: s, policy: d.policy, newKey: d.newKey, trace: d.trace, out: *out, message: d.message, verdict: *v, err: d.refusal}
 	m := &j.message
 	m.Key, m.Kind, m.Text, m.Data = slices.Clone(m.Key), slices.Clone(m.Kind), slices.Clone(m.Text), slices.Clone(m.Data)
 	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data)

@@ -10,8 +10,10 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -48,6 +50,9 @@ func newGRPCService(cfg HookConfig, log *slog.Logger) (*grpcService, error) {
 }
 
 func (s *grpcService) check(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
+	if parent, ok := trace.Parent(ctx); ok {
+		ctx = metadata.AppendToOutgoingContext(ctx, trace.Header, parent)
+	}
 	return s.call.Check(ctx, req)
 }
 

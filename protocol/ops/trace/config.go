@@ -12,7 +12,7 @@ import (
 // Config configures which messages an edge traces.
 type Config struct {
 	Share float64 `yaml:"share" help:"share of the messages published here that are traced, from 0 (none) to 1 (all). Any share above 0 also traces publishes that take 1 s or longer, and those requested by clients with the grant \"trace\""`
-	Rate  float64 `yaml:"rate" help:"maximum number of traces that begin here per second"`
+	Rate  float64 `yaml:"rate" help:"maximum number of traces that begin here per second, for each of the three kinds: random, slow and requested"`
 	Names bool    `yaml:"names" help:"include room names in exported traces; users and texts are never included"`
 }
 
@@ -34,17 +34,29 @@ func (c Config) Validate() error {
 // that slow messages can be examined.
 const SlowAfter = time.Second
 
+// A cause is why a message is traced. Each has its own budget, because random traces use up theirs just when an edge
+// is busy, and the others are needed.
+type cause int
+
+const (
+	random cause = iota
+	slow
+	requested
+	causes
+)
+
 // A sampler chooses messages at random. A choice takes a few nanoseconds and no memory.
 type sampler struct {
-	below uint64 // a message is chosen if a random number below 2^63 is less than this
-	limit *rate.Limiter
+	below   uint64 // a message is chosen if a random number below 2^63 is less than this
+	budgets [causes]*rate.Limiter
 }
 
 func newSampler(c Config) sampler {
-	return sampler{
-		below: uint64(c.Share * (1 << 63)),
-		limit: rate.NewLimiter(rate.Limit(c.Rate), int(math.Ceil(max(c.Rate, 1)))),
+	s := sampler{below: uint64(c.Share * (1 << 63))}
+	for i := range s.budgets {
+		s.budgets[i] = rate.NewLimiter(rate.Limit(c.Rate), int(math.Ceil(max(c.Rate, 1))))
 	}
+	return s
 }
 
 // on reports whether anything is traced at all.
@@ -52,8 +64,8 @@ func (s *sampler) on() bool { return s.below > 0 }
 
 // choose decides at random whether to trace a message.
 func (s *sampler) choose(now time.Time) bool {
-	return s.on() && rand.Uint64()>>1 < s.below && s.take(now)
+	return s.on() && rand.Uint64()>>1 < s.below && s.take(random, now)
 }
 
 // take reports whether the rate allows one more trace, and counts it.
-func (s *sampler) take(now time.Time) bool { return s.on() && s.limit.AllowN(now, 1) }
+func (s *sampler) take(c cause, now time.Time) bool { return s.on() && s.budgets[c].AllowN(now, 1) }

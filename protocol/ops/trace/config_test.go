@@ -24,25 +24,25 @@ func TestTheShareIsWhatIsChosen(t *testing.T) {
 	}
 }
 
-func TestTheRateBoundsAllThatBegins(t *testing.T) {
+func TestEachCauseHasItsOwnBudget(t *testing.T) {
 	tracer := &Tracer{sampler: newSampler(Config{Share: 1, Rate: 10})}
 	asked := begin(Context{})
-	count := func(now time.Time) (n int) {
-		for range 100 {
-			if tracer.Choose(now) {
-				n++
+	for _, now := range []time.Time{t0, t0.Add(time.Second)} {
+		for cause, begins := range map[string]func() bool{
+			"random":    func() bool { return tracer.Choose(now) },
+			"requested": func() bool { return tracer.Follow(asked, now) },
+			"slow":      func() bool { return tracer.Slow(SlowAfter, now) },
+		} {
+			n := 0
+			for range 100 {
+				if begins() {
+					n++
+				}
 			}
-			if tracer.Follow(asked, now) {
-				n++
-			}
-			if tracer.Slow(SlowAfter, now) {
-				n++
+			if n != 10 {
+				t.Errorf("%d %s traces began in a second, want 10", n, cause)
 			}
 		}
-		return n
-	}
-	if first, second := count(t0), count(t0.Add(time.Second)); first != 10 || second != 10 {
-		t.Errorf("%d and %d traces began in a second, want 10", first, second)
 	}
 }
 

@@ -1,8 +1,10 @@
 package trace
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"math/rand/v2"
 )
 
@@ -72,6 +74,25 @@ func Parse[T string | []byte](text T) (c Context, ok bool) {
 	}
 	c.Sampled = flags[0]&sampledFlag != 0
 	return c, c.Valid()
+}
+
+// Header is the name of the HTTP header and of gRPC's metadata that carry a context.
+const Header = "traceparent"
+
+type contextKey struct{}
+
+// Into returns a ctx whose requests to other services belong to the trace, if there is one.
+func (c Context) Into(ctx context.Context) context.Context {
+	if !c.Valid() {
+		return ctx
+	}
+	return context.WithValue(ctx, contextKey{}, fmt.Sprintf("00-%x-%x-%02x", c.Trace, c.Span, c.Bytes()[contextBytes-1]))
+}
+
+// Parent returns the Header for a request with ctx. ok is false if it belongs to no trace.
+func Parent(ctx context.Context) (value string, ok bool) {
+	value, ok = ctx.Value(contextKey{}).(string)
+	return value, ok
 }
 
 func lowerHex(s string) bool {

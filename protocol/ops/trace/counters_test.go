@@ -17,7 +17,7 @@ func TestCountersStartAtZero(t *testing.T) {
 	o := &outlet{to: "collector", size: 1, every: time.Second}
 	o.open(1, met)
 	defer func() { o.cancel(); <-o.done }()
-	if n, err := testutil.GatherAndCount(registry); n != 3 || err != nil {
-		t.Errorf("%d series, %v; want sent, full and failed", n, err)
+	if n, err := testutil.GatherAndCount(registry); n != 4 || err != nil {
+		t.Errorf("%d series, %v; want sent, full, failed and rejected", n, err)
 	}
 }

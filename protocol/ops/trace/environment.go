@@ -25,6 +25,7 @@ type settings struct {
 	insecure bool // gRPC without a scheme in the endpoint
 	headers  map[string]string
 	gzip     bool
+	agent    string        // names this program in requests
 	timeout  time.Duration // of one attempt
 
 	certificate, clientCertificate, clientKey string // files
@@ -109,8 +110,8 @@ func (s *settings) address(traces, all string, asked bool) string {
 
 // choice returns text if it is one of words, and the first word otherwise.
 func (s *settings) choice(name, text string, words ...string) string {
-	if slices.Contains(words, text) {
-		return text
+	if word := strings.ToLower(text); slices.Contains(words, word) {
+		return word
 	}
 	if text != "" {
 		s.problems = append(s.problems, fmt.Sprintf("%s: %q is not supported; using %s (supported: %s)", name, text, words[0], strings.Join(words, ", ")))

@@ -15,18 +15,18 @@ import (
 
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	grpcgzip "google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // exportMethod is the only method of OTLP over gRPC.
 const exportMethod = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
+
+const contentType = "application/x-protobuf"
 
 // maxAnswer bounds how much of a collector's answer is read, in bytes.
 const maxAnswer = 64 << 10
@@ -106,10 +106,11 @@ func (e *exporter) overHTTP(s settings, secure *tls.Config) {
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrRefused, err)
 		}
+		req.Header.Set("User-Agent", s.agent)
 		for name, value := range s.headers {
 			req.Header.Set(name, value)
 		}
-		req.Header.Set("Content-Type", "application/x-protobuf")
+		req.Header.Set("Content-Type", contentType)
 		if s.gzip {
 			req.Header.Set("Content-Encoding", "gzip")
 		}
@@ -118,14 +119,8 @@ func (e *exporter) overHTTP(s settings, secure *tls.Config) {
 			return err
 		}
 		defer func() { _ = res.Body.Close() }()
-		_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, maxAnswer)) // so that the connection can be reused
-		switch {
-		case res.StatusCode/100 == 2:
-			return nil
-		case res.StatusCode == http.StatusTooManyRequests, res.StatusCode >= 502 && res.StatusCode <= 504:
-			return fmt.Errorf("the collector answered %s", res.Status)
-		}
-		return fmt.Errorf("%w: the collector answered %s", ErrRefused, res.Status)
+		answer, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswer)) // the status counts even if the rest is lost
+		return readHTTP(res, answer)
 	}
 }
 
@@ -134,7 +129,7 @@ func (e *exporter) overGRPC(s settings, u *url.URL, secure *tls.Config) error {
 	if u.Scheme == "http" {
 		creds = insecure.NewCredentials()
 	}
-	conn, err := grpc.NewClient("dns:///"+u.Host, grpc.WithTransportCredentials(creds), grpc.WithNoProxy())
+	conn, err := grpc.NewClient("dns:///"+u.Host, grpc.WithTransportCredentials(creds), grpc.WithNoProxy(), grpc.WithUserAgent(s.agent))
 	if err != nil {
 		return err
 	}
@@ -144,13 +139,11 @@ func (e *exporter) overGRPC(s settings, u *url.URL, secure *tls.Config) error {
 	}
 	e.close = func() { _ = conn.Close() }
 	e.send = func(ctx context.Context, data *otlp.TracesData) error {
-		err := conn.Invoke(metadata.NewOutgoingContext(ctx, metadata.New(s.headers)), exportMethod, data, &emptypb.Empty{}, opts...)
-		switch status.Code(err) {
-		case codes.OK, codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss, codes.ResourceExhausted:
-			return err
-		default:
-			return fmt.Errorf("%w: %w", ErrRefused, err)
+		var answer emptypb.Empty
+		if err := conn.Invoke(metadata.NewOutgoingContext(ctx, metadata.New(s.headers)), exportMethod, data, &answer, opts...); err != nil {
+			return readGRPC(err)
 		}
+		return readSuccess(answer.ProtoReflect().GetUnknown())
 	}
 	return nil
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 )
 
 // An outlet sends spans in batches to a receiver that may be slow or down. Spans wait in
@@ -21,11 +23,13 @@ type outlet struct {
 	close        func()
 	log          *slog.Logger
 
-	queue  chan *Span
-	met    *metrics
-	cancel context.CancelFunc
-	done   chan struct{} // closed when run has returned
-	down   bool          // the last batch could not be sent; owned by run
+	queue   chan *Span
+	met     *metrics
+	cancel  context.CancelFunc
+	done    chan struct{} // closed when run has returned
+	down    bool          // the last batch could not be sent; owned by run
+	resume  time.Time     // the receiver wants no request before; owned by run
+	remarks rate.Sometimes
 }
 
 const (
@@ -33,6 +37,10 @@ const (
 	closeWait = time.Second
 	// retryFirst is the wait before the second attempt; it doubles.
 	retryFirst = 500 * time.Millisecond
+	// maxThrottle is the longest pause that a receiver can ask for.
+	maxThrottle = 5 * time.Minute
+	// remarkEvery is the pause between log lines about what a receiver has rejected.
+	remarkEvery = 10 * time.Minute
 )
 
 // ErrRefused is wrapped by permanent errors: sending the same batch again would not help.
@@ -43,6 +51,8 @@ func (o *outlet) open(queue int, met *metrics) {
 	met.sent.WithLabelValues(o.to) // the counters start at 0, so that the first loss is an increase
 	met.dropped.WithLabelValues(o.to, "full")
 	met.dropped.WithLabelValues(o.to, "failed")
+	met.dropped.WithLabelValues(o.to, "rejected")
+	o.remarks.Interval = remarkEvery
 	ctx, cancel := context.WithCancel(context.Background())
 	o.cancel = cancel
 	go func() {
@@ -111,6 +121,14 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 	}
 	err := o.try(ctx, batch)
 	n := float64(len(batch))
+	if remark, ok := errors.AsType[remarkError](err); ok {
+		rejected := min(float64(remark.rejected), n)
+		o.met.dropped.WithLabelValues(o.to, "rejected").Add(rejected)
+		o.remarks.Do(func() {
+			o.log.Warn("the receiver of traces objects", "to", o.to, "rejected_spans", rejected, "reason", remark)
+		})
+		n, err = n-rejected, nil
+	}
 	if err == nil {
 		o.met.sent.WithLabelValues(o.to).Add(n)
 		if o.down {
@@ -127,23 +145,42 @@ func (o *outlet) deliver(ctx context.Context, batch []*Span) {
 }
 
 func (o *outlet) try(ctx context.Context, batch []*Span) error {
+	if !sleepUntil(ctx, o.resume) {
+		return errors.New("the process stops while the receiver wants a pause")
+	}
 	sending, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.batchTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeWait, cancel) })()
+	deadline, _ := sending.Deadline()
 	for wait := retryFirst; ; wait *= 2 {
 		one, end := context.WithTimeout(sending, o.attempt)
 		err := o.send(one, batch)
 		end()
-		if err == nil || errors.Is(err, ErrRefused) || o.down {
+		pause := wait
+		if t, ok := errors.AsType[throttledError](err); ok {
+			o.resume = time.Now().Add(min(t.wait, maxThrottle))
+			pause = max(wait, min(t.wait, maxThrottle))
+		}
+		if _, taken := errors.AsType[remarkError](err); taken || err == nil || errors.Is(err, ErrRefused) || o.down {
 			return err // while the receiver is down, make only one attempt for each batch
 		}
-		select {
-		case <-time.After(wait):
-		case <-sending.Done():
-			return err
-		case <-ctx.Done(): // the process is stopping
+		// Many processes have failed at once, so each waits for another time.
+		if next := time.Now().Add(pause + rand.N(wait)); next.After(deadline) || !sleepUntil(ctx, next) {
 			return err
 		}
+	}
+}
+
+// sleepUntil returns false if ctx ends before a time.
+func sleepUntil(ctx context.Context, at time.Time) bool {
+	if time.Until(at) <= 0 {
+		return true
+	}
+	select {
+	case <-time.After(time.Until(at)):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -152,7 +189,7 @@ type metrics struct{ sent, dropped *prometheus.CounterVec }
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		sent:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_trace_spans_total", Help: "Spans of traced messages that were sent, by destination: collector, core."}, []string{"to"}),
-		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_trace_spans_dropped_total", Help: "Spans that could not be sent, by destination and reason: full, failed."}, []string{"to", "reason"}),
+		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_trace_spans_dropped_total", Help: "Spans that could not be sent, by destination and reason: full, failed, rejected."}, []string{"to", "reason"}),
 	}
 	if reg == nil {
 		return m, nil

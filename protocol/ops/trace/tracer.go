@@ -71,6 +71,7 @@ func Start(o Options, log *slog.Logger, reg prometheus.Registerer) (*Tracer, err
 		}, keepQueue, met)
 	}
 	if s.endpoint != "" {
+		s.agent = "barrage/" + o.Version
 		e, err := newExporter(s)
 		if err != nil { // a missing file must not stop the whole process
 			log.Error("could not set up the export of traces", "endpoint", e.where, "error", err)
@@ -109,12 +110,12 @@ func (t *Tracer) Choose(now time.Time) bool { return t != nil && t.sampler.choos
 
 // Follow reports whether to trace a message that its sender traces.
 func (t *Tracer) Follow(parent Context, now time.Time) bool {
-	return t != nil && parent.Sampled && t.sampler.take(now)
+	return t != nil && parent.Sampled && t.sampler.take(requested, now)
 }
 
 // Slow reports whether to trace a message afterwards, because it took long.
 func (t *Tracer) Slow(took time.Duration, now time.Time) bool {
-	return t != nil && took >= SlowAfter && t.sampler.take(now)
+	return t != nil && took >= SlowAfter && t.sampler.take(slow, now)
 }
 
 // Record queues a span that has ended. It never blocks.

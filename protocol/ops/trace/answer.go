@@ -1,0 +1,110 @@
+package trace
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	rpcstatus "google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// This file reads a collector's answers, by the sections "Partial Success", "Failures" and "Throttling" of OTLP.
+
+// A remarkError is the answer of a receiver that has taken a batch, but has rejected some of its spans or warns.
+type remarkError struct {
+	rejected int
+	reason   string
+}
+
+func (e remarkError) Error() string { return fmt.Sprintf("%.300s", e.reason) }
+
+// A throttledError is the answer of a receiver that wants no request for some time.
+type throttledError struct {
+	error
+	wait time.Duration
+}
+
+// readSuccess returns the remark in an ExportTraceServiceResponse, or nil. The package with that message would link a
+// gateway for HTTP.
+func readSuccess(response []byte) error {
+	_, partial := field(response, 1)
+	rejected, _ := field(partial, 1)
+	_, reason := field(partial, 2)
+	if int64(rejected) <= 0 && len(reason) == 0 {
+		return nil
+	}
+	return remarkError{max(0, int(rejected)), string(reason)}
+}
+
+// field returns the value of a field of a message, which is a number or bytes.
+func field(message []byte, wanted protowire.Number) (number uint64, bytes []byte) {
+	for len(message) > 0 {
+		id, kind, size := protowire.ConsumeField(message)
+		if size < 0 {
+			break
+		}
+		_, _, tag := protowire.ConsumeTag(message)
+		if id == wanted && kind == protowire.VarintType {
+			number, _ = protowire.ConsumeVarint(message[tag:])
+		} else if id == wanted && kind == protowire.BytesType {
+			bytes, _ = protowire.ConsumeBytes(message[tag:])
+		}
+		message = message[size:]
+	}
+	return number, bytes
+}
+
+// readHTTP returns what an answer over HTTP means.
+func readHTTP(res *http.Response, body []byte) error {
+	isProto := strings.HasPrefix(res.Header.Get("Content-Type"), contentType)
+	if res.StatusCode/100 == 2 {
+		if !isProto {
+			return nil
+		}
+		return readSuccess(body)
+	}
+	reason := strings.TrimSpace(string(body)) // of a proxy, perhaps
+	if s := new(rpcstatus.Status); isProto && proto.Unmarshal(body, s) == nil {
+		reason = s.GetMessage()
+	}
+	err := fmt.Errorf("the collector answered %s: %.300q", res.Status, reason)
+	if res.StatusCode != http.StatusTooManyRequests && (res.StatusCode < 502 || res.StatusCode > 504) {
+		return fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	after := res.Header.Get("Retry-After")
+	if seconds, bad := strconv.ParseUint(after, 10, 31); bad == nil {
+		return throttledError{err, time.Duration(seconds) * time.Second}
+	}
+	if at, bad := http.ParseTime(after); bad == nil {
+		return throttledError{err, time.Until(at)}
+	}
+	return err
+}
+
+// readGRPC returns what the error of a call means.
+func readGRPC(err error) error {
+	s := status.Convert(err)
+	var retry *errdetails.RetryInfo
+	for _, detail := range s.Details() {
+		if info, ok := detail.(*errdetails.RetryInfo); ok {
+			retry = info
+		}
+	}
+	switch s.Code() {
+	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
+	case codes.ResourceExhausted:
+		if retry == nil { // the batch may be too large
+			return fmt.Errorf("%w: %w", ErrRefused, err)
+		}
+	default:
+		return fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	return throttledError{err, retry.GetRetryDelay().AsDuration()}
+}
