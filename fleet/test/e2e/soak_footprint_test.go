@@ -57,7 +57,7 @@ const (
 const fineHeapProfile = "GODEBUG=memprofilerate=65536"
 
 // boundedBuffers matches the stacks of the allocations that liveHeap leaves out.
-var boundedBuffers = regexp.MustCompile(`pebble.*newMemTable|bufio\.New.*\n.*raft\.\(\*NetworkTransport\)`)
+var boundedBuffers = regexp.MustCompile(`pebble.*newMemTable|segment\.\(\*Writer\)\.appendEntry|bufio\.New.*\n.*raft\.\(\*NetworkTransport\)`)
 
 // A footprint holds the samples of a process since the warm-up.
 type footprint struct {
@@ -83,9 +83,9 @@ func (f *footprint) sample(t *testing.T, counts bool) string {
 	return fmt.Sprintf(" %9d %4d %4d", heapKB, goroutines, descriptors)
 }
 
-// liveHeap returns the bytes of a process's heap after a collection. It leaves out two things that may take hours to
-// reach their limit: the memory tables of the state store, and the buffers of Raft's connections, which are counted
-// as descriptors.
+// liveHeap returns the bytes of a process's heap after a collection. It leaves out what may take hours to reach its
+// limit: the memory tables of the state store, the index of a log's newest segment, and the buffers of Raft's
+// connections, which are counted as descriptors.
 func liveHeap(t *testing.T, p *process) (size int) {
 	t.Helper()
 	page(t, p, "/debug/pprof/heap?gc=1") // pools are emptied by the second collection
