@@ -22,6 +22,8 @@ const (
 	maxPricePerPod = 60
 	// usualOver is about how many ticks the usual number of pods is averaged over.
 	usualOver = 5000
+	// settlingHeadroom is the least that is provided after an expected step, as a multiple of the load.
+	settlingHeadroom = 1.05
 )
 
 // A decider decides for one policy. It has what that policy has learnt in addition to
@@ -40,8 +42,8 @@ type decider struct {
 	ceiling     habit.Ceiling
 	least, most int // pods for what is announced, and the most that are worth it
 
-	manner      int // index of the manner in use
-	simulations [len(manners)]*simulation
+	manner      manner // the one in use
+	simulations [manners]*simulation
 }
 
 func newDecider(cfg Config) *decider {
@@ -53,8 +55,7 @@ func newDecider(cfg Config) *decider {
 }
 
 func (c *decider) decide(b *PolicySet, t Tick) Decision {
-	c.least = c.whole(t.Announced)
-	c.most = c.whole(c.ceiling.Pass(c.cfg.Tick, b.f.highest(c.cfg.ticks(time.Minute)), t.Announced))
+	c.bound(b, t.Announced)
 	switch {
 	case !usable(t.Load):
 		return c.hold(t.Replicas)
@@ -69,11 +70,11 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 	d := Decision{Peak: t.Load, Fresh: b.fresh}
 	if d.Fresh {
 		c.try(b, t.Load)
-		d.Peak = b.again.quantile(0.5)
+		d.Peak = b.peak
 		if same := c.simulations[c.manner]; same.before == t.Replicas {
 			d.Replicas, c.allowance = same.replicas, same.allowance // this simulation has just decided for the same fleet
 		} else {
-			d.Replicas = c.choose(b, manners[c.manner], t.Replicas, need, &c.allowance)
+			d.Replicas = c.choose(b, c.manner, t.Replicas, need, &c.allowance)
 		}
 	} else {
 		d.Replicas = c.shrink(t.Replicas, need, &c.allowance)
@@ -81,6 +82,16 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 	d.High = float64(d.Replicas) * c.perPod
 	c.last = d
 	return d
+}
+
+// bound sets the limits that follow from an announced load. For a while after it has come, the forecasts are too high
+// or too low.
+func (c *decider) bound(b *PolicySet, announced float64) {
+	most := c.ceiling.Pass(c.cfg.Tick, b.highest, announced)
+	if !math.IsInf(most, 1) {
+		announced = max(announced, settlingHeadroom*b.highest)
+	}
+	c.least, c.most = c.whole(announced), c.whole(most)
 }
 
 // hold is the decision without a load to learn from: no pod is removed.
@@ -91,8 +102,8 @@ func (c *decider) hold(replicas int) Decision {
 	return c.last
 }
 
-// try lets each manner decide for a simulated fleet of its own. It changes to the
-// reactive manner if forecasting has cost much more without avoiding more shortages.
+// try lets each manner decide for a simulated fleet of its own, and changes to the one
+// whose pods and shortages have cost less.
 func (c *decider) try(b *PolicySet, load float64) {
 	need, keep := c.need(b), 1-c.cfg.Tick.Seconds()/recall.Seconds()
 	for i, t := range c.simulations {
@@ -101,22 +112,20 @@ func (c *decider) try(b *PolicySet, load float64) {
 			continue
 		}
 		t.judge(load/c.perPod, c.price, keep)
-		t.scale(c.choose(b, manners[i], t.replicas, need, &t.allowance))
+		t.scale(c.choose(b, manner(i), t.replicas, need, &t.allowance))
 	}
-	part := savingToSwitch
-	if c.manner == reactive {
-		part = savingToStay
+	limit := c.simulations[forecasting].cost()
+	if c.manner == forecasting {
+		limit *= 1 - savingToSwitch
 	}
 	c.manner = forecasting
-	if c.simulations[reactive].saves(c.simulations[forecasting], part) {
+	if c.simulations[reactive].cost() < limit {
 		c.manner = reactive
 	}
 }
 
 // need is the number of pods for the load of the last minute, or for what is announced.
-func (c *decider) need(b *PolicySet) int {
-	return max(c.least, c.whole(b.f.recent(c.cfg.ticks(time.Minute))))
-}
+func (c *decider) need(b *PolicySet) int { return max(c.least, c.whole(b.recent)) }
 
 // whole is the number of pods for a load, within the limits.
 func (c *decider) whole(load float64) int {

@@ -2,28 +2,19 @@ package capacity
 
 import (
 	"math"
-	"slices"
 	"time"
 )
 
-// A manner is a way to weigh the cost of a pod against the shortages that it avoids.
-type manner struct {
-	start, keep float64 // a pod is started, or kept, if it saves at least this multiple of its cost
-	most        float64 // largest number of pods, as a multiple of those for the current or the expected load; 0: no limit
-}
-
-// There are two manners: one for a forecaster, and one like a reactive autoscaler,
-// for loads whose peaks cannot be forecast. With such loads the forecaster wastes
-// pods on peaks that may come at any time. It also starts and removes pods again and
-// again, whenever their probability changes a little.
-var manners = [...]manner{
-	forecasting: {start: 1, keep: 1},
-	reactive:    {start: 2, keep: 0.5, most: 2.5}, // like an autoscaler with a target utilisation of 40 % or more
-}
+// A manner is a way to choose the number of pods.
+type manner int
 
 const (
-	forecasting = iota
+	// forecasting provides for whatever the forecasts consider likely enough.
+	forecasting manner = iota
+	// reactive is for loads whose peaks cannot be forecast. With those, the forecasts change with every burst, so pods
+	// are started and removed in vain. It keeps a steady reserve, and otherwise stays close to the load.
 	reactive
+	manners
 )
 
 const (
@@ -32,36 +23,50 @@ const (
 	bridge = 0.25
 	// recall is the past period for which the costs of the manners are compared.
 	recall = 3 * 24 * time.Hour
-	// savingToSwitch is the share of the forecaster's pods that the reactive manner must
-	// save, at a lower total cost, before it is used. savingToStay is the share that it
-	// must save to stay in use.
-	savingToSwitch, savingToStay = 0.2, 0.1
+	// savingToSwitch is the share of the cost that the reactive manner must save before it is used.
+	savingToSwitch = 0.05
 	// usualWindow is the period whose highest load counts as the current one. A
 	// HorizontalPodAutoscaler uses the same period before it removes pods.
 	usualWindow = 5 * time.Minute
+	// Beyond its reserve, the reactive manner provides for between these multiples of the load.
+	leastHeadroom, mostHeadroom = 1.1, 1.3
+	// reserveMargin keeps the reserve steady. A pod joins it if it saves this multiple of its cost, and leaves it if it
+	// costs this multiple of what it saves.
+	reserveMargin = 1.2
 )
 
 // choose returns how many pods a fleet should have, if it has "have" pods now and
 // needs at least "need".
 func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *float64) int {
 	most := c.most
-	if m.most > 0 {
-		most = min(most, c.whole(m.most*max(b.f.highest(c.cfg.ticks(usualWindow)), b.up.quantile(0.5))))
+	if m == reactive {
+		need = max(need, min(most, max(c.reserve(b, have), c.whole(leastHeadroom*b.highest))))
+		most = min(most, c.whole(mostHeadroom*b.usual))
 	}
-	want := max(need, min(most, c.zoned(c.cheapest(&b.up, m.start))))
-	if want < have {
-		// Fewer pods are enough. But keep those that are still worth their cost, in the
-		// tick in which a new pod would begin to serve (up) or in the ticks before it
-		// (hold). Also keep those that would soon be started again.
-		keep := max(c.cheapest(&b.up, m.keep), c.cheapest(&b.hold, m.keep))
-		want = min(have, max(want, min(most, c.zoned(keep))))
-		for n := min(have, c.most); n > want; n-- {
-			if b.again.exceeds(float64(n-1)*c.perPod) >= bridge {
-				want = n
-			}
+	want := need
+	if want < most {
+		want = max(want, min(most, c.zoned(c.cheapest(&b.up, 1))))
+	}
+	// If fewer pods are enough, keep those that are still worth their cost until a new
+	// pod would begin to serve. Also keep those that would soon be started again.
+	if want < min(have, most) {
+		want = max(want, min(have, most, c.zoned(c.cheapest(&b.hold, 1))))
+	}
+	for n := min(have, c.most); n > want; n-- {
+		if b.again.exceeds(float64(n-1)*c.perPod) >= bridge {
+			want = n
 		}
 	}
 	return c.shrink(have, want, allowance)
+}
+
+// reserve returns the number of pods that are worth their cost at any time.
+func (c *decider) reserve(b *PolicySet, have int) int {
+	kept := c.zoned(c.cheapest(&b.reserve, 1/reserveMargin))
+	if kept <= have {
+		return kept
+	}
+	return max(have, c.zoned(c.cheapest(&b.reserve, reserveMargin)))
 }
 
 // shrink limits how many pods are removed in a tick. allowance is the number of pods
@@ -94,57 +99,4 @@ func (c *decider) cheapest(t *tail, pod float64) int {
 		}
 	}
 	return at
-}
-
-// A simulation is a fleet that always follows one manner, with its costs in the
-// recent past.
-type simulation struct {
-	wanted    []int // by tick, from one start-up ago until now
-	removed   []int // ready pods that were removed, by tick of a drain
-	n         int   // ticks
-	before    int   // replicas before the last change
-	replicas  int
-	ready     int
-	allowance float64
-	paid      float64 // pods × ticks; older ones count less
-	missed    float64 // ticks with too few pods, at their price; older ones count less
-}
-
-func newSimulation(startup, drain int) *simulation {
-	return &simulation{wanted: make([]int, startup+1), removed: make([]int, max(1, drain))}
-}
-
-// judge adds the load of the tick that has ended.
-func (t *simulation) judge(load, price, keep float64) {
-	t.paid = keep*t.paid + float64(t.replicas)
-	for _, n := range t.removed {
-		t.paid += float64(n)
-	}
-	t.missed *= keep
-	if load > float64(t.ready) {
-		t.missed += price
-	}
-}
-
-// saves reports whether t used fewer pods than the other by more than the given
-// share, at a lower total cost.
-func (t *simulation) saves(other *simulation, part float64) bool {
-	return t.paid < (1-part)*other.paid && t.paid+t.missed < other.paid+other.missed
-}
-
-// scale sets the number of pods from now on. A pod serves after it has been wanted
-// for a whole start-up. Pods that do not serve yet are removed first.
-func (t *simulation) scale(replicas int) {
-	if t.n == 0 { // the fleet existed before
-		for i := range t.wanted {
-			t.wanted[i] = replicas
-		}
-	}
-	t.n++
-	at := t.n % len(t.wanted)
-	t.wanted[at] = math.MaxInt
-	served := slices.Min(t.wanted)
-	t.wanted[at] = replicas
-	t.removed[t.n%len(t.removed)] = max(0, served-replicas)
-	t.before, t.replicas, t.ready = t.replicas, replicas, min(served, replicas)
 }

@@ -53,8 +53,8 @@ func (m *model) learn(f *forecaster) {
 	y := most/q.level - 1
 	e := y - q.mean
 	z := e / q.size
-	m.errors[q.phase].add(z)
-	m.pool.add(z)
+	m.errors[q.phase].add(z, keepErrors)
+	m.pool.add(z, keepErrors)
 	weight := min(1e-2/(q.size*q.size), 1e3)
 	if a := math.Abs(z); a > huber {
 		weight *= huber / a

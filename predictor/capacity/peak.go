@@ -50,16 +50,17 @@ type forecaster struct {
 	seasons []int // steps
 	phases  int
 
-	ring   [ringTicks]float64
-	n      int       // number of ticks so far
-	steps  []float64 // prefix sums of complete steps
-	sum    float64   // of the unfinished step
-	half   int       // steps in each direction over which earlier seasons are smoothed
-	level  float64
-	move   float64 // typical size of a move
-	base   [terms]float64
-	jumps  [2]float64 // inputs for the size of the error
-	models []*model
+	ring    [ringTicks]float64
+	n       int       // number of ticks so far
+	steps   []float64 // prefix sums of complete steps
+	sum     float64   // of the unfinished step
+	half    int       // steps in each direction over which earlier seasons are smoothed
+	level   float64
+	move    float64 // typical size of a move
+	base    [terms]float64
+	jumps   [2]float64 // inputs for the size of the error
+	models  []*model
+	reserve reserve
 }
 
 // A window is a range of ticks from now, including both ends. 0 is the tick that
@@ -98,6 +99,7 @@ func (f *forecaster) ready() bool { return f.n >= ringTicks }
 // observe adds the load of one tick.
 func (f *forecaster) observe(v float64) {
 	f.push(v)
+	f.reserve.observe(v)
 	if !f.ready() {
 		return
 	}

@@ -75,10 +75,14 @@ type PolicySet struct {
 	// The three windows of the package comment: the tick in which a new pod begins to
 	// serve, the ticks before it, and the ticks until a removed pod could be replaced.
 	up, hold, again tail
-	fresh           bool // the tails are up to date
-	outliers        series.Outliers
-	doubted         bool // the newest load may be wrong, so nothing was learnt from it
-	deciders        []*decider
+	reserve         tail
+	// Loads that all deciders need: the mean and the highest of the last minute, the one that a reactive autoscaler
+	// would provide for, and the median of again.
+	recent, highest, usual, peak float64
+	fresh                        bool // the tails are up to date
+	outliers                     series.Outliers
+	doubted                      bool // the newest load may be wrong, so nothing was learnt from it
+	deciders                     []*decider
 }
 
 // NewPolicySet returns a set with the policy of cfg, and one more policy for each further
@@ -134,7 +138,13 @@ func (b *PolicySet) Observe(load float64) {
 
 // see updates the tails from the newest forecast.
 func (b *PolicySet) see() {
+	cfg := &b.deciders[0].cfg
+	b.recent, b.highest = b.f.recent(cfg.ticks(time.Minute)), b.f.highest(cfg.ticks(time.Minute))
 	b.fresh = b.f.models[0].tail(&b.up) && b.f.models[1].tail(&b.hold) && b.f.models[2].tail(&b.again)
+	if b.fresh {
+		b.f.reserve.tail(&b.reserve)
+		b.usual, b.peak = max(b.f.highest(cfg.ticks(usualWindow)), b.up.quantile(0.5)), b.again.quantile(0.5)
+	}
 }
 
 // Decide returns the decision of policy i. t.Load must be the observed load.

@@ -282,7 +282,10 @@ func TestNeverDearerThanAReactiveAutoscaler(t *testing.T) {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}
 	for _, kind := range sim.MadeKinds() {
-		y, err := sim.Made(kind, 2) // not the seed with which the policy was developed
+		if kind == "shows" {
+			continue // the policy is told of habits by its caller
+		}
+		y, err := sim.Made(kind, 11) // not a seed with which the policy was developed
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,14 +33,15 @@ type counts struct {
 	unit  float64 // weight of a new error
 }
 
-func (c *counts) add(z float64) {
+// add counts an error. keep is the share of the old weight that remains.
+func (c *counts) add(z, keep float64) {
 	if c.unit == 0 {
 		c.unit = 1
 	}
 	b := min(max(int(bin(z)), 0), bins-1)
 	c.count[b] += c.unit
 	c.total += c.unit
-	c.unit /= keepErrors
+	c.unit /= keep
 	if c.unit > 1e100 {
 		for i := range c.count {
 			c.count[i] /= c.unit

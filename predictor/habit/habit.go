@@ -20,8 +20,10 @@ const (
 	MaxStep = 5 * time.Minute
 	// punctual is how much the times of a habit may differ.
 	punctual = 3 * time.Minute
-	// byChance is the highest probability that as many steps agree with one, if steps come at random.
-	byChance = 0.02
+	// byChance is how often a day it may be that steps which come at random are taken for a habit.
+	byChance = 0.025
+	// margin allows for a step that is a little higher than usual.
+	margin = 1.08
 	// kept is how long a step is remembered.
 	kept = 4*week + 2*time.Hour
 )
@@ -40,6 +42,7 @@ type Finder struct {
 	start    time.Time // of the first sample; zero: not known
 	every    time.Duration
 	lead     int // samples
+	slack    int // punctual, in samples
 	outliers series.Outliers
 	latest   []float64 // what stepIn needs
 	n        int       // samples so far
@@ -49,7 +52,9 @@ type Finder struct {
 // New returns a Finder for samples that begin at start, which is zero if the date is not known. lead is how long
 // before a step it is expected.
 func New(start time.Time, every, lead time.Duration) *Finder {
-	return &Finder{start: start, every: every, lead: int((lead+every-1)/every) + 1, outliers: series.NewOutliers(every)}
+	f := &Finder{start: start, every: every, outliers: series.NewOutliers(every)}
+	f.lead, f.slack = f.samples(lead)+1, f.samples(punctual) // a step may begin just after the sample before it
+	return f
 }
 
 func (f *Finder) samples(d time.Duration) int { return int((d + f.every - 1) / f.every) }
@@ -72,7 +77,7 @@ func (f *Finder) Add(samples ...float64) {
 			continue
 		}
 		f.latest = f.latest[len(f.latest)-need:]
-		if s, ok := stepIn(f.latest); ok {
+		if s, ok := stepIn(f.latest, f.samples(halfWithin)); ok && len(f.from(f.n-need)) == 0 { // not a part of the step before
 			s.at, s.top = s.at+f.n-need, s.top+f.n-need
 			f.steps = append(f.from(f.n-f.samples(kept)), s)
 		}
@@ -87,8 +92,7 @@ func (f *Finder) from(sample int) []step {
 
 // near returns the step that began at about a sample.
 func (f *Finder) near(sample int) (step, bool) {
-	slack := f.samples(punctual)
-	if later := f.from(sample - slack); len(later) > 0 && later[0].at <= sample+slack {
+	if later := f.from(sample - f.slack); len(later) > 0 && later[0].at <= sample+f.slack {
 		return later[0], true
 	}
 	return step{}, false
@@ -96,16 +100,15 @@ func (f *Finder) near(sample int) (step, bool) {
 
 // Expected returns the load after a step that is due within the lead, or is under way. It is 0 without one.
 func (f *Finder) Expected() (load float64) {
-	slack := f.samples(punctual)
 	for _, p := range periods {
 		for _, moved := range []time.Duration{0, -time.Hour, time.Hour} {
 			for date := 1; date <= p.dates; date++ {
 				ago := int((time.Duration(date)*p.length + moved) / f.every)
-				for _, s := range f.from(f.n - ago - slack - f.samples(riseWithin)) {
+				for _, s := range f.from(f.n - ago - f.slack - f.samples(riseWithin)) {
 					if s.at+ago > f.n+f.lead {
 						break
 					}
-					if s.top+ago+slack >= f.n {
+					if s.top+ago+f.slack >= f.n {
 						load = max(load, f.expectedAt(s.at+ago, p, moved))
 					}
 				}
@@ -125,23 +128,28 @@ func (f *Finder) expectedAt(sample int, p period, moved time.Duration) float64 {
 			loads = append(loads, s.load)
 		}
 	}
-	if !f.regular(len(loads), p) || moved != 0 && !f.hasMoved(usual, sample, p) {
+	if !f.regular(loads, p) || moved != 0 && !f.hasMoved(usual, sample, p) {
 		return 0
 	}
 	loads = loads[:min(len(loads), 3)]
 	slices.Sort(loads)
-	return loads[len(loads)/2]
+	return margin * loads[len(loads)/2]
 }
 
-// regular reports whether steps at the same time on so many dates are no coincidence.
-func (f *Finder) regular(dates int, p period) bool {
-	if dates < p.least {
+// regular reports whether it is no coincidence that steps to these loads came at the same time, each on another date.
+func (f *Finder) regular(loads []float64, p period) bool {
+	if len(loads) < p.least {
 		return false
 	}
-	seen := min(f.n, f.samples(kept))
-	chance := min(0.5, float64(len(f.from(f.n-seen))*(2*f.samples(punctual)+1))/float64(seen))
-	others := distuv.Binomial{N: float64(p.dates - 1), P: chance}
-	return others.Survival(float64(dates-2)) <= byChance
+	seen, small := min(f.n, f.samples(kept)), slices.Min(loads)/leastRise
+	rate := 0.0 // of steps that are about as high, by sample
+	for _, s := range f.from(f.n - seen) {
+		if s.load >= small {
+			rate += 1 / float64(seen)
+		}
+	}
+	others := distuv.Binomial{N: float64(p.dates - 1), P: min(0.9, rate*float64(2*f.slack+1))}
+	return rate*float64(f.samples(day))*others.Survival(float64(len(loads)-2)) <= byChance
 }
 
 // hasMoved reports whether there is a sign that a habit comes at another sample than the usual one, as after a change

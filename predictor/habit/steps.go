@@ -17,13 +17,15 @@ type step struct {
 const (
 	// riseWithin is how long a step may take. It is also how long the load is compared before and after it.
 	riseWithin = 10 * time.Minute
+	// halfWithin is how long the first half of a step may take.
+	halfWithin = 3 * time.Minute
 	// leastRise is the smallest step, as a multiple of the load before it.
 	leastRise = 1.4
 )
 
-// stepIn reports whether a step begins after the first third of the samples. A rise that is part of a longer one is
-// not a step: forecasts follow those.
-func stepIn(samples []float64) (s step, ok bool) {
+// stepIn reports whether a step begins after the first third of the samples, and is half done within a number of them.
+// A slower rise is not a step, nor is a part of a longer one: forecasts follow those.
+func stepIn(samples []float64, half int) (s step, ok bool) {
 	n := len(samples) / 3
 	before, during, after := samples[:n], samples[n:2*n], samples[2*n:]
 	base, load := slices.Max(before), slices.Max(during)
@@ -35,7 +37,7 @@ func stepIn(samples []float64) (s step, ok bool) {
 	reaches := func(share float64) int {
 		return slices.IndexFunc(during, func(y float64) bool { return y >= base+share*rise })
 	}
-	if slices.Min(during[:reaches(0.5)+1]) < base+rise/20 { // it begins later
+	if middle := reaches(0.5); middle > half || slices.Min(during[:middle+1]) < base+rise/20 { // it is slow, or begins later
 		return step{}, false
 	}
 	return step{at: n, top: n + reaches(0.9), load: load}, true

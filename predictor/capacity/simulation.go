@@ -1,0 +1,55 @@
+package capacity
+
+import (
+	"math"
+	"slices"
+)
+
+// A simulation is a fleet that always follows one manner, with its costs in the
+// recent past.
+type simulation struct {
+	wanted    []int // by tick, from one start-up ago until now
+	removed   []int // ready pods that were removed, by tick of a drain
+	n         int   // ticks
+	before    int   // replicas before the last change
+	replicas  int
+	ready     int
+	allowance float64
+	paid      float64 // pods × ticks; older ones count less
+	missed    float64 // ticks with too few pods, at their price; older ones count less
+}
+
+func newSimulation(startup, drain int) *simulation {
+	return &simulation{wanted: make([]int, startup+1), removed: make([]int, max(1, drain))}
+}
+
+// judge adds the load of the tick that has ended, in pods. A shortage costs up to twice the price, by its depth.
+func (t *simulation) judge(load, price, keep float64) {
+	t.paid = keep*t.paid + float64(t.replicas)
+	for _, n := range t.removed {
+		t.paid += float64(n)
+	}
+	t.missed *= keep
+	if load > float64(t.ready) {
+		t.missed += price * (2 - float64(t.ready)/load)
+	}
+}
+
+func (t *simulation) cost() float64 { return t.paid + t.missed }
+
+// scale sets the number of pods from now on. A pod serves after it has been wanted
+// for a whole start-up. Pods that do not serve yet are removed first.
+func (t *simulation) scale(replicas int) {
+	if t.n == 0 { // the fleet existed before
+		for i := range t.wanted {
+			t.wanted[i] = replicas
+		}
+	}
+	t.n++
+	at := t.n % len(t.wanted)
+	t.wanted[at] = math.MaxInt
+	served := slices.Min(t.wanted)
+	t.wanted[at] = replicas
+	t.removed[t.n%len(t.removed)] = max(0, served-replicas)
+	t.before, t.replicas, t.ready = t.replicas, replicas, min(served, replicas)
+}

@@ -1,0 +1,67 @@
+package cmd
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/barrage-im/barrage/predictor/study/sim"
+)
+
+// replayMade replays the last week of a made load with the default policy. It returns the pods that each tick needed,
+// and those that were ready.
+func replayMade(t *testing.T, kind string, seed uint64, startup int) (need []float64, ready []int) {
+	t.Helper()
+	y, err := sim.Made(kind, seed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	trace, err := sim.NewTrace(kind, y, 60, 7*1440, []int{1440, 10080})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, perPod := sim.Settings{StartupSeconds: startup, DrainSeconds: 120, Min: 2}, trace.Capacity()
+	p, err := newReplayedPolicies(policyOf(trace, perPod, s), sim.MadeStart(kind), trace.History)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, load := range trace.Load[trace.First:] {
+		need = append(need, math.Ceil(load/perPod))
+	}
+	return need, sim.ReplayAll(trace, perPod, s, func(v sim.View) (int, bool) {
+		p.observe(v.Metric)
+		return p.decide(0, v.Replicas, v.Ready).Replicas, true
+	})[0].Ready
+}
+
+// The week has seven nightly shows, the last one after a change of clocks, and the weekly one.
+func TestPodsAreReadyForEveryShow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: takes seconds")
+	}
+	const minute = 60 / sim.TickSeconds
+	for _, startup := range []int{90, 300} {
+		t.Run(fmt.Sprint(startup), func(t *testing.T) {
+			t.Parallel()
+			need, ready := replayMade(t, "shows", 2, startup)
+			shows := 0
+			for i := minute; i < len(need); i++ {
+				if need[i] < 2*need[i-minute] {
+					continue
+				}
+				shows++
+				atStart, most := slices.Max(need[i:i+2*minute]), slices.Max(need[i:i+150*minute])
+				peak := slices.Max(ready[i-10*minute : i+150*minute])
+				t.Logf("show %d: %d of %.0f pods are ready; up to %d run for a need of %.0f", shows, ready[i-1], atStart, peak, most)
+				if float64(ready[i-1]) < 0.9*atStart || float64(peak) > 1.3*most {
+					t.Error("that is too few, or too many")
+				}
+				i += 150 * minute
+			}
+			if shows != 8 {
+				t.Errorf("%d shows, want 8", shows)
+			}
+		})
+	}
+}
