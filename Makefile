@@ -51,6 +51,7 @@ REPORT := .ci/report $(GOTESTSUM)
 # Tests that have targets of their own, by name.
 LONG      := ^TestLong
 ON_SERIES := OnPublicSeries$$
+ON_TEXTS  := OnPublicTexts$$
 # packages are the folders of all packages but fleet/test/e2e whose Go files match a pattern.
 packages = $$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -v /fleet/test/e2e | \
 	while read -r dir; do ! grep -qE '$(1)' "$$dir"/*.go || echo "$$dir"; done)
@@ -73,7 +74,7 @@ test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real 
 	@if command -v npm >/dev/null; then \
 		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && fleet/dev/web/build.sh --check; \
 	fi
-	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /fleet/test/e2e) && \
+	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)|$(ON_TEXTS)' $$(go list ./... | grep -v /fleet/test/e2e) && \
 		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults|Soak)' -count=1 -parallel 3 -timeout 20m ./fleet/test/e2e; } | $(REPORT)
 	@command -v npm >/dev/null || { echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$${NO_SKIPS:-}" ]; }
 
@@ -125,6 +126,11 @@ test-series: $(GOTESTSUM) ## the predictor on public time series in the folder S
 	@[ -f "$(SERIES)/config.json" ] || { echo "SERIES must name the folder of the public series; docs/results/predictor.md says what is in it"; exit 2; }
 	BARRAGE_SERIES="$$(cd "$(SERIES)" && pwd)" $(TEST) -run '$(ON_SERIES)' ./predictor/... | $(REPORT)
 
+.PHONY: test-texts
+test-texts: ## the filter's false hits on public lists and chat in the folder TEXTS: see docs/results/filter.md
+	@[ -d "$(TEXTS)/CONDA" ] || { echo "TEXTS must name the folder of the public texts; docs/results/filter.md says what is in it"; exit 2; }
+	BARRAGE_TEXTS="$$(cd "$(TEXTS)" && pwd)" go test -vet=off -run '$(ON_TEXTS)' -count=1 -v ./filter
+
 .PHONY: test-full
 test-full: .test-system .npm bin/barrage ## too long for every change: all wrong clocks, SDK and back ends under kills, figures of webhooks and samples
 	go test -vet=off -run '^TestFull' -count=1 -v -timeout 60m ./fleet/test/e2e
@@ -155,7 +161,7 @@ lint = top=$$PWD; cd $(1); "$$top/$(LINT)" run $(2)
 
 .PHONY: .race
 .race: .race-system .test-system .npm $(GOTESTSUM)
-	CGO_ENABLED=1 $(TEST) -race $(foreach p,$(UNWATCHED),'-gcflags=$(p)=-race=false -dwarf=false') -shuffle=on -skip '$(LONG)|$(ON_SERIES)' -timeout 20m \
+	CGO_ENABLED=1 $(TEST) -race $(foreach p,$(UNWATCHED),'-gcflags=$(p)=-race=false -dwarf=false') -shuffle=on -skip '$(LONG)|$(ON_SERIES)|$(ON_TEXTS)' -timeout 20m \
 		$(call packages,$(CONCURRENT)) | $(REPORT)
 
 .PHONY: .long
@@ -172,7 +178,7 @@ check: .test-system .npm $(LINT) ## the quick part, for each change: format, lin
 	$(LINT) fmt --diff
 	@changed=$$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -Fx -f <($(CHANGED)) || echo ./...); \
 		echo linting $$changed; GOGC=400 $(LINT) run $$changed
-	GOGC=400 go test -vet=off -short -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)' $$(go list ./... | grep -v /fleet/test/e2e)
+	GOGC=400 go test -vet=off -short -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)|$(ON_TEXTS)' $$(go list ./... | grep -v /fleet/test/e2e)
 
 # What an image is called, its version, and where it runs; PUSH=1 pushes it.
 IMAGE     ?= barrage

@@ -15,6 +15,15 @@ func TestMessagesCostNoAllocation(t *testing.T) {
 	entries := append(corpus.List(), listed(t, words)...)
 	inFew := listed(t, words[:100])
 	clean, dirty := corpus.Clean(200, 6), corpus.Messages(200, 6, words, 1)
+	for i := range entries {
+		entries[i].Match = filter.Match(i % 3)
+	}
+	for i, e := range corpus.Evasions() {
+		for _, entry := range entries[10*i:][:10] {
+			evaded, _ := e.Apply(entry.Word, 1)
+			dirty = append(dirty, []byte(evaded+" example.com/a"))
+		}
+	}
 	dst := make([]filter.Span, 0, 256)
 	out := make([]byte, 0, 4096)
 	for _, c := range []struct {

@@ -67,6 +67,35 @@ func BenchmarkCompile(b *testing.B) {
 	}
 }
 
+// BenchmarkSmallLists compares the engines on the lists between which Compile chooses. They
+// take turns, and the best run of each counts.
+func BenchmarkSmallLists(b *testing.B) {
+	for _, n := range []int{1, 2, 4, 8, 16, 64} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			entries, engines := listed(b, corpus.Words(n)), []string{"folded", "cloudflare"}
+			texts := corpus.Messages(2000, 1, corpus.Words(n), 0.02)
+			build, judge, size := []time.Duration{time.Hour, time.Hour}, []time.Duration{time.Hour, time.Hour}, []int{0, 0}
+			for b.Loop() {
+				for i, engine := range engines {
+					start := time.Now()
+					f := compile(b, entries, engine)
+					built := time.Now()
+					for _, t := range texts {
+						f.Judge(t, filter.MinSeverity)
+					}
+					build[i], judge[i], size[i] = min(build[i], built.Sub(start)), min(judge[i], time.Since(built)), f.MemBytes()
+				}
+			}
+			for i, engine := range engines {
+				b.ReportMetric(float64(judge[i].Nanoseconds())/float64(len(texts)), engine+"-ns/message")
+				b.ReportMetric(float64(build[i].Nanoseconds())/1e3, engine+"-µs/build")
+				b.ReportMetric(float64(size[i])/1e3, engine+"-kB")
+			}
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
 // BenchmarkFoldedAgainst runs the engines alternately, so that other load on the machine
 // slows all of them. The metric "×" is how many times faster the folded engine is,
 // comparing the best runs.

@@ -21,7 +21,7 @@ func TestLettersOfSeveralCharacters(t *testing.T) {
 		{"각", "\xe1" + norm.NFD.String("각"), norm.NFD.String("각")}, // after invalid UTF-8
 		{"각하", norm.NFD.String("각하 님"), norm.NFD.String("각하")},
 		{"ガンダ", norm.NFD.String("ガンダ"), norm.NFD.String("ガンダ")},
-		{norm.NFD.String("ガンダ"), "がんだ", "がんだ"},
+		{norm.NFD.String("がんだ"), "ガンダ", "ガンダ"},
 		{"ガンダ", "ｶﾞﾝﾀﾞ", "ｶﾞﾝﾀﾞ"},
 		{"パン", "ﾊﾟﾝ", "ﾊﾟﾝ"},
 		{"ハカ", "バカ", ""}, // 墓 (grave) is a different word from 馬鹿 (fool)

@@ -25,11 +25,13 @@ type invented struct {
 // only for the verify step, and some become several class runs when they are doubled.
 var alphabets = []string{
 	"ab", "abcAB", "il1|!I", "o0O5s$S", "哈6的", "傻逼bB@a4", "的一壹①1", "aаɑα", "0123", "😀的a", "e3é\u0301t7+", "𠀀𠀁𠄀a", "ab 的", "g9 b8",
+	"かカすス", "干幹柒七", "الوةه", "cсoоpр",
 }
 
 var fillers = []string{
 	" ", ".", "-", "😂", "\u200b", "\u0301", "\ufe0f", "。", "、", "*", "@", "$", "!", "|", "＠", "...", "....", ". .", "\n", "\x00", "\xff", "\xe4\xbd", "\xf0\x9f",
 	"\ufffd", "a", "的", "Z", "7", "\u200b\ufe0f\u200d", strings.Repeat("\u200b", 40), strings.Repeat(".", 9), "ⓐ", "Ａ", "ａ", "①", "🔥", "☠", "👩", "👧", "- -", "\ufffd.",
+	"'", "，", "a.io/", "www.", "ال",
 }
 
 func (v *invented) pick(of []string) string { return of[v.r.IntN(len(of))] }
@@ -82,6 +84,7 @@ func (v *invented) list() []filter.Entry {
 		if v.r.IntN(6) == 0 {
 			e = filter.Entry{Word: w, Allow: true, Left: e.Left, Right: e.Right}
 		}
+		e.Match = filter.Match(v.r.IntN(6) % 5 % 4) // half are Normal
 		v.words = append(v.words, w)
 		entries = append(entries, e)
 	}
@@ -188,7 +191,7 @@ func (c *compared) differ(what string, text []byte, got, want []filter.Span) err
 func (c *compared) String() string {
 	var b strings.Builder
 	for i, e := range c.entries {
-		fmt.Fprintf(&b, "%3d %q left %v right %v allow %v strict %v %v %d\n", i, e.Word, e.Left, e.Right, e.Allow, e.Strict, e.Action, e.Severity)
+		fmt.Fprintf(&b, "%3d %q left %v right %v allow %v strict %v %v %v %d\n", i, e.Word, e.Left, e.Right, e.Allow, e.Strict, e.Match, e.Action, e.Severity)
 	}
 	return b.String()
 }

@@ -13,7 +13,8 @@
 // the last step decides. It looks at the characters themselves and at the text around
 // them: gaps must be short, a repeated letter must not turn the word into another one
 // ("god", "good"), and the match must begin and end at word boundaries if the entry asks
-// for it.
+// for it. Unless the entry is Loose, it also rejects ordinary writing that only folds to the
+// word, such as "he'll" (spelling.go, link.go).
 //
 // # Why it is built this way
 //

@@ -20,6 +20,9 @@ type engine struct {
 	first   []uint32 // the patterns of sequence i are owners[first[i]:first[i+1]]
 	longest int      // number of classes in the longest sequence
 
+	rules *rules // the entries of the patterns
+	sound bool   // the classes are pinyin syllables
+
 	*classes
 }
 

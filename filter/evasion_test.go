@@ -125,3 +125,11 @@ func TestOrdinaryChatIsLeftAlone(t *testing.T) {
 		t.Errorf("%d of %d ordinary messages are hit, want at most %.1f %%", hits, messages, 100*most)
 	}
 }
+
+// matching gives all entries the same Match, in place.
+func matching(entries []filter.Entry, m filter.Match) []filter.Entry {
+	for i := range entries {
+		entries[i].Match = m
+	}
+	return entries
+}

@@ -52,7 +52,8 @@ func Compile(entries []Entry, o Options) (*Filter, error) {
 		if hasKana(e.Word) {
 			f.composable |= composableKana
 		}
-		p, err := newPattern(composedWord(e.Word))
+		word := f.rules.word(uint32(i))
+		p, err := newPattern(word)
 		if err != nil {
 			return nil, entryError(e, err)
 		}
@@ -63,6 +64,12 @@ func Compile(entries []Entry, o Options) (*Filter, error) {
 			exceptions.markExceptions(p, &f.rules)
 		}
 		to.add(uint32(i), p, e)
+		if other := otherHeh(word, e.Match); other != word {
+			if p, err = newPattern(other); err != nil {
+				return nil, entryError(e, err)
+			}
+			to.add(uint32(i), p, e)
+		}
 		if e.Strict && !e.Allow {
 			if p, ok := soundPattern(e.Word); ok { // only words of Han characters have syllables
 				build[2].add(uint32(i), p, e)
@@ -73,8 +80,10 @@ func Compile(entries []Entry, o Options) (*Filter, error) {
 	if f.words, err = build[0].build(o.Engine, &f.rules, &folds); err != nil {
 		return nil, err
 	}
-	if f.allowed, err = build[1].build(folded, &f.rules, &folds); err != nil {
-		return nil, err
+	if len(build[1].entry)+len(build[1].symbols) > 0 {
+		if f.allowed, err = build[1].build(folded, &f.rules, &folds); err != nil {
+			return nil, err
+		}
 	}
 	f.accents = exceptions.marked
 	f.sounds, err = build[2].buildSounds(&f.rules)
@@ -90,6 +99,10 @@ func entryError(e *Entry, err error) error {
 
 func checkEntry(e *Entry) error {
 	switch {
+	case len(e.Word) > MaxWordBytes:
+		return errLongBytes
+	case e.Match > Legacy:
+		return fmt.Errorf("%v: use Exact, Normal or Loose", e.Match)
 	case e.Allow:
 		return nil
 	case e.Action <= Pass || e.Action > Block:
@@ -131,6 +144,9 @@ func (f *Filter) Scan(dst []Span, text []byte) []Span {
 	case len(dst) == kept:
 		return dst
 	}
+	if mayHaveLink(text) { // the longest match may be dropped where a shorter one counts
+		dst, _ = f.words.collect(dst[:kept], text, matchOptions{f: f})
+	}
 	return append(dst[:kept], f.choose(dst[kept:], text)...)
 }
 
@@ -140,7 +156,7 @@ func (f *Filter) scanComposed(dst []Span, text []byte) []Span {
 	defer composedTexts.Put(read)
 	*read = compose(*read, text)
 	kept := len(dst)
-	dst, _ = f.words.collect(dst, *read, matchOptions{f: f, longest: true})
+	dst, _ = f.words.collect(dst, *read, matchOptions{f: f, longest: !mayHaveLink(text)})
 	dst = append(dst[:kept], f.choose(dst[kept:], *read)...)
 	includeFiller(dst[kept:], *read)
 	return dst
@@ -162,8 +178,12 @@ func (f *Filter) choose(spans []Span, text []byte) []Span {
 	return kept
 }
 
-// uncovered removes the spans that lie inside a match of an allowed entry, in place.
+// uncovered removes the spans that lie inside a link or a match of an allowed entry, in
+// place.
 func (f *Filter) uncovered(spans []Span, text []byte) []Span {
+	if len(spans) > 0 && mayHaveLink(text) {
+		spans = f.rules.outsideLinks(spans, text)
+	}
 	if f.allowed.count == 0 || len(spans) == 0 {
 		return spans
 	}

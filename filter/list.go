@@ -23,6 +23,7 @@ const MaxLicense = 256
 func ParseList(name string, source []byte) (*List, []Problem) {
 	p := &listParser{
 		list:     &List{Name: name},
+		base:     builtin,
 		fallback: builtin,
 		options:  map[string]lineOptions{},
 	}
@@ -44,15 +45,17 @@ func ParseList(name string, source []byte) (*List, []Problem) {
 }
 
 type listParser struct {
-	list     *List
-	line     int // current line; 0: the problem is about the whole list
-	stop     bool
-	seen     map[string]int // line of each directive that may occur only once
-	began    bool           // a directive or an entry was read
-	fallback lineOptions    // of %default
-	options  map[string]lineOptions
-	first    map[string]int32 // sameWord of an entry → its index in list.Entries
-	problems problems
+	list      *List
+	line      int // current line; 0: the problem is about the whole list
+	stop      bool
+	seen      map[string]int // line of each directive that may occur only once
+	began     bool           // a directive or an entry was read
+	defaulted bool           // a %default line was read
+	base      lineOptions    // builtin, with the list's %match
+	fallback  lineOptions    // of %default
+	options   map[string]lineOptions
+	first     map[string]int32 // sameWord of an entry → its index in list.Entries
+	problems  problems
 }
 
 func (p *listParser) fatal(format string, args ...any) {
@@ -137,13 +140,13 @@ func (p *listParser) parseEntry(line string) {
 			return
 		}
 	}
-	e := Entry{Word: w.text, Language: p.list.Language, Left: w.left, Right: w.right, Allow: w.allow, Line: p.line}
+	e := Entry{Word: w.text, Language: p.list.Language, Left: w.left, Right: w.right, Allow: w.allow, Match: o.match, Line: p.line}
 	if o.language != nil {
 		e.Language = *o.language
 	}
 	if e.Allow {
 		if o.own {
-			p.fatal("%.40q is an allowed word: the only option that it can have is language", e.Word)
+			p.fatal("%.40q is an allowed word: the only options that it can have are language and match", e.Word)
 			return
 		}
 	} else {

@@ -49,7 +49,7 @@ func checkLanguage(tag string) bool {
 	return true
 }
 
-var directives = []string{"list", "name", "language", "license", "default"}
+var directives = []string{"list", "name", "language", "license", "match", "default"}
 
 // parseDirective reads a line that begins with %.
 func (p *listParser) parseDirective(line string) {
@@ -61,7 +61,7 @@ func (p *listParser) parseDirective(line string) {
 	case "default":
 		p.setDefault(value)
 		return
-	case "list", "name", "language", "license":
+	case "list", "name", "language", "license", "match":
 	default:
 		p.fatal("unknown directive %%%.40s: use one of %v, or \\%% for a word that begins with %%", name, directives)
 		return
@@ -107,14 +107,21 @@ func (p *listParser) setMetadata(name, value string) {
 			return
 		}
 		p.list.License = value
+	case "match":
+		if p.defaulted {
+			p.fatal("%%match must be before the first %%default line")
+		} else if problem := p.base.set(name, value); problem != "" {
+			p.fatal("%%%s", problem)
+		}
+		p.fallback = p.base
 	}
 }
 
-// setDefault reads a %default line. Options that the line does not set get the built-in
+// setDefault reads a %default line. Options that the line does not set get the list's
 // values, not those of an earlier %default line. So the meaning of a line does not depend
 // on the lines before it.
 func (p *listParser) setDefault(value string) {
-	p.fallback = builtin
+	p.fallback, p.defaulted = p.base, true
 	clear(p.options) // the cached options include the previous defaults
 	o, problem := p.parseOptions(value)
 	if problem != "" {

@@ -12,14 +12,15 @@ type lineOptions struct {
 	action     Action
 	categories []string // sorted, each once; shared by many entries
 	strict     bool
+	match      Match
 	language   *string // nil: the language of the list
-	own        bool    // the line itself has an option other than language
+	own        bool    // the line itself has an option other than language and match
 }
 
 // builtin has the options before the first %default line.
 var builtin = lineOptions{severity: 2, action: Mask}
 
-var optionNames = []string{"severity", "action", "category", "strict", "language"}
+var optionNames = []string{"severity", "action", "category", "strict", "match", "language"}
 
 // maxOptionTexts is the maximum number of option texts in the cache.
 const maxOptionTexts = 4096
@@ -55,7 +56,7 @@ func (p *listParser) parseOptions(text string) (o lineOptions, problem string) {
 }
 
 func (o *lineOptions) set(name, value string) (problem string) {
-	o.own = o.own || name != "language"
+	o.own = o.own || name != "language" && name != "match"
 	switch name {
 	case "severity":
 		if len(value) != 1 || value[0] < '0'+MinSeverity || value[0] > '0'+MaxSeverity {
@@ -78,6 +79,12 @@ func (o *lineOptions) set(name, value string) (problem string) {
 			return fmt.Sprintf("strict %.40q: use yes or no", value)
 		}
 		o.strict = value == "yes"
+	case "match":
+		i := slices.Index(matches[:], value)
+		if i < 0 {
+			return fmt.Sprintf("match %.40q: use exact, normal or loose", value)
+		}
+		o.match = Match(i)
 	case "language":
 		if value != "" && !checkLanguage(value) {
 			return fmt.Sprintf("language %.40q: use a language tag such as en or zh-Hans", value)

@@ -171,6 +171,8 @@ func contradiction(a, b *Entry) string {
 		return "they have different marks at their ends (* and |)"
 	case a.Strict != b.Strict:
 		return "only one of them is strict"
+	case a.Match != b.Match:
+		return fmt.Sprintf("that line has match=%s, this one match=%s", a.Match, b.Match)
 	case !slices.Equal(a.Categories, b.Categories):
 		return "the categories differ"
 	case a.Language != b.Language:

@@ -31,8 +31,8 @@ func AppendList(dst []byte, l *List) []byte {
 }
 
 func sameOptions(a, b *Entry) bool {
-	return a.Severity == b.Severity && a.Action == b.Action && a.Strict == b.Strict && a.Language == b.Language &&
-		slices.Equal(a.Categories, b.Categories)
+	return a.Severity == b.Severity && a.Action == b.Action && a.Strict == b.Strict && a.Match == b.Match &&
+		a.Language == b.Language && slices.Equal(a.Categories, b.Categories)
 }
 
 func appendEntry(dst []byte, e, fallback *Entry) []byte {
@@ -50,7 +50,7 @@ func appendEntry(dst []byte, e, fallback *Entry) []byte {
 	dst = appendEnd(dst, e.Right, right)
 	if e.Allow {
 		bare := *fallback
-		bare.Language = e.Language // the only option of an allowed word
+		bare.Language, bare.Match = e.Language, e.Match // the only options of an allowed word
 		e = &bare
 	}
 	return appendOptions(dst, '\t', e, fallback)
@@ -84,6 +84,9 @@ func appendOptions(dst []byte, separator byte, e, fallback *Entry) []byte {
 	}
 	if e.Strict != fallback.Strict {
 		option("strict", map[bool]string{true: "yes", false: "no"}[e.Strict])
+	}
+	if e.Match != fallback.Match {
+		option("match", e.Match.String())
 	}
 	if e.Language != fallback.Language {
 		option("language", e.Language)

@@ -64,13 +64,13 @@ func (b *builder) add(entry uint32, p pattern, e *Entry) {
 	b.letterRuns = append(b.letterRuns, p.letterRuns...)
 }
 
-func (b *builder) build(engine string, r *rules, c *classes) (matcher, error) {
+func (b *builder) build(name string, r *rules, c *classes) (matcher, error) {
 	m := matcher{count: len(b.entry) + len(b.symbols)}
 	var err error
 	if m.symbols, err = newSymbolWords(b.symbols); err != nil {
 		return matcher{}, err
 	}
-	switch engine {
+	switch name {
 	case "":
 		if suitsSmall(b.sequences) {
 			m.small, err = newSmallEngine(b.sequences)
@@ -79,7 +79,7 @@ func (b *builder) build(engine string, r *rules, c *classes) (matcher, error) {
 		m.small, err = newSmallEngine(b.sequences)
 	case folded:
 	default:
-		err = fmt.Errorf("engine %.40q: use %s, %s, or none to choose by size", engine, folded, cloudflare)
+		err = fmt.Errorf("engine %.40q: use %s, %s, or none to choose by size", name, folded, cloudflare)
 	}
 	switch {
 	case err != nil:
@@ -89,10 +89,11 @@ func (b *builder) build(engine string, r *rules, c *classes) (matcher, error) {
 		b.place(&m, m.engine.first, m.engine.owners, r)
 		m.engine.first, m.engine.owners = nil, nil
 	default:
-		m.engine = newEngine(nil, nil, c) // an empty engine, for its tables of classes
+		m.engine = &engine{classes: c} // an empty engine, for its tables of classes
 		b.place(&m, m.small.first, m.small.owners, r)
 		m.small.first, m.small.owners = nil, nil
 	}
+	m.engine.rules, m.engine.sound = r, c != &folds
 	return m, nil
 }
 
@@ -185,14 +186,11 @@ func (m *matcher) collect(dst []Span, text []byte, w matchOptions) (_ []Span, ok
 // read is collect for one reading of the text. greek says that the text may have a
 // capital that indexGreekCapital finds.
 func (m *matcher) read(dst []Span, text []byte, w matchOptions) (_ []Span, greek, ok bool) {
-	if w.composable != 0 && (m.small != nil || len(text) > shortText) {
+	if w.composable != 0 && len(text) > shortText {
 		if uncomposed(text, w.composable) {
 			return dst, false, false
 		}
 		w.composable = 0
-	}
-	if m.small != nil {
-		return m.collectSmall(dst, text, w), true, true
 	}
 	var s scanner
 	s.begin(m.engine, text, m.engine.plain)
@@ -210,6 +208,9 @@ func (m *matcher) read(dst []Span, text []byte, w matchOptions) (_ []Span, greek
 
 // pass scans the text once.
 func (m *matcher) pass(dst []Span, s *scanner, w matchOptions) (_ []Span, ok bool) {
+	if m.small != nil {
+		return m.passSmall(dst, s, w)
+	}
 	var f candidates
 	for s.next() {
 		if seen := s.seen & w.composable; seen != 0 {
@@ -241,7 +242,7 @@ func (m *matcher) confirm(dst []Span, text []byte, bmp *[1 << 16]uint16, at int3
 				continue
 			}
 			entry := uint32(of.letter)
-			end, one, ok := m.engine.verifyFast(text, bmp, at, p, of.flags)
+			end, one, ok := m.engine.verifyFast(text, bmp, at, p, of.flags, entry)
 			if ok {
 				dst = append(dst, Span{Start: at, End: end, Entry: entry})
 			} else {

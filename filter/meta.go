@@ -3,12 +3,14 @@ package filter
 import (
 	"slices"
 	"strings"
+
+	"github.com/barrage-im/barrage/filter/fold"
 )
 
 // rules holds the data of all entries in a packed form. With pointers, every garbage
 // collection would have to follow them.
 type rules struct {
-	text  string // all words, one after the other
+	text  string // all words, one after the other; each followed by its composed form, if that differs
 	meta  []meta
 	kinds []kind // each combination of language and categories once
 }
@@ -20,6 +22,7 @@ type meta struct {
 	kind     uint16
 	action   Action
 	severity uint8
+	match    Match
 	flags    uint8
 }
 
@@ -28,7 +31,10 @@ const (
 	metaRight
 	metaAllow
 	metaStrict
-	metaAccents // an exception that counts only if the text has its accents
+	metaAccents  // an exception that counts only if the text has its accents
+	metaPrefixed // an Arabic word, which may have a prefix
+	metaChecked  // the entry is Normal or Exact, so the spelling of a match is checked
+	metaPlain    // the entry is Normal, and folding does not change its word
 )
 
 type kind struct {
@@ -52,13 +58,15 @@ func newRules(entries []Entry) rules {
 	for i := range entries {
 		e := &entries[i]
 		word := e.Word[:min(len(e.Word), MaxWordBytes)]
-		m := meta{at: uint32(text.Len()), size: uint16(len(word)), line: uint32(e.Line), action: e.Action, severity: e.Severity}
+		m := meta{at: uint32(text.Len()), size: uint16(len(word)), line: uint32(e.Line), action: e.Action, severity: e.Severity, match: e.Match}
 		text.WriteString(word)
-		for bit, on := range map[uint8]bool{metaLeft: e.Left, metaRight: e.Right, metaAllow: e.Allow, metaStrict: e.Strict} {
-			if on {
-				m.flags |= bit
-			}
+		composed := composedWord(word)
+		if composed != word {
+			text.WriteString(composed)
 		}
+		m.flags = flagIf(e.Left, metaLeft) | flagIf(e.Right, metaRight) | flagIf(e.Allow, metaAllow) | flagIf(e.Strict, metaStrict) |
+			flagIf(takesPrefix(e), metaPrefixed) | flagIf(e.Match <= Exact, metaChecked) |
+			flagIf(e.Match == Normal && !strings.ContainsFunc(word, func(r rune) bool { return fold.Fine(r) != r }), metaPlain)
 		if e.Language != "" || len(e.Categories) > 0 {
 			name := e.Language + "\x00" + strings.Join(e.Categories, "\x00")
 			k, ok := known[name]
@@ -75,12 +83,28 @@ func newRules(entries []Entry) rules {
 	return r
 }
 
+func flagIf(on bool, flag uint8) uint8 {
+	if on {
+		return flag
+	}
+	return 0
+}
+
+// word returns an entry's word in the form in which texts are scanned.
+func (r *rules) word(i uint32) string {
+	end := len(r.text)
+	if int(i)+1 < len(r.meta) {
+		end = int(r.meta[i+1].at)
+	}
+	return r.text[end-int(r.meta[i].size) : end] // composing keeps the size
+}
+
 func (r *rules) entry(i uint32) Entry {
 	m := &r.meta[i]
 	k := &r.kinds[m.kind]
 	return Entry{
 		Word: r.text[m.at : m.at+uint32(m.size)], Language: k.language, Categories: k.categories,
-		Severity: m.severity, Action: m.action, Line: int(m.line),
+		Severity: m.severity, Action: m.action, Match: m.match, Line: int(m.line),
 		Left: m.flags&metaLeft != 0, Right: m.flags&metaRight != 0, Allow: m.flags&metaAllow != 0, Strict: m.flags&metaStrict != 0,
 	}
 }

@@ -57,10 +57,7 @@ var (
 
 // newPattern folds a word. A word of symbols only has a pattern without classes.
 func newPattern(word string) (pattern, error) {
-	switch {
-	case len(word) > MaxWordBytes:
-		return pattern{}, errLongBytes
-	case !utf8.ValidString(word):
+	if !utf8.ValidString(word) {
 		return pattern{}, errBadUTF8
 	}
 	var p pattern

@@ -11,8 +11,8 @@ import (
 )
 
 // Reference is a slow and simple implementation of the rules, with which the engines are
-// compared. It tries every word at every letter of a text. It shares only package fold
-// and the constants of the rules with the engines.
+// compared. It tries every word at every letter of a text. It shares with the engines only
+// package fold, the constants of the rules, and the checks that ordinary_test.go covers.
 type Reference struct {
 	entries                []Entry
 	words, allowed, sounds []naiveWord
@@ -57,12 +57,15 @@ type naiveLetter struct {
 func NewReference(entries []Entry) *Reference {
 	n := &Reference{entries: entries}
 	for i := range entries {
-		w := newNaiveWord(uint32(i), &entries[i])
+		spellings := []naiveWord{newNaiveWord(uint32(i), &entries[i], entries[i].Word)}
+		if other := otherHeh(entries[i].Word, entries[i].Match); other != entries[i].Word {
+			spellings = append(spellings, newNaiveWord(uint32(i), &entries[i], other))
+		}
 		if entries[i].Allow {
-			n.allowed = append(n.allowed, w)
+			n.allowed = append(n.allowed, spellings...)
 			continue
 		}
-		n.words = append(n.words, w)
+		n.words = append(n.words, spellings...)
 		if entries[i].Strict {
 			if w, ok := newNaiveSound(uint32(i), &entries[i]); ok {
 				n.sounds = append(n.sounds, w)
@@ -72,10 +75,10 @@ func NewReference(entries []Entry) *Reference {
 	return n
 }
 
-func newNaiveWord(entry uint32, e *Entry) naiveWord {
+func newNaiveWord(entry uint32, e *Entry, word string) naiveWord {
 	w := naiveWord{entry: entry, e: e, stands: fold.StandsFor}
 	letters, held, symbols := 0, 0, ""
-	for _, r := range e.Word {
+	for _, r := range word {
 		f := fold.Fine(r)
 		if f == 0 {
 			switch fold.KindOf(r) {
@@ -410,7 +413,7 @@ func (w *naiveWord) reads(text []byte, letters []naiveLetter, a, end int, parts 
 	if !strings.HasSuffix(string(text[:at]), w.runs[0].symbols) || !strings.HasPrefix(string(text[end:]), w.trailing) {
 		return false
 	}
-	if w.e.Left && wordGoesOn(text[:at], utf8.DecodeLastRune, false) {
+	if w.e.Left && wordGoesOn(text[:at], utf8.DecodeLastRune, false) && !w.afterPrefix(text, at) {
 		return false
 	}
 	if w.e.Right && w.trailing == "" && wordGoesOn(w.withoutNumber(text[end:]), utf8.DecodeRune, true) {
@@ -442,7 +445,13 @@ func (w *naiveWord) reads(text []byte, letters []naiveLetter, a, end int, parts 
 			}
 		}
 	}
-	return genuine && (with == 0 || without == 0)
+	return genuine && (with == 0 || without == 0) &&
+		(w.e.Match > Exact || counts(text, at, end+len(w.trailing), w.e.Word, w.e.Match, w.e.Allow, w.sound))
+}
+
+func (w *naiveWord) afterPrefix(text []byte, at int) bool {
+	p, _ := newPattern(w.e.Word)
+	return afterPrefix(text, at, p, flagIf(takesPrefix(w.e), metaPrefixed))
 }
 
 // withoutNumber returns the text after a word without the number that may follow it: up
@@ -518,7 +527,8 @@ func (n *Reference) uncovered(spans []Span, text []byte) (kept []Span) {
 		word := n.entries[a.Entry].Word
 		return n.needsAccents(a.Entry) && withAccents(string(text[a.Start:a.End])) != withAccents(word)
 	})
-	for _, s := range spans {
+	r := newRules(n.entries)
+	for _, s := range r.outsideLinks(spans, text) {
 		if !slices.ContainsFunc(allowed, func(a Span) bool { return a.Start <= s.Start && s.End <= a.End }) {
 			kept = append(kept, s)
 		}

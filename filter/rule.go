@@ -35,6 +35,31 @@ func ParseAction(name string) (Action, error) {
 	return Pass, fmt.Errorf("unknown action %.40q: use one of %v", name, actions)
 }
 
+// Match says which spellings of an entry's word count as the word. Bundles store
+// the numbers.
+type Match uint8
+
+const (
+	// Normal finds disguised spellings, except those that also occur in ordinary writing.
+	Normal Match = iota
+	// Exact finds the word only as it is written, in upper or lower case.
+	Exact
+	// Loose finds all disguised spellings, and so also some innocent words.
+	Loose
+	// Legacy is how releases 0.1 and 0.2 match every entry: like Loose, but an Arabic word
+	// is not found with a prefix, or with ه for ة.
+	Legacy
+)
+
+var matches = [...]string{"normal", "exact", "loose", "legacy"}
+
+func (m Match) String() string {
+	if int(m) < len(matches) {
+		return matches[m]
+	}
+	return fmt.Sprintf("match(%d)", uint8(m))
+}
+
 // Severities of an entry.
 const (
 	MinSeverity = 1
@@ -57,6 +82,7 @@ type Entry struct {
 	// Strict also searches for the entry by its sound (pinyin). Such a match only flags
 	// the message.
 	Strict bool
+	Match  Match
 	Line   int // line in the source of its list, from 1; 0: unknown
 }
 

@@ -6,72 +6,78 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/cloudflare/ahocorasick"
 )
 
-// Limits of the cloudflare engine, which uses 4 KiB of memory for each byte of its
-// dictionary.
+// Limits of the cloudflare engine, which uses 4 KiB of memory for each letter of its
+// words.
 const (
-	// MaxSmallWords is the maximum if this engine is selected by name: 140 MB.
+	// MaxSmallWords is the maximum if this engine is selected by name: about 70 MB.
 	MaxSmallWords = 2000
-	// smallWords and smallBytes are the largest list for which Compile selects this
-	// engine: 0.5 MB.
-	smallWords = 16
-	smallBytes = 128
+	// smallLetters is the largest list for which Compile selects this engine. Up to there
+	// it is about as fast as the folded one, and takes at most 200 kB: see
+	// BenchmarkSmallLists.
+	smallLetters = 32
 	// SmallNodeBytes is the memory that the engine allocates for one byte of its
-	// dictionary, if words share no prefix.
+	// dictionary, which is one letter.
 	SmallNodeBytes = 4168
 )
 
 // smallEngine finds class sequences with github.com/cloudflare/ahocorasick. Each class is
-// written as one rune of UTF-8. The library reports which words occur in the folded text;
-// then bytes.Index finds where. Only MatchThreadSafe is used, because Match writes to the
-// matcher.
+// written as one byte, so a letter of any script costs one node. The library reports which
+// words occur in the folded text; then bytes.Index finds where. Its method Match is not
+// used, because it writes to the matcher.
 type smallEngine struct {
 	ac     *ahocorasick.Matcher
 	words  [][]byte
 	owners []uint32 // as in engine
 	first  []uint32
 	size   int
+	byteOf []byte // by class, up to one after the highest in the words; 0: no word has it
 }
 
-// appendClass writes a class as a rune. UTF-8 ensures that a word cannot match across the
-// bytes of two classes.
-func appendClass(dst []byte, c uint16) []byte {
-	r := rune(c)
-	if r >= 0xd800 {
-		r += 0x2800 // above the surrogates, so that two classes never share a rune
+// numberClasses gives each class of the words a byte. Beyond 255 classes they share bytes,
+// and verifying tells them apart.
+func numberClasses(sequences [][]uint16) []byte {
+	classes := slices.Concat(sequences...)
+	slices.Sort(classes)
+	classes = slices.Compact(classes)
+	if len(classes) == 0 {
+		return []byte{0}
 	}
-	return utf8.AppendRune(dst, r)
+	byteOf := make([]byte, int(classes[len(classes)-1])+2)
+	for i, c := range classes {
+		byteOf[c] = byte(i%255 + 1)
+	}
+	return byteOf
+}
+
+func (e *smallEngine) appendClasses(dst []byte, classes []uint16) []byte {
+	byteOf := e.byteOf
+	for _, c := range classes {
+		dst = append(dst, byteOf[min(int(c), len(byteOf)-1)])
+	}
+	return dst
 }
 
 func suitsSmall(sequences [][]uint16) bool {
-	if len(sequences) == 0 || len(sequences) > smallWords {
-		return false
-	}
-	size := 0
+	letters := 0
 	for _, s := range sequences {
-		for _, c := range s {
-			size += len(appendClass(nil, c))
-		}
+		letters += len(s)
 	}
-	return size <= smallBytes
+	return letters > 0 && letters <= smallLetters
 }
 
 func newSmallEngine(sequences [][]uint16) (*smallEngine, error) {
 	if len(sequences) > MaxSmallWords {
 		return nil, fmt.Errorf("%d words: the engine %s supports at most %d; do not select an engine, then the size of the list decides", len(sequences), cloudflare, MaxSmallWords)
 	}
-	e := &smallEngine{}
+	e := &smallEngine{byteOf: numberClasses(sequences)}
 	known := map[string]int{}
 	var owners [][]uint32
 	for i, s := range sequences {
-		var word []byte
-		for _, c := range s {
-			word = appendClass(word, c)
-		}
+		word := e.appendClasses(nil, s)
 		at, ok := known[string(word)] // the library reports only the last of equal words
 		if !ok {
 			at = len(e.words)
@@ -91,11 +97,11 @@ func newSmallEngine(sequences [][]uint16) (*smallEngine, error) {
 	return e, nil
 }
 
-func (e *smallEngine) bytes() int { return e.size + 4*len(e.owners) + 4*len(e.first) }
+func (e *smallEngine) bytes() int { return e.size + len(e.byteOf) + 4*len(e.owners) + 4*len(e.first) }
 
 // foldedText is a text as classes. It is pooled, because it is as long as the text.
 type foldedText struct {
-	classes []byte  // one rune for each class run
+	classes []byte  // one byte for each class run
 	at      []int32 // offset in classes → offset of the class run in the text
 	places  []place
 }
@@ -108,32 +114,28 @@ type place struct {
 
 var foldedTexts = sync.Pool{New: func() any { return new(foldedText) }}
 
-func (m *matcher) collectSmall(dst []Span, text []byte, w matchOptions) []Span {
+// passSmall is pass for the cloudflare engine.
+func (m *matcher) passSmall(dst []Span, s *scanner, w matchOptions) (_ []Span, ok bool) {
+	s.fold()
+	if s.at >= len(s.text) && s.seen&w.composable == 0 { // most messages fit into one window, and have no word
+		var room [window]byte
+		if !m.small.ac.Contains(m.small.appendClasses(room[:0], s.class[carried:s.n])) {
+			return dst, true
+		}
+	}
 	t := foldedTexts.Get().(*foldedText)
 	defer foldedTexts.Put(t)
-	dst, leet := m.passSmall(dst, text, m.engine.plain, t, w)
-	if leet && hasLeetSymbol(text, m.engine.plain) {
-		dst, _ = m.passSmall(dst, text, m.engine.leet, t, w)
-	}
-	return dst
-}
-
-func (m *matcher) passSmall(dst []Span, text []byte, bmp *[1 << 16]uint16, t *foldedText, w matchOptions) (_ []Span, leet bool) {
 	t.classes, t.at, t.places = t.classes[:0], t.at[:0], t.places[:0]
-	prev := uint16(0)
-	for at := 0; at < len(text); {
-		c, size := m.engine.rawClass(text, at, bmp)
-		if c == symbol {
-			leet, c = true, 0
+	for {
+		t.classes, t.at = m.small.appendClasses(t.classes, s.class[carried:s.n]), append(t.at, s.place[carried:s.n]...)
+		if s.at >= len(s.text) {
+			break
 		}
-		if c != 0 && c != prev {
-			t.classes = appendClass(t.classes, c)
-			for len(t.at) < len(t.classes) {
-				t.at = append(t.at, int32(at))
-			}
-			prev = c
-		}
-		at += size
+		s.class[carried-1] = s.class[s.n-1]
+		s.fold()
+	}
+	if seen := s.seen & w.composable; seen != 0 && uncomposed(s.text, seen) {
+		return dst, false
 	}
 	for _, i := range m.small.ac.MatchThreadSafe(t.classes) {
 		word := m.small.words[i]
@@ -143,8 +145,7 @@ func (m *matcher) passSmall(dst []Span, text []byte, bmp *[1 << 16]uint16, t *fo
 				break
 			}
 			t.places = append(t.places, place{t.at[from+k], uint32(i), len(word)})
-			_, step := utf8.DecodeRune(t.classes[from+k:])
-			from += k + step
+			from += k + 1
 		}
 	}
 	slices.SortFunc(t.places, func(a, b place) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.size, b.size)) })
@@ -155,7 +156,7 @@ func (m *matcher) passSmall(dst []Span, text []byte, bmp *[1 << 16]uint16, t *fo
 			f.term[f.n] = t.places[i].term
 			f.n++
 		}
-		dst = m.confirm(dst, text, bmp, at, &f, w)
+		dst = m.confirm(dst, s.text, s.bmp, at, &f, w)
 	}
-	return dst, leet
+	return dst, true
 }

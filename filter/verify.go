@@ -128,8 +128,10 @@ func (s *spacing) add(g gapContent) {
 
 // match is the state of verifying one pattern at one place.
 type match struct {
+	e           *engine
 	p           pattern
-	left, right bool     // it must begin at the start, or end at the end, of a word
+	entry       uint32
+	flags       uint8    // of the entry
 	first, last classRun // first and last class run in the text
 	mid         classRun
 	spacing     spacing // of the gaps between the first and the last class run
@@ -140,20 +142,20 @@ type match struct {
 // single says that the first class run of the text is one letter, so there is only one
 // place where the match can begin.
 func (e *engine) verifyFull(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32, p pattern, flags uint8, entry uint32) (_ []Span, single bool) {
-	m := match{p: p, left: flags&metaLeft != 0, right: flags&metaRight != 0}
+	m := match{e: e, p: p, entry: entry, flags: flags}
 	before := len(dst)
-	dst = m.findAll(dst, e, text, bmp, at, entry)
+	dst = m.findAll(dst, text, bmp, at)
 	return dst, len(dst) > before && m.first.n == 1
 }
 
 // findAll appends the matches of the pattern at a place. There is at most one, except for
 // a pattern of one class run: it can match several times in one run of the text.
-func (m *match) findAll(dst []Span, e *engine, text []byte, bmp *[1 << 16]uint16, at int32, entry uint32) []Span {
+func (m *match) findAll(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32) []Span {
 	if m.p.classRuns() == 1 {
-		return m.findRepeated(dst, e, text, bmp, at, entry)
+		return m.findRepeated(dst, text, bmp, at)
 	}
-	if s, ok := m.verify(e, text, bmp, at); ok {
-		s.Entry = entry
+	if s, ok := m.verify(text, bmp, at); ok {
+		s.Entry = m.entry
 		dst = append(dst, s)
 	}
 	return dst
@@ -161,8 +163,8 @@ func (m *match) findAll(dst []Span, e *engine, text []byte, bmp *[1 << 16]uint16
 
 // verify checks a pattern of several class runs. It returns the match that begins first,
 // and of these the longest.
-func (m *match) verify(e *engine, text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool) {
-	rd := reader{e: e, text: text, bmp: bmp, at: int(at), after: at}
+func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool) {
+	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), after: at}
 	m.spacing, m.genuine = spacing{}, false
 	letterRuns, gaps := m.p.letterRuns, m.p.gaps
 	if len(gaps) > 0 && gaps[0].run == 0 {
@@ -309,7 +311,7 @@ func (m *match) findEnds(text []byte, head, tail []letterRun) (Span, bool) {
 			m.spacing, m.genuine = spacing, real
 			m.matchMiddle(head, f.letters[a:f.n])
 			m.matchMiddle(tail, l.letters[:b])
-			if m.readsAsWord() {
+			if m.readsAsWord() && m.e.spelled(text, f.letters[a].at, end, m.flags, m.entry) {
 				return Span{Start: f.letters[a].at, End: end}, true
 			}
 		}
@@ -318,21 +320,21 @@ func (m *match) findEnds(text []byte, head, tail []letterRun) (Span, bool) {
 }
 
 // findRepeated is findAll for a pattern of one class run.
-func (m *match) findRepeated(dst []Span, e *engine, text []byte, bmp *[1 << 16]uint16, at int32, entry uint32) []Span {
-	rd := reader{e: e, text: text, bmp: bmp, at: int(at), after: at}
+func (m *match) findRepeated(dst []Span, text []byte, bmp *[1 << 16]uint16, at int32) []Span {
+	rd := reader{e: m.e, text: text, bmp: bmp, at: int(at), after: at}
 	f := &m.first
 	for {
 		rd.read(m.p.letterRuns[0].class, f, false)
 		if f.n == 0 {
 			return dst
 		}
-		more := reader{e: e, text: text, bmp: bmp, at: int(f.letters[f.n-1].end)}
+		more := reader{e: m.e, text: text, bmp: bmp, at: int(f.letters[f.n-1].end)}
 		for f.n > 0 {
 			s, b, ok := m.inOneRun(text)
 			if !ok {
 				break
 			}
-			s.Entry = entry
+			s.Entry = m.entry
 			dst = append(dst, s)
 			if b == f.n {
 				break
@@ -361,7 +363,7 @@ func (m *match) inOneRun(text []byte) (s Span, b int, ok bool) {
 			}
 			m.spacing, m.genuine = spacing{}, false
 			m.matchMiddle(own, f.letters[a:b])
-			if m.readsAsWord() {
+			if m.readsAsWord() && m.e.spelled(text, f.letters[a].at, end, m.flags, m.entry) {
 				return Span{Start: f.letters[a].at, End: end}, b, true
 			}
 		}
@@ -374,7 +376,7 @@ func (m *match) canBeginAt(text []byte, at int32) bool {
 	if g := m.p.gaps; len(g) > 0 && g[0].run == 0 && !endsWith(text[:at], g[0].symbols) {
 		return false
 	}
-	return !m.left || startsWord(text, int(at))
+	return m.flags&metaLeft == 0 || startsWord(text, int(at)) || afterPrefix(text, int(at), m.p, m.flags)
 }
 
 // canEndWith says whether the match may end with letter b-1 of its last class run, and
@@ -389,7 +391,7 @@ func (m *match) canEndWith(text []byte, l *classRun, b int) (end int32, ok bool)
 		to := end + int32(len(symbols))
 		return to, int(to) <= len(text) && endsWith(text[:to], symbols)
 	}
-	return end, !m.right || endsWord(text, int(end), m.p.letterRuns)
+	return end, m.flags&metaRight == 0 || endsWord(text, int(end), m.p.letterRuns)
 }
 
 // endsWith is strings.HasSuffix without allocating a string for the text.
@@ -415,49 +417,6 @@ func containsSymbols(gap []byte, symbols string) bool {
 			if r == want {
 				break
 			}
-		}
-	}
-	return true
-}
-
-func startsWord(text []byte, at int) bool {
-	for at > 0 {
-		r, size := utf8.DecodeLastRune(text[:at])
-		switch fold.KindOf(r) {
-		case fold.Invisible:
-			at -= size
-			continue
-		case fold.Letter, fold.Digit:
-			return false
-		default:
-			return true
-		}
-	}
-	return true
-}
-
-// maxNumber is how many digits may follow a word. Users often add a 1 or a year to a word
-// to get around a filter.
-const maxNumber = 4
-
-func endsWord(text []byte, at int, letterRuns []letterRun) bool {
-	digits := 0
-	for at < len(text) {
-		r, size := utf8.DecodeRune(text[at:])
-		switch fold.KindOf(r) {
-		case fold.Invisible:
-			at += size
-			continue
-		case fold.Digit:
-			if digits++; digits > maxNumber || letterRuns[len(letterRuns)-1].flags&numbered == 0 {
-				return false
-			}
-			at += size
-			continue
-		case fold.Letter:
-			return false
-		default:
-			return true
 		}
 	}
 	return true

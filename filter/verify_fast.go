@@ -10,19 +10,20 @@ import (
 // match. If it returns false, the caller must use verifyFull. If it returns true, the
 // match cannot begin earlier or end later. single says that the first class run of the
 // text is one letter.
-func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pattern, flags uint8) (end int32, single, ok bool) {
+func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pattern, flags uint8, entry uint32) (end int32, single, ok bool) {
 	letterRuns, gaps := p.letterRuns, p.gaps
-	if len(letterRuns) < 2 || len(gaps) > 0 && gaps[0].run == 0 || flags&metaLeft != 0 && !startsWord(text, int(start)) {
+	if len(letterRuns) < 2 || len(gaps) > 0 && gaps[0].run == 0 || flags&metaLeft != 0 && !startsWord(text, int(start)) && !afterPrefix(text, int(start), p, flags) {
 		return 0, false, false
 	}
 	rd := fastReader{reader: reader{e: e, text: text, bmp: bmp, at: int(start), after: start}}
 	if len(gaps) == 0 {
-		if at, ok := e.verifyExact(text, bmp, int(start), letterRuns); ok {
+		if at, same, ok := e.verifyExact(text, bmp, int(start), letterRuns); ok {
 			rd.at = at
 			if rd.runContinues(letterRuns[len(letterRuns)-1].class) || flags&metaRight != 0 && !endsWord(text, at, letterRuns) {
 				return 0, false, false
 			}
-			return int32(at), singleLetterStart(letterRuns), true
+			// Not reading the word of a plain entry saves two cache misses in a large list.
+			return int32(at), singleLetterStart(letterRuns), same && flags&metaPlain != 0 || e.spelled(text, start, int32(at), flags, entry)
 		}
 	}
 	runs, before := uint16(0), uint8(0)
@@ -61,7 +62,8 @@ func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pa
 	if !rd.genuine || len(gaps) > 0 || runs < 2 || rd.spaces.with > 0 && rd.spaces.without > 0 {
 		return 0, false, false
 	}
-	return end, single, !rd.runContinues(letterRuns[len(letterRuns)-1].class) && (flags&metaRight == 0 || endsWord(text, int(end), letterRuns))
+	return end, single, !rd.runContinues(letterRuns[len(letterRuns)-1].class) && (flags&metaRight == 0 || endsWord(text, int(end), letterRuns)) &&
+		e.spelled(text, start, end, flags, entry)
 }
 
 // singleLetterStart says whether the first class run of a pattern is a single letter.
@@ -124,8 +126,9 @@ func (rd *fastReader) readRest(b *letterRun, whole bool) (n int) {
 
 // verifyExact is verifyFast for letters with nothing between them that are written like
 // the word, or in capitals. The caller must check whether the last class run continues.
-func (e *engine) verifyExact(text []byte, bmp *[1 << 16]uint16, at int, letterRuns []letterRun) (end int, ok bool) {
-	opened := uint8(0)
+// same says that no letter is a variant.
+func (e *engine) verifyExact(text []byte, bmp *[1 << 16]uint16, at int, letterRuns []letterRun) (end int, same, ok bool) {
+	opened, same := uint8(0), true
 	for i := range letterRuns {
 		b := &letterRuns[i]
 		for range b.count {
@@ -140,16 +143,18 @@ func (e *engine) verifyExact(text []byte, bmp *[1 << 16]uint16, at int, letterRu
 			case at+2 < len(text) && text[at]>>4 == 0xe && text[at] != 0xe0 && text[at+1]>>6 == 2 && text[at+2]>>6 == 2:
 				r, size = rune(text[at]&0xf)<<12|rune(text[at+1]&0x3f)<<6|rune(text[at+2]&0x3f), 3
 			default:
-				return 0, false
+				return 0, false, false
 			}
-			if r != b.letter && (b.flags&uniqueForm == 0 || bmp[uint16(r)] != b.class) {
-				return 0, false
+			if r != b.letter {
+				if same = false; b.flags&uniqueForm == 0 || bmp[uint16(r)] != b.class {
+					return 0, false, false
+				}
 			}
 			at += size
 		}
 		opened += b.flags & startsRun
 	}
-	return at, opened > 1
+	return at, same, opened > 1
 }
 
 // letter moves to the next letter and does not consume it. class is 0 at the end of the

@@ -4,13 +4,13 @@
 // The format is, with offsets and sizes in bytes and integers in big endian:
 //
 //	 0  8  magic "brgrules"
-//	 8  2  format version: 1
+//	 8  2  format version: 2 if an entry is exact, else 1
 //	10  4  size of the header
 //	14  4  size of the compressed lists
 //	18  4  their size before compression
 //	22     header (see header.go)
-//	       lists in their canonical form (filter.AppendList), each after its
-//	       size as a uvarint; DEFLATE (RFC 1951)
+//	       lists in their canonical form (filter.AppendList, and match.go), each
+//	       after its size as a uvarint; DEFLATE (RFC 1951)
 //	    4  CRC-32C of everything before it: shows damage even if the key is unknown
 //	    1  0: not signed, nothing follows; 1: Ed25519 (RFC 8032)
 //	   64  signature over everything before it
@@ -106,7 +106,7 @@ func (b *Bundle) List(entry uint32) *filter.List {
 
 const (
 	magic     = "brgrules"
-	format    = 1
+	format    = 2  // the newest
 	fixed     = 22 // bytes before the header
 	unsigned  = 0
 	signed    = 1 // Ed25519
@@ -140,7 +140,7 @@ func Make(m Manifest, lists []*filter.List, key ed25519.PrivateKey) ([]byte, err
 	}
 	b := make([]byte, 0, fixed+len(header)+len(packed)+4+1+ed25519.SignatureSize)
 	b = append(b, magic...)
-	b = binary.BigEndian.AppendUint16(b, format)
+	b = binary.BigEndian.AppendUint16(b, formatOf(lists))
 	for _, n := range []int{len(header), len(packed), len(plain)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(n))
 	}

@@ -156,7 +156,7 @@ func TestDamageIsFound(t *testing.T) {
 
 func TestANewerFormatIsNamed(t *testing.T) {
 	data := mustMake(t, keyOf("k"))
-	binary.BigEndian.PutUint16(data[8:], 2)
+	binary.BigEndian.PutUint16(data[8:], 3)
 	if _, err := bundle.Open(data, []ed25519.PublicKey{public(keyOf("k"))}); !errors.Is(err, bundle.ErrNewer) {
 		t.Errorf("got %v", err)
 	}

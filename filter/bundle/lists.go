@@ -23,6 +23,7 @@ func appendLists(b []byte, m *Manifest, lists []*filter.List) ([]byte, error) {
 			}
 		}
 		m.Lists = append(m.Lists, infoOf(again))
+		text = appendStored(text[:0], again)
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		if len(b) > filter.MaxSource {
 			return nil, fmt.Errorf("%w: its lists have more than %d bytes: split them into several sets", ErrTooLarge, filter.MaxSource)
@@ -48,14 +49,15 @@ func parseLists(plain []byte, m *Manifest) ([]*filter.List, error) {
 		if n <= 0 || size > uint64(len(plain)-n) {
 			return nil, fmt.Errorf("%w: list %s is cut off", ErrCorrupt, info.Name)
 		}
-		l, problems := filter.ParseList(info.Name, plain[n:n+int(size)])
+		text := plain[n : n+int(size)]
+		l, problems := filter.ParseList(info.Name, text)
 		plain = plain[n+int(size):]
 		for _, p := range problems {
 			if p.Fatal {
 				return nil, fmt.Errorf("%w: list %s: %s", ErrCorrupt, info.Name, p)
 			}
 		}
-		if infoOf(l) != info {
+		if infoOf(l) != info || !restoreMatches(l, text) {
 			return nil, fmt.Errorf("%w: list %s does not match the manifest", ErrCorrupt, info.Name)
 		}
 		lists = append(lists, l)

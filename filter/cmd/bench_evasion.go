@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"context"
+	"slices"
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
@@ -13,10 +14,11 @@ type evasionOf struct {
 	OneToOne bool   `json:"one_to_one"`
 	Tried    int    `json:"tried"`
 	Caught   int    `json:"caught"`
+	Loose    int    `json:"caught_loose"`     // if all entries have match=loose
 	Missed   string `json:"missed,omitempty"` // the first word that was missed
 }
 
-func (e evasionOf) percent() float64 { return 100 * float64(e.Caught) / float64(max(1, e.Tried)) }
+func (e evasionOf) percent(found int) float64 { return 100 * float64(found) / float64(max(1, e.Tried)) }
 
 // maxEvaded is the maximum number of words for each evasion.
 const maxEvaded = 2000
@@ -26,6 +28,14 @@ const maxEvaded = 2000
 // because an allowed word covers them, are left out.
 func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]evasionOf, error) {
 	found := func(text string) bool { return f.Judge([]byte(text), filter.MinSeverity).Action != filter.Pass }
+	entries = slices.Clone(entries)
+	for i := range entries {
+		entries[i].Match = filter.Loose
+	}
+	loose, err := filter.Compile(entries, filter.Options{})
+	if err != nil {
+		return nil, err
+	}
 	var words []string
 	for i := range entries {
 		if !entries[i].Allow && found(corpus.Carry(entries[i].Word, uint64(i))) {
@@ -42,6 +52,9 @@ func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]
 			evaded, ok := e.Apply(w, uint64(i))
 			if !ok {
 				continue
+			}
+			if loose.Judge([]byte(corpus.Carry(evaded, uint64(i))), filter.MinSeverity).Action != filter.Pass {
+				of.Loose++
 			}
 			if of.Tried++; found(corpus.Carry(evaded, uint64(i))) {
 				of.Caught++

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
 )
@@ -111,12 +112,11 @@ func quickest(engine string, once func() error) (ms float64, err error) {
 	return ms, nil
 }
 
-// lowered returns the words for the reference in lower case, and their total size in
-// bytes.
+// lowered returns the words for the reference in lower case, and their number of letters.
 func lowered(entries []filter.Entry) (words []string, size int) {
 	for _, w := range benchWordsOf(entries) {
 		words = append(words, strings.ToLower(w))
-		size += len(w)
+		size += utf8.RuneCountInString(w)
 	}
 	return words, size
 }

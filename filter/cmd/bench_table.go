@@ -141,14 +141,17 @@ func (r *benchResult) evasions() sheet {
 	sh := sheet{
 		title: "Evasions",
 		note:  "Words: " + r.Evaded + ", each in a sentence.",
-		heads: []string{"written", "one to one", "words", "found"},
+		heads: []string{"written", "one to one", "words", "found", "with match=loose"},
 	}
 	for _, e := range r.Evasions {
 		oneToOne := ""
 		if e.OneToOne {
 			oneToOne = "yes"
 		}
-		sh.rows = append(sh.rows, []string{e.Name, oneToOne, fmt.Sprint(e.Tried), fmt.Sprintf("%.2f %%", e.percent())})
+		sh.rows = append(sh.rows, []string{
+			e.Name, oneToOne, fmt.Sprint(e.Tried),
+			fmt.Sprintf("%.2f %%", e.percent(e.Caught)), fmt.Sprintf("%.2f %%", e.percent(e.Loose)),
+		})
 	}
 	return sh
 }

@@ -64,7 +64,7 @@ func TestBenchMeasuresEverything(t *testing.T) {
 		t.Errorf("%d evasions, false hits %+v", len(r.Evasions), r.False)
 	}
 	for _, e := range r.Evasions {
-		if e.Tried < 500 || e.Caught == 0 {
+		if e.Tried < 500 || e.Caught == 0 || e.Loose < e.Caught {
 			t.Errorf("%+v", e)
 		}
 	}

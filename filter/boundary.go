@@ -1,0 +1,52 @@
+package filter
+
+import (
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/filter/fold"
+)
+
+// startsWord says whether a word of the text may begin at a byte offset.
+func startsWord(text []byte, at int) bool {
+	for at > 0 {
+		r, size := utf8.DecodeLastRune(text[:at])
+		switch fold.KindOf(r) {
+		case fold.Invisible:
+			at -= size
+			continue
+		case fold.Letter, fold.Digit:
+			return false
+		default:
+			return true
+		}
+	}
+	return true
+}
+
+// maxNumber is how many digits may follow a word. Users often add a 1 or a year to a word
+// to get around a filter.
+const maxNumber = 4
+
+// endsWord says whether a word with these letters may end at a byte offset.
+func endsWord(text []byte, at int, letterRuns []letterRun) bool {
+	digits := 0
+	for at < len(text) {
+		r, size := utf8.DecodeRune(text[at:])
+		switch fold.KindOf(r) {
+		case fold.Invisible:
+			at += size
+			continue
+		case fold.Digit:
+			if digits++; digits > maxNumber || letterRuns[len(letterRuns)-1].flags&numbered == 0 {
+				return false
+			}
+			at += size
+			continue
+		case fold.Letter:
+			return false
+		default:
+			return true
+		}
+	}
+	return true
+}

@@ -1,0 +1,55 @@
+package bundle
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/barrage-im/barrage/filter"
+)
+
+// Releases 0.1 and 0.2 do not know the option match, and treat every entry as filter.Legacy.
+// Their bundles must keep that meaning, and their edges must not be left without rules during
+// an upgrade. So a stored list ends with a comment, which they skip. It has one digit for
+// each entry: its filter.Match. A list without the comment is Legacy.
+const matchComment = "\n#match "
+
+// formatOf returns the oldest format for the lists. Older edges would find far more than an
+// exact entry asks for, so they must refuse its bundle.
+func formatOf(lists []*filter.List) uint16 {
+	for _, l := range lists {
+		if slices.ContainsFunc(l.Entries, func(e filter.Entry) bool { return e.Match == filter.Exact }) {
+			return 2
+		}
+	}
+	return 1
+}
+
+// appendStored appends a list as a bundle stores it. It overwrites the Match of the entries.
+func appendStored(dst []byte, l *filter.List) []byte {
+	digits := make([]byte, len(l.Entries))
+	for i := range l.Entries {
+		digits[i] = '0' + byte(l.Entries[i].Match)
+		l.Entries[i].Match = filter.Normal // which needs no option
+	}
+	dst = bytes.TrimSuffix(filter.AppendList(dst, l), []byte("\n"))
+	return append(append(append(dst, matchComment...), digits...), '\n')
+}
+
+// restoreMatches sets the Match of the entries that were parsed from a stored list. It
+// returns false if the comment does not fit them.
+func restoreMatches(l *filter.List, stored []byte) bool {
+	_, digits, ok := bytes.Cut(stored, []byte(matchComment))
+	if ok && len(digits) != len(l.Entries)+1 {
+		return false
+	}
+	for i := range l.Entries {
+		e := &l.Entries[i]
+		if e.Match = filter.Legacy; ok {
+			e.Match = filter.Match(digits[i] - '0')
+		}
+		if e.Match > filter.Legacy {
+			return false
+		}
+	}
+	return true
+}

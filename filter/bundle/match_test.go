@@ -1,0 +1,62 @@
+package bundle_test
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"io"
+	"os"
+	"testing"
+
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/filter/bundle"
+)
+
+// The file is in the form of release 0.2.0, with the words hell, バカ and "#match 0".
+func TestAnOlderBundleKeepsItsMeaning(t *testing.T) {
+	data, err := os.ReadFile("testdata/0.2.0.bundle")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := bundle.Unverified(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := filter.Compile(b.Entries(), filter.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]filter.Action{"he'll": filter.Mask, "ばか": filter.Mask, "oh he'll": filter.Pass} {
+		if got := f.Judge([]byte(text), 0).Action; got != want {
+			t.Errorf("%q: %v, want %v", text, got, want)
+		}
+	}
+}
+
+// Edges of 0.2.0 accept format 1 only, and refuse a list with an option that they do not know.
+func TestOlderEdgesRefuseOnlyExactEntries(t *testing.T) {
+	for source, format := range map[string]uint16{
+		"a\nb\tmatch=loose\nA\n!c\nd\tmatch=legacy\n\\#match 0\n": 1,
+		"%match loose\na\nb\tmatch=exact\n":                       2,
+	} {
+		l := parse(t, "l", source)
+		data, err := bundle.Make(manifest, []*filter.List{l}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := binary.BigEndian.Uint16(data[8:]); got != format {
+			t.Errorf("%q: format %d, want %d", source, got, format)
+		}
+		stored, err := io.ReadAll(flate.NewReader(bytes.NewReader(data[22+binary.BigEndian.Uint32(data[10:]):])))
+		if err != nil || bytes.Contains(stored, []byte("match=")) || bytes.Contains(stored, []byte("%match")) {
+			t.Errorf("%q is stored as %q, %v", source, stored, err)
+		}
+		b, err := bundle.Unverified(data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := filter.AppendList(nil, b.Lists[0]), filter.AppendList(nil, l); !bytes.Equal(got, want) {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package filter
+
+import (
+	"strings"
+
+	"github.com/barrage-im/barrage/filter/fold"
+)
+
+// broken says whether a match has ordinary punctuation that the word does not have, and no
+// other symbols. Punctuation between all of three or more letters is a disguise.
+func broken(found []byte, word string) bool {
+	var breaks, others, joined int
+	var before, mark, last rune // the previous letter, and the first and the last punctuation after it
+	gap := false
+	for len(found) > 0 {
+		var r rune
+		r, found = nextRune(found)
+		switch kind := fold.KindOf(r); {
+		case kind == fold.Invisible:
+		case fold.Fine(r) == 0:
+			gap = true
+			if mark == '.' && r == '.' && last == '.' {
+				mark = '…'
+			} else if mark == 0 && kind != fold.Space && !encloses(r) {
+				mark = r
+			}
+			last = r
+		default:
+			switch {
+			case before == 0:
+			case !gap || mark != 0 && strings.ContainsRune(word, mark):
+				joined++
+			case separates(before, mark, r):
+				breaks++
+			case mark != 0:
+				others++
+			}
+			before, mark, gap = r, 0, false
+		}
+	}
+	return breaks > 0 && others == 0 && (joined > 0 || breaks == 1) &&
+		breaks > strings.Count(word, " ") // a text may have punctuation for the spaces of a phrase
+}
+
+// encloses says whether r is a bracket or a quotation mark, which may stand before the mark
+// that ends a clause.
+func encloses(r rune) bool { return strings.ContainsRune(`"”“()（）「」『』《》【】`, r) }
+
+const (
+	apostrophes = "'’‘ʼ`´"
+	clauseMarks = "、。，！？；：…‥．､｡・,!?;:"
+)
+
+// separates says whether a mark between two letters is ordinary punctuation: the end of a
+// clause in a script without spaces, an apostrophe, or the separator in a number or a time.
+func separates(before, mark, after rune) bool {
+	switch a, b := fold.KindOf(before), fold.KindOf(after); {
+	case a == fold.Ideograph || b == fold.Ideograph:
+		return strings.ContainsRune(clauseMarks, mark)
+	case a == fold.Digit && b == fold.Digit:
+		return mark == '.' || mark == ',' || mark == ':'
+	}
+	return strings.ContainsRune(apostrophes, mark)
+}

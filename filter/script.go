@@ -1,0 +1,122 @@
+package filter
+
+import (
+	"bytes"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/filter/fold"
+)
+
+// These checks of spelling.go are for characters that fold alike but belong to different
+// scripts or words.
+
+// alphabet numbers the alphabets that have look-alikes of each other's everyday letters.
+// It returns 0 for all other characters.
+func alphabet(r rune) int {
+	switch {
+	case !unicode.IsLetter(r):
+		return 0
+	case r < 0x180:
+		return 1 // Latin
+	case r >= 0x386 && r <= 0x3ce:
+		return 2 // Greek
+	case r >= 0x400 && r <= 0x45f:
+		return 3 // Cyrillic
+	case r >= 0x531 && r <= 0x587:
+		return 4 // Armenian
+	}
+	return 0
+}
+
+// maxForeign is the longest word that looks like a word of another alphabet by chance.
+const maxForeign = 4
+
+// foreign says whether a short match is written wholly in an alphabet of which the word has
+// no letter: the English "cop" for the Russian сор.
+func foreign(found []byte, word string) bool {
+	own, letters := 0, 0
+	for len(found) > 0 {
+		var r rune
+		if r, found = nextRune(found); fold.Fine(r) == 0 {
+			if fold.KindOf(r) != fold.Space {
+				return false
+			}
+			continue
+		}
+		a := alphabet(r)
+		if letters++; a == 0 || own != 0 && a != own || letters > maxForeign {
+			return false
+		}
+		own = a
+	}
+	has := [5]bool{}
+	for _, r := range word {
+		has[alphabet(r)] = true
+	}
+	return !has[own] && (has[1] || has[2] || has[3] || has[4])
+}
+
+const (
+	// manyMeanings are the simplified characters that replaced several traditional ones, or
+	// that are traditional characters with another meaning too; and the numerals.
+	manyMeanings = "丑了于云仆仇价余佣党克冬冲准几凶出划别制千卜卷历厂发只台叶合吊同后向吁咸回团困坛复夸奸姜家尸尽岳布干并当彩征御志恶" +
+		"才扎托折挂据斗旋曲朱朴术杆杠杯松板极构柜栗汇沈注涂游烟症确种秋筑签系纤胜胡脏腊致舍芸苏范获蒙虫蜡表谷辟适郁采里钟面须" +
+		"一二三四五七八九零"
+	// chequeNumerals are listed for their other meanings, never for the number.
+	chequeNumerals = "壹贰貳叁肆伍柒捌玖"
+)
+
+// otherHan says whether a match has a Han character that folds like the listed one, but
+// means something else: 幹 is a curse, while 干 also means "dry" and "to do". In a longer
+// word the other characters decide the meaning.
+func otherHan(found []byte, word string) bool {
+	for _, w := range word {
+		if w >= firstHan && strings.ContainsRune(chequeNumerals, w) && !bytes.ContainsRune(found, w) {
+			return true
+		}
+	}
+	w, size := utf8.DecodeRuneInString(word)
+	r, _ := nextRune(found)
+	return size == len(word) && r != w && r >= firstHan && r <= lastHan && strings.ContainsRune(manyMeanings, fold.Fine(w))
+}
+
+// The Han characters in everyday use. Their circled and other styled forms are elsewhere.
+const firstHan, lastHan = 0x4e00, 0x9fff
+
+func hiragana(r rune) bool { return r >= 0x3041 && r <= 0x3096 }
+
+func katakana(r rune) bool {
+	return r >= 0x30a1 && r <= 0x30fc && r != '・' || r >= firstHalf && r <= lastHalf
+}
+
+// otherKana says whether a match is in the wrong kind of kana. Hiragana spell the endings
+// and small words of every sentence, so they never stand for katakana. Katakana are also
+// used for emphasis, so they stand for the hiragana of a listed word, unless they are part
+// of a longer word in katakana. They do not stand for those of an exception, or !ばか would
+// switch off バカ.
+func otherKana(text []byte, start, end int, word string, allow bool) bool {
+	emphasis := false
+	for found := text[start:end]; len(found) > 0; {
+		var r rune
+		if r, found = nextRune(found); !hiragana(r) && !katakana(r) {
+			continue
+		}
+		if strings.ContainsFunc(word, func(w rune) bool { return fold.Fine(w) == fold.Fine(r) && hiragana(w) == hiragana(r) }) {
+			continue
+		}
+		if hiragana(r) || allow {
+			return true
+		}
+		emphasis = true
+	}
+	if !emphasis {
+		return false
+	}
+	before, _ := utf8.DecodeLastRune(text[:start])
+	first, _ := utf8.DecodeRune(text[start:])
+	last, _ := utf8.DecodeLastRune(text[:end])
+	after, _ := utf8.DecodeRune(text[end:])
+	return katakana(before) && katakana(first) || katakana(last) && katakana(after)
+}

@@ -1,0 +1,160 @@
+package filter
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/filter/fold"
+)
+
+// Folding also makes some ordinary writing equal to a listed word: "he'll" folds to "hell".
+// So a verified match of a Normal entry is compared with the word as the list has it. This
+// runs only for matches, so it costs other texts nothing.
+
+// maxPadding is how many bytes a match of ordinary writing may be longer than twice the
+// word. A longer one is a disguise, and is not read again.
+const maxPadding = 24
+
+// spelled says whether a verified match counts for an entry with these flags.
+func (e *engine) spelled(text []byte, start, end int32, flags uint8, entry uint32) bool {
+	if flags&metaChecked == 0 {
+		return true
+	}
+	m := &e.rules.meta[entry]
+	word := e.rules.word(entry)
+	return m.match == Normal && string(text[start:end]) == word ||
+		counts(text, int(start), int(end), word, m.match, flags&metaAllow != 0, e.sound)
+}
+
+// counts is spelled for a word that is Normal or Exact. sound says that the match has the
+// word's syllables instead of its letters.
+func counts(text []byte, start, end int, word string, match Match, allow, sound bool) bool {
+	found := text[start:end]
+	exact := match == Exact && !sound
+	if len(found) > 2*len(word)+maxPadding {
+		return !exact
+	}
+	if word[0] >= utf8.RuneSelf || !isWord[word[0]] { // a match begins at a letter; symbols before it were compared already
+		word = strings.TrimLeftFunc(word, func(r rune) bool { return fold.Fine(r) == 0 })
+	}
+	if exact {
+		return asWritten(text, start, end, word)
+	}
+	var has uint8
+	for _, b := range found {
+		has |= hints[b]
+	}
+	switch {
+	case (has&hintMark != 0 || has&hintSeparator != 0 && has&(hintDigit|hintWide) != 0) && broken(found, word):
+		return false
+	case sound:
+		return true
+	case hints[found[0]]&hintDigit != 0 && measure(found, word),
+		len(found) > len(word) && (camelCase(found, word) || len(found) <= len(word)+2 && doubled(found, word)),
+		(hints[found[0]]|hints[word[0]])&hintAlphabet != 0 && foreign(found, word),
+		has&hintHan != 0 && otherHan(found, word),
+		has&hintKana != 0 && otherKana(text, start, end, word, allow):
+		return false
+	}
+	return true
+}
+
+// Hints say which checks a byte of a match makes necessary, so that a text full of disguised
+// words is not much slower than others.
+const (
+	hintDigit     = 1 << iota
+	hintSeparator // punctuation that counts only next to digits or ideographs
+	hintMark      // an apostrophe, or the first byte of other punctuation
+	hintAlphabet  // the first byte of a letter of two bytes
+	hintWide      // the first byte of a longer one
+	hintHan
+	hintKana
+)
+
+var hints = func() (h [256]uint8) {
+	for b := range h {
+		h[b] = flagIf(b >= '0' && b <= '9', hintDigit) | flagIf(b >= 0xc3 && b < 0xe0, hintAlphabet) | flagIf(b >= 0xe0, hintWide) |
+			flagIf(b >= 0xe4 && b <= 0xe9, hintHan) | flagIf(b == 0xe3 || b == 0xef, hintKana)
+	}
+	for _, r := range apostrophes + clauseMarks + "." {
+		if r < utf8.RuneSelf && !strings.ContainsRune(apostrophes, r) {
+			h[r] |= hintSeparator
+		} else {
+			h[string(r)[0]] |= hintMark
+		}
+	}
+	return h
+}()
+
+// inCapitals says whether a text differs from a word only in the case of ASCII letters.
+func inCapitals(text []byte, word string) bool {
+	if len(text) != len(word) {
+		return false
+	}
+	for i, b := range text {
+		if lower := b | 0x20; b != word[i] && (lower != word[i]|0x20 || lower < 'a' || lower > 'z') {
+			return false
+		}
+	}
+	return true
+}
+
+// nextRune returns the first rune of a text, and the rest. A loop over string(text) would
+// allocate.
+func nextRune(text []byte) (rune, []byte) {
+	r, size := utf8.DecodeRune(text)
+	return r, text[size:]
+}
+
+// doubled says whether a match differs from the word by one doubled letter, as "rapping"
+// does from "raping". Few words double their first letter, and few letters are doubled at
+// the end of a word, so the others are stretched on purpose.
+func doubled(found []byte, word string) bool {
+	extra, double := 0, false
+	var last, beforeLast rune
+	for len(found) > 0 {
+		var r rune
+		r, found = nextRune(found)
+		w, size := utf8.DecodeRuneInString(word)
+		switch r = unicode.ToLower(r); {
+		case r == unicode.ToLower(w):
+			word = word[size:]
+		case r == last && r != beforeLast && fold.KindOf(r) == fold.Letter:
+			extra++
+			double = beforeLast != 0 && (word != "" || strings.ContainsRune("eflmnorstzлмнст", r))
+		default:
+			return false
+		}
+		last, beforeLast = r, last
+	}
+	return word == "" && extra == 1 && double
+}
+
+// camelCase says whether a longer match is a name in camel case whose prefix repeats the first
+// letter of the word, as in the emote ppPoof.
+func camelCase(found []byte, word string) bool {
+	n := len(found) - len(word)
+	return len(word) > 1 && word[0] >= 'a' && word[0] <= 'z' && found[n-1] == word[0] && found[n] == word[0]-('a'-'A') &&
+		string(found[n+1:]) == word[1:]
+}
+
+// units are what follows a number in chat, besides single letters and ideographs.
+var units = []string{"am", "pm", "ms", "sec", "min", "hr", "st", "nd", "rd", "th", "mm", "cm", "km", "mg", "kg", "ml", "kb", "mb", "gb", "tb", "hp", "xp"}
+
+// measure says whether a match is a number with a unit, while the word begins with a
+// letter: "45s" for "ass", and 9点 for g点.
+func measure(found []byte, word string) bool {
+	digits := 0
+	for digits < len(found) && (found[digits] >= '0' && found[digits] <= '9' || digits > 0 && strings.IndexByte(".,: ", found[digits]) >= 0) {
+		digits++
+	}
+	if first, _ := utf8.DecodeRuneInString(word); digits == len(found) || fold.KindOf(first) == fold.Digit {
+		return false
+	}
+	unit := found[digits:]
+	first, rest := nextRune(unit)
+	return fold.KindOf(first) == fold.Ideograph || len(rest) == 0 ||
+		slices.ContainsFunc(units, func(u string) bool { return inCapitals(unit, u) })
+}
