@@ -14,6 +14,9 @@ import (
 // Grafana), a list of times beside a list of values (VictoriaMetrics), or objects with a
 // member for each column (clouds, databases). It returns nil if the text is not JSON.
 func openJSON(text []byte) (*sheet, error) {
+	if moreElements(text, maxRows) {
+		return nil, errTooLong
+	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.UseNumber() // a time in nanoseconds has more digits than a float64
 	var tables []*sheet
@@ -38,6 +41,36 @@ func openJSON(text []byte) (*sheet, error) {
 		return tables[0], nil
 	}
 	return nil, fmt.Errorf("the JSON has %d series: export only their sum, such as sum(…), or one of them", len(tables))
+}
+
+// moreElements reports whether a list in a JSON text has more than most elements, or more than
+// most values follow each other. It does not decode them.
+func moreElements(text []byte, most int) bool {
+	var counts [maxDepth + 2]int // by depth
+	depth, quoted := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			quoted = !quoted
+		case quoted && c == '\\':
+			i++
+		case quoted:
+		case c == '[' || c == '{':
+			if depth++; depth < len(counts) {
+				counts[depth] = 0
+			}
+		case c == ']' || c == '}':
+			if depth = max(depth-1, 0); depth == 0 {
+				counts[0]++
+			}
+		case c == ',' && depth > 0 && depth < len(counts):
+			counts[depth]++
+		}
+		if counts[min(depth, len(counts)-1)] > most {
+			return true
+		}
+	}
+	return false
 }
 
 // maxDepth is the maximum depth of nested values. No known export nests its series as

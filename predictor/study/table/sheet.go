@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/barrage-im/barrage/predictor/series"
 )
 
 // A sheet is a table that is split into cells.
@@ -26,6 +28,21 @@ var separatorNames = map[rune]string{'\t': "tabs", ';': "semicolons", '|': "bars
 // sampled is the number of rows that are read to detect the format.
 const sampled = 400
 
+var errTooLong = fmt.Errorf("the table has more than %d rows: export a shorter time, or use longer steps", series.MaxSamples)
+
+// moreLines reports whether a text has more than most lines that are not blank. Cells take ten
+// times the memory of their text, so the lines are counted first.
+func moreLines(text []byte, most int) bool {
+	for line := range bytes.Lines(text) {
+		if len(bytes.TrimSpace(line)) > 0 {
+			if most--; most < 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // open splits a text into cells.
 func open(text []byte) (*sheet, error) {
 	trimmed := bytes.TrimSpace(text)
@@ -33,6 +50,9 @@ func open(text []byte) (*sheet, error) {
 		if s, err := openJSON(trimmed); s != nil || err != nil {
 			return s, err
 		}
+	}
+	if moreLines(text, maxRows) {
+		return nil, errTooLong
 	}
 	// A first line such as "sep=;" sets the separator for spreadsheets.
 	if first, rest, ok := bytes.Cut(text, []byte("\n")); ok {
@@ -66,7 +86,9 @@ func split(text []byte, separator rune, most, before int) (*sheet, error) {
 			if line++; most >= 0 && len(s.rows) == most {
 				break
 			}
-			s.rows, s.lines = append(s.rows, strings.Fields(string(each))), append(s.lines, line)
+			if cells := strings.Fields(string(each)); len(cells) > 0 { // package csv skips empty lines too
+				s.rows, s.lines = append(s.rows, cells), append(s.lines, line)
+			}
 		}
 		return s, nil
 	}

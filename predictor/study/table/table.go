@@ -43,7 +43,8 @@ func (o Options) Validate() error {
 
 // Limits of a table.
 const (
-	maxBytes    = 256 << 20 // 2 million samples with long times need 80 MiB
+	maxBytes    = 256 << 20                   // 2 million samples with long times need 80 MiB
+	maxRows     = series.MaxSamples + sampled // with room for headers and totals
 	maxColumns  = 200
 	maxProblems = 10 // reported at once
 	shown       = 40 // letters of a cell in a message
