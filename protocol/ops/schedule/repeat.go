@@ -1,0 +1,192 @@
+package schedule
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+)
+
+// How often an event repeats.
+const (
+	daily   = "daily"
+	weekly  = "weekly"
+	monthly = "monthly"
+)
+
+// longestGap is how far ahead the next occurrence is looked for. It is more than maxEvery months.
+const longestGap = 5 * 366 * day
+
+// A repeat says on which dates an event starts. Its times are those of the zone's wall clock.
+type repeat struct {
+	unit         string
+	every        int
+	days         []weekday // empty: any
+	first, until time.Time // dates
+	except       []time.Time
+	at, length   time.Duration // at is the time since midnight
+	zone         *time.Location
+}
+
+// A weekday is a day of every week, or of one week of the month.
+type weekday struct {
+	day  time.Weekday
+	week int // 0: every; 1 to 4; lastWeek
+}
+
+const lastWeek = 5
+
+var weeks = []string{"", "first", "second", "third", "fourth", lastWeek: "last"}
+
+func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location) (*repeat, error) {
+	r := &repeat{
+		unit: cmp.Or(strings.ToLower(e.Repeat), weekly), every: cmp.Or(e.Every, 1),
+		first: start.Truncate(day), until: lastDate, at: start.Sub(start.Truncate(day)), length: end.Sub(start), zone: zone,
+	}
+	switch {
+	case r.unit != daily && r.unit != weekly && r.unit != monthly:
+		return nil, fmt.Errorf("repeat %.40q: use daily, weekly or monthly; for some days of the week, set days, such as [mon-fri]", e.Repeat)
+	case r.every < 1 || r.every > maxEvery:
+		return nil, fmt.Errorf("every %d: use 1 to %d", e.Every, maxEvery)
+	case !dated && (r.every > 1 || r.unit != daily && len(e.Days) == 0):
+		return nil, fmt.Errorf("start %q does not say on which days: add the first date, or set days and leave out every", e.Start)
+	}
+	for _, text := range e.Days {
+		if err := r.addDays(text); err != nil {
+			return nil, err
+		}
+	}
+	if r.unit == weekly && len(r.days) == 0 {
+		r.days = []weekday{{day: r.first.Weekday()}}
+	}
+	var err error
+	if e.Until != "" {
+		if r.until, err = r.parseDate("until", e.Until); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	for _, text := range e.Except {
+		date, err := r.parseDate("except", text)
+		if err != nil {
+			return nil, err
+		}
+		r.except = append(r.except, date)
+	}
+	return r, nil
+}
+
+// addDays reads "sat", "mon-fri" or "first sat".
+func (r *repeat) addDays(text string) error {
+	names, week := strings.ToLower(strings.TrimSpace(text)), 0
+	if which, rest, ok := strings.Cut(names, " "); ok && slices.Contains(weeks, which) {
+		names, week = rest, slices.Index(weeks, which)
+	}
+	left, right, isRange := strings.Cut(names, "-")
+	if !isRange {
+		right = left
+	}
+	from, to := dayNamed(left), dayNamed(right)
+	switch {
+	case from < 0 || to < 0:
+		return fmt.Errorf("days: %.40q is not a day: write sat, mon-fri or, with repeat: monthly, first sat or last fri", text)
+	case week != 0 && r.unit != monthly:
+		return fmt.Errorf("days: %q needs repeat: monthly", text)
+	}
+	for d := from; d <= from+(to-from+7)%7; d++ {
+		r.days = append(r.days, weekday{d % 7, week})
+	}
+	return nil
+}
+
+// dayNamed reads the name of a day, or at least two of its letters. It returns -1 for anything else.
+func dayNamed(name string) time.Weekday {
+	for d := range time.Weekday(7) {
+		if name = strings.TrimSpace(name); len(name) >= 2 && strings.HasPrefix(strings.ToLower(d.String()), name) {
+			return d
+		}
+	}
+	return -1
+}
+
+func (r *repeat) parseDate(key, text string) (time.Time, error) {
+	m, err := parseTime(key, text)
+	if err != nil || !m.dated {
+		return time.Time{}, fmt.Errorf("%s %.60q is not a date: write the year first, as in 2026-12-31", key, text)
+	}
+	if !m.timed {
+		return m.wall, nil
+	}
+	return m.wallIn(r.zone).Truncate(day), nil
+}
+
+// check refuses an event that never starts, or that starts again before it has ended.
+func (r *repeat) check() error {
+	const looked = 8 // occurrences: more than a week can have
+	var starts []time.Time
+	for date := r.first; len(starts) < looked && date.Sub(r.first) < longestGap; date = date.Add(day) {
+		if !r.startsOn(date) {
+			continue
+		}
+		if len(starts) > 0 && date.Sub(starts[len(starts)-1]) < r.length {
+			return errors.New("it starts again before it has ended: set end to the end of the first occurrence, and until to the last date")
+		}
+		starts = append(starts, date)
+	}
+	if len(starts) == 0 || starts[0].After(r.until) {
+		return errors.New("it never starts: no date from start to until is one of its days")
+	}
+	return nil
+}
+
+// startsOn reports whether the event starts on a date from first to until.
+func (r *repeat) startsOn(date time.Time) bool {
+	passed := int((date.Unix() - r.first.Unix()) / int64(day/time.Second))
+	switch r.unit {
+	case weekly: // weeks begin on Monday
+		passed = (passed + int(r.first.Weekday()+6)%7) / 7
+	case monthly:
+		passed = 12*(date.Year()-r.first.Year()) + int(date.Month()-r.first.Month())
+	}
+	if passed%r.every != 0 || slices.ContainsFunc(r.except, date.Equal) {
+		return false
+	}
+	if len(r.days) == 0 {
+		return r.unit == daily || date.Day() == r.first.Day()
+	}
+	return slices.ContainsFunc(r.days, func(w weekday) bool {
+		if w.week == lastWeek {
+			return w.day == date.Weekday() && date.Add(7*day).Month() != date.Month()
+		}
+		return w.day == date.Weekday() && (w.week == 0 || w.week == (date.Day()+6)/7)
+	})
+}
+
+// on returns the occurrence that starts on a date.
+func (r *repeat) on(date time.Time) Span { return span(date.Add(r.at), r.length, r.zone) }
+
+// spans returns the occurrences that end after from and start until to, in order.
+func (r Rule) spans(from, to time.Time) iter.Seq[Span] {
+	return func(yield func(Span) bool) {
+		offer := func(s Span) bool { return !s.End.After(from) || s.Start.After(to) || yield(s) }
+		p := r.repeats
+		if p == nil {
+			offer(r.once)
+			return
+		}
+		date := from.UTC().Add(-p.length - day).Truncate(day) // no zone is more than a day from UTC
+		if date.Before(p.first) {
+			date = p.first
+		}
+		for ; !date.After(p.until) && !date.After(to.Add(day)); date = date.Add(day) {
+			if p.startsOn(date) && !offer(p.on(date)) {
+				return
+			}
+		}
+	}
+}

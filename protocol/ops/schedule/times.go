@@ -1,0 +1,158 @@
+package schedule
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+	_ "time/tzdata" // the image has no database of time zones
+)
+
+// Times on a wall clock and dates are time.Times in UTC, where every day has 24 hours.
+var (
+	firstDate = time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC) // of a time without a date
+	lastDate  = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
+)
+
+// A moment is a time as it was written.
+type moment struct {
+	wall         time.Time
+	zone         *time.Location // nil: none was written
+	dated, timed bool           // whether a date, and a time of day, were written
+}
+
+// spelling matches a date, a time of day, an offset and the name of a zone. Each may be missing.
+var spelling = regexp.MustCompile(`^(?:(\d{4})[-/.]?(\d\d?)[-/.]?(\d\d?))??` +
+	`(?:(?:^|[Tt]|,? +)(\d\d?(?::\d\d(?::\d\d(?:[.,]\d+)?)?)?(?: ?[AaPp][Mm]\b)?|\d{6}))?` +
+	` *(?:([Zz])|(?:UTC|GMT)?([-+]\d\d?(?::?\d\d)?))? *(?:\[?([A-Za-z][-+\w/]+)\]?)?$`)
+
+var clocks = []string{"15:04:05", "15:04", "3:04:05PM", "3:04PM", "3PM", "150405"}
+
+// parseTime reads the value of a key.
+func parseTime(key, text string) (m moment, err error) {
+	text = strings.Join(strings.Fields(text), " ")
+	bad := fmt.Errorf("%s %.60q is not a time: write the year first, as in 2026-03-04 20:00 or 2026-03-04T20:00:00+01:00", key, text)
+	if strings.Contains(text, "*") {
+		return m, fmt.Errorf("%s %.60q: cron expressions are not read; write a time of day such as 20:00, with repeat: daily or days: [mon-fri]", key, text)
+	}
+	if t, err := time.Parse(time.RFC1123Z, strings.Replace(text, " GMT", " +0000", 1)); err == nil { // as in mail and HTTP
+		text = t.Format(time.RFC3339)
+	}
+	part := spelling.FindStringSubmatch(text)
+	if part == nil || part[1]+part[4] == "" {
+		return m, bad
+	}
+	m = moment{wall: firstDate, dated: part[1] != "", timed: part[4] != ""}
+	if m.dated {
+		if m.wall, err = time.Parse("2006-1-2", strings.Join(part[1:4], "-")); err != nil {
+			return m, fmt.Errorf("%s %q: there is no such date; write the year, the month, then the day", key, text)
+		}
+	}
+	if m.timed {
+		since, ok := parseClock(part[4])
+		if !ok {
+			return m, bad
+		}
+		m.wall = m.wall.Add(since)
+	}
+	switch {
+	case part[5] != "":
+		m.zone = time.UTC
+	case part[6] != "":
+		if m.zone = parseOffset(part[6]); m.zone == nil {
+			return m, bad
+		}
+	}
+	if part[7] != "" {
+		named, err := loadZone(part[7])
+		if err != nil {
+			return m, fmt.Errorf("%s: time zone %w", key, err)
+		}
+		m.wall, m.zone = m.wallIn(named), named
+	}
+	return m, nil
+}
+
+// parseClock returns the time since midnight.
+func parseClock(text string) (since time.Duration, ok bool) {
+	if text == "24:00" || text == "24:00:00" {
+		return day, true
+	}
+	for _, layout := range clocks {
+		if t, err := time.Parse(layout, strings.ToUpper(strings.ReplaceAll(text, " ", ""))); err == nil {
+			return t.Sub(t.Truncate(day)), true
+		}
+	}
+	return 0, false
+}
+
+// parseOffset reads +1, +01, +0100 or +01:00. It returns nil for anything else.
+func parseOffset(text string) *time.Location {
+	digits := strings.ReplaceAll(text[1:], ":", "")
+	if len(digits)%2 == 1 {
+		digits = "0" + digits
+	}
+	text = text[:1] + (digits + "00")[:4]
+	t, err := time.Parse("-0700", text)
+	if err != nil {
+		return nil
+	}
+	_, seconds := t.Zone()
+	return time.FixedZone(text, seconds)
+}
+
+// zones has the zones that were loaded, by name. There are about 600.
+var zones sync.Map
+
+var zoneName = regexp.MustCompile(`^(UTC|GMT|[A-Z][a-z]+|[A-Z][A-Za-z]+(/[A-Z][-+\w]+)+)$`)
+
+// loadZone refuses abbreviations: people mean different zones by them, and EST has no summer time.
+func loadZone(name string) (*time.Location, error) {
+	if zone, ok := zones.Load(name); ok {
+		return zone.(*time.Location), nil
+	}
+	if zoneName.MatchString(name) && name != "Local" {
+		if zone, err := time.LoadLocation(name); err == nil {
+			zones.Store(name, zone)
+			return zone, nil
+		}
+	}
+	return nil, fmt.Errorf("%.60q is not known: use a name such as Europe/Berlin, America/New_York or UTC", name)
+}
+
+// in returns the instant of a moment. zone applies if the moment has none.
+func (m moment) in(zone *time.Location) time.Time { return instant(m.wall, cmp.Or(m.zone, zone)) }
+
+// wallIn returns what the clocks of a zone show at a moment.
+func (m moment) wallIn(zone *time.Location) time.Time {
+	if m.zone == nil || m.zone == zone {
+		return m.wall
+	}
+	return wallAt(m.in(zone), zone)
+}
+
+func wallAt(t time.Time, zone *time.Location) time.Time {
+	_, offset := t.In(zone).Zone()
+	return t.UTC().Add(time.Duration(offset) * time.Second)
+}
+
+// instant returns when the clocks of a zone show a time. As in calendars (RFC 5545, 3.3.5), a
+// time that occurs twice is the first one, and a time that is skipped has the offset from before.
+// time.Date promises neither.
+func instant(wall time.Time, zone *time.Location) time.Time {
+	withOffsetAt := func(t time.Time) time.Time { return wall.Add(t.Sub(wallAt(t, zone))) }
+	before, after := withOffsetAt(wall.Add(-day)), withOffsetAt(wall.Add(day))
+	if !wallAt(before, zone).Equal(wall) && wallAt(after, zone).Equal(wall) {
+		return after.In(zone)
+	}
+	return before.In(zone)
+}
+
+// span returns the occurrence that starts at a time and has a length, both by the wall clock. If
+// the clocks skip its start, it moves as a whole.
+func span(wall time.Time, length time.Duration, zone *time.Location) Span {
+	start := instant(wall, zone)
+	return Span{start, instant(wallAt(start, zone).Add(length), zone)}
+}
