@@ -134,6 +134,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	if err != nil {
 		return nil, err
 	}
+	status.Handle("GET /events", api.ServeEvents)
 	return s, s.listen(ctx, cfg, api, log)
 }
 

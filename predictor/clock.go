@@ -44,7 +44,9 @@ func (s *service) followClock(ctx context.Context) bool {
 		}
 		return false
 	}
+	s.mu.Lock()
 	s.ahead = ahead
+	s.mu.Unlock()
 	s.log.Warn("the source of the load has a different time of day; using it from now on", "ahead", off, "now", s.now())
 	if first { // no sample has been recorded with the wrong time
 		s.open(ctx, s.now())

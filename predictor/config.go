@@ -3,6 +3,7 @@ package predictor
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/adapter"
@@ -40,7 +41,10 @@ type Config struct {
 
 	State      string        `yaml:"state" value:"FILE" help:"file that stores the history for a restart; empty: the history is read from Prometheus again"`
 	StateEvery time.Duration `yaml:"state_every" help:"how often the file is written"`
-	Events     string        `yaml:"events" value:"FILE" help:"YAML or JSON file with scheduled streams; it is read again when it changes; empty: none"`
+
+	Events      string  `yaml:"events" value:"FILE" help:"YAML or JSON file with announced events; it is read again when it changes; empty: none"`
+	EventsURL   string  `yaml:"events_url" value:"URL" help:"where the admin API's events are read: /events on the ops listener of barrage federation, such as http://127.0.0.1:8090/events; empty: nowhere"`
+	EventsShare float64 `yaml:"events_share" help:"share of an event's size that these edges carry, if the region has edges of several autoscalers"`
 
 	Forecast Forecast `yaml:"forecast"`
 
@@ -68,6 +72,7 @@ type Plan struct {
 	PerPod   float64       `yaml:"per_pod" help:"load that one pod can carry; the predictor then asks for the fewest pods that meet short, and the autoscaler's target must be this load; 0: use quantile"`
 	Short    float64       `yaml:"short" help:"percentage of minutes that may have too few pods; with per_pod"`
 	Drain    time.Duration `yaml:"drain" help:"how long a removed pod keeps running; with per_pod"`
+	Max      float64       `yaml:"max" help:"highest load that is published, whatever is forecast or announced; 0: no limit"`
 
 	Ready      string `yaml:"ready" help:"PromQL for the number of pods that serve; with overloaded"`
 	Overloaded string `yaml:"overloaded" help:"PromQL that gives 1 or more while a pod is overloaded, otherwise 0; the load per pod is then learnt, starting with per_pod; empty: per_pod does not change"`
@@ -78,7 +83,7 @@ func Default() Config {
 	return Config{
 		Region: "local", Mode: ForecastOnly,
 		Step: time.Minute, Tick: 15 * time.Second, Horizon: 15 * time.Minute, History: 28 * day,
-		StateEvery: 5 * time.Minute, Forecast: Forecast{Method: Ensemble},
+		StateEvery: 5 * time.Minute, EventsShare: 1, Forecast: Forecast{Method: Ensemble},
 		Plan:   Plan{Lead: 2 * time.Minute, Quantile: 0.95, Short: 0.5, Drain: 2 * time.Minute, Ready: "count(" + demand.Metric + ")"},
 		Demand: demand.Default(), Ageing: signal.Default(), Lease: lease.Default(),
 		Ops: ops.Config{Listen: "127.0.0.1:8070"}, Log: ops.DefaultLog(),
@@ -128,6 +133,15 @@ func (c Config) Validate() error {
 	if c.StateEvery < minStateEvery || c.StateEvery > maxStateEvery {
 		bad("state_every %s: use %s to %s", c.StateEvery, minStateEvery, maxStateEvery)
 	}
+	if u, err := url.Parse(c.EventsURL); c.EventsURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
+		bad("events_url: use a URL such as http://127.0.0.1:8090/events")
+	}
+	if !(c.EventsShare > 0 && c.EventsShare <= 1) {
+		bad("events_share %v: use more than 0, and at most 1", c.EventsShare)
+	}
+	if c.Plan.Max != 0 && !(c.Plan.Max >= c.Plan.PerPod) {
+		bad("plan.max %v: it is a load, not a number of pods; use at least plan.per_pod, or 0 for no limit", c.Plan.Max)
+	}
 	if c.Plan.Lead <= 0 || c.lead() > c.horizon() {
 		bad("plan.lead %s: use more than 0, and at most the horizon of %s", c.Plan.Lead, c.Horizon)
 	}
@@ -160,7 +174,7 @@ func (c Config) length() int { return int(c.History / c.Step) }
 
 // inputs is the number of known inputs: 1 if there is a schedule.
 func (c Config) inputs() int {
-	if c.Events == "" {
+	if c.Events == "" && c.EventsURL == "" {
 		return 0
 	}
 	return 1

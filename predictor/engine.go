@@ -6,6 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/forecast"
 	"github.com/barrage-im/barrage/predictor/habit"
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
 )
 
 // levels of the published quantiles; the plan's level is added.
@@ -49,7 +50,7 @@ func (e *engine) forecaster() (*forecast.Forecaster, error) {
 }
 
 // fit learns a whole history from the beginning.
-func (e *engine) fit(h *history, s schedule) error {
+func (e *engine) fit(h *history, s *schedule.Schedule) error {
 	f, err := e.forecaster()
 	if err != nil {
 		return err
@@ -60,7 +61,7 @@ func (e *engine) fit(h *history, s schedule) error {
 	if from := h.first(); from < len(h.load) {
 		var known []float64
 		if e.cfg.inputs() > 0 {
-			known = s.appendRows(slices.Clone(h.known[from:]), h.next, h.step, e.cfg.horizon())
+			known = s.AppendRows(slices.Clone(h.known[from:]), h.next, h.step, e.cfg.horizon())
 		}
 		e.f.Fit(h.load[from:], known)
 		e.plan.Fit(h.load[from:])
@@ -70,10 +71,10 @@ func (e *engine) fit(h *history, s schedule) error {
 }
 
 // step adds the sample of a step; NaN means missing.
-func (e *engine) step(y float64, at time.Time, s schedule) {
+func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
 	var known []float64
 	if e.cfg.inputs() > 0 {
-		e.rows = s.appendRows(e.rows[:0], at, e.cfg.Step, e.cfg.horizon()+1)
+		e.rows = s.AppendRows(e.rows[:0], at, e.cfg.Step, e.cfg.horizon()+1)
 		known = e.rows
 	}
 	if e.habits == nil {

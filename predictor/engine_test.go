@@ -40,13 +40,13 @@ func follow(t *testing.T, cfg Config, start, from, until time.Time, load func(ti
 	for h.next.Before(from) {
 		h.add(noisy(h.next), nil)
 	}
-	if err := e.fit(h, schedule{}); err != nil {
+	if err := e.fit(h, nil); err != nil {
 		t.Fatal(err)
 	}
 	for at := from; at.Before(until); at = at.Add(cfg.Tick) {
 		y := noisy(at)
 		if at.Truncate(cfg.Step).Equal(at) {
-			e.step(y, at, schedule{})
+			e.step(y, at, nil)
 		}
 		seen(at, e.want(y, 0))
 	}

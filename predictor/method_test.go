@@ -41,13 +41,13 @@ func TestThreeDaysForeseeACrowd(t *testing.T) {
 	now := 3*1440 + 120
 	start := time.Date(2026, 3, 2, 0, 0, 0, 0, time.UTC)
 	h := &history{step: cfg.Step, limit: cfg.length(), next: start.Add(time.Duration(now) * cfg.Step), load: y[:now]}
-	if err := e.fit(h, schedule{}); err != nil {
+	if err := e.fit(h, nil); err != nil {
 		t.Fatal(err)
 	}
 	at := map[int]float64{} // minutes before the crowd
 	for ; now < 3*1440+crowd; now++ {
 		at[3*1440+crowd-now] = e.plan.Want(y[now-1], 0)
-		e.step(y[now], start.Add(time.Duration(now)*cfg.Step), schedule{})
+		e.step(y[now], start.Add(time.Duration(now)*cfg.Step), nil)
 	}
 	t.Logf("wanted 40, 9, 5 and 1 min before the crowd: %.0f, %.0f, %.0f, %.0f", at[40], at[9], at[5], at[1])
 	if at[40] > 13 || at[9] < 16 {
@@ -71,11 +71,11 @@ func TestTheMethodIsChosen(t *testing.T) {
 		}
 		start := time.Date(2026, 3, 2, 0, 0, 0, 0, time.UTC)
 		y := evenings(180)[:3000]
-		if err := s.engine.fit(&history{step: cfg.Step, limit: cfg.length(), next: start, load: y}, schedule{}); err != nil {
+		if err := s.engine.fit(&history{step: cfg.Step, limit: cfg.length(), next: start, load: y}, nil); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 20 {
-			s.engine.step(10, start.Add(time.Duration(i)*cfg.Step), schedule{})
+			s.engine.step(10, start.Add(time.Duration(i)*cfg.Step), nil)
 		}
 		s.m.show(s.engine)
 		weight, own := gauge(t, reg, "barrage_predictor_expert_weight_ratio", "emd-arima"), gauge(t, reg, "barrage_predictor_expert_error_load", "emd-arima")

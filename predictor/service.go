@@ -19,7 +19,7 @@ import (
 )
 
 // A service reads the demand in each tick, and keeps the load for autoscalers up to
-// date. Only Run changes it; published, wanted and age are safe for concurrent use.
+// date. Only Run changes it; published, answer and age are safe for concurrent use.
 type service struct {
 	// Set before Run starts, never changed.
 	cfg    Config
@@ -28,13 +28,14 @@ type service struct {
 	log    *slog.Logger
 	m      *metrics
 
+	calendar *calendar
+	feed     *feed
+
 	// Owned by Run.
-	ahead         time.Duration // the time of day minus the time of steadyNow
-	clockKnown    bool          // the source has reported its time
-	stateDeferred bool          // the stored history is not used yet, because it seems to be from the future
+	clockKnown    bool // the source has reported its time
+	stateDeferred bool // the stored history is not used yet, because it seems to be from the future
 	engine        *engine
 	history       *history
-	calendar      calendar
 	due           time.Time // the next step that needs a sample
 	gapFrom       time.Time // first step that was not read, but may be read later; zero: none
 	refillAt      time.Time // do not try that before this time
@@ -43,64 +44,41 @@ type service struct {
 	fleetBad      int       // failed readings of the fleet in a row
 	stored        time.Time // when the state was last stored
 	learnt        bool      // the history has been fitted
+	cutting       bool      // plan.max lowers the load
 
 	mu     sync.Mutex      // guards the fields below
 	newest signal.Forecast // newest forecast for autoscalers; At is by the clock of steadyNow
 	load   float64         // load of its sample
+	ahead  time.Duration   // the time of day minus the time of steadyNow; Run may read it without mu
+	more   float64         // configured load per pod / learnt load per pod
 }
 
 // sourceID identifies the source of a stored history.
 func (s *service) sourceID() string { return s.cfg.Region + " " + s.source.String() }
 
 func newService(cfg Config, source demand.Source, leads func() bool, log *slog.Logger, reg prometheus.Registerer) (*service, error) {
-	s := &service{cfg: cfg, source: source, log: log, calendar: calendar{path: cfg.Events}}
+	s := &service{cfg: cfg, source: source, log: log, more: 1}
+	s.calendar = &calendar{path: cfg.Events, region: cfg.Region, share: cfg.EventsShare}
+	s.feed = &feed{cfg: cfg, calendar: s.calendar, log: log}
 	s.history = &history{step: cfg.Step, limit: cfg.length()}
 	var err error
 	if s.engine, err = newEngine(cfg); err != nil {
 		return nil, err
 	}
-	s.m, err = newMetrics(reg, s, leads)
-	return s, err
-}
-
-// wanted returns the load that an autoscaler should get, and the share of the
-// forecast that still counts at its age.
-func (s *service) wanted() (load, share float64) {
-	s.mu.Lock()
-	newest := s.newest
-	s.mu.Unlock()
-	return s.cfg.Ageing.Value(newest, steadyNow())
-}
-
-// published returns the load that autoscalers get.
-func (s *service) published() float64 {
-	if s.cfg.Mode != Publish {
-		return 0
+	if s.m, err = newMetrics(reg, s, leads); err != nil {
+		return nil, err
 	}
-	load, _ := s.wanted()
-	return load
-}
-
-// current returns the load of the newest sample. known is true while that sample is
-// fresh.
-func (s *service) current() (load float64, known bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.load, !s.newest.At.IsZero() && steadyNow().Sub(s.newest.At) < s.cfg.Ageing.Fresh
-}
-
-// age returns the age of the newest sample, in seconds.
-func (s *service) age() float64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.newest.At.IsZero() {
-		return math.Inf(1)
-	}
-	return steadyNow().Sub(s.newest.At).Seconds()
+	s.feed.m = s.m
+	s.feed.restore()
+	s.readEvents() // before the first autoscaler asks
+	return s, nil
 }
 
 // Run reads the demand in every tick until ctx ends, then stores the state.
 func (s *service) Run(ctx context.Context) error {
+	var feeding sync.WaitGroup
+	defer feeding.Wait()
+	feeding.Go(func() { s.feed.Run(ctx) })
 	if s.askTime(ctx); !s.followClock(ctx) {
 		s.open(ctx, s.now())
 	}
@@ -115,13 +93,13 @@ func (s *service) Run(ctx context.Context) error {
 			return nil
 		case <-wait.C:
 			s.tick(ctx, next)
+			s.reportCut()
 		}
 	}
 }
 
 // open loads the stored history, and reads the missing part from the source.
 func (s *service) open(ctx context.Context, now time.Time) {
-	s.readEvents()
 	s.continueFrom(ctx, now, s.loadStored(s.dueAt(now)))
 }
 
@@ -176,7 +154,7 @@ func (s *service) loadStored(due time.Time) *history {
 	}
 	h.limit = s.cfg.length()
 	if s.cfg.inputs() > 0 && len(h.known) == 0 {
-		h.known = s.calendar.schedule.appendRows(nil, h.begin(), h.step, len(h.load))
+		h.known = s.calendar.schedule().AppendRows(nil, h.begin(), h.step, len(h.load))
 	}
 	s.log.Info("stored state", "path", s.cfg.State, "steps", len(h.load), "until", h.next)
 	return h
@@ -194,19 +172,7 @@ func (s *service) known() []float64 {
 	if s.cfg.inputs() == 0 {
 		return nil
 	}
-	return []float64{s.calendar.schedule.at(s.history.next)}
-}
-
-// readEvents reads the schedule if it has changed.
-func (s *service) readEvents() {
-	changed, err := s.calendar.look()
-	if err != nil {
-		s.m.errors.WithLabelValues(errorEvents).Inc()
-		s.log.Warn("could not read the schedule; the previous one stays in force", "error", err)
-	}
-	if changed {
-		s.log.Info("schedule", "path", s.cfg.Events, "events", len(s.calendar.schedule.events))
-	}
+	return []float64{s.calendar.schedule().At(s.history.next)}
 }
 
 // tick reads the demand once, at a time on the grid of ticks.
@@ -264,6 +230,9 @@ func (s *service) applyPerPod(ready int) {
 	perPod := s.fleet.perPod.Load()
 	s.m.perPod.Set(perPod)
 	s.engine.plan.SetFleet(perPod, ready)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.more = s.cfg.Plan.PerPod / perPod
 }
 
 // recall learns the load per pod from the time before this process started.
@@ -316,9 +285,9 @@ func (s *service) step(y float64) {
 	if !math.IsNaN(y) {
 		s.m.samples.Inc()
 	}
-	s.engine.step(y, s.due, s.calendar.schedule)
+	s.engine.step(y, s.due, s.calendar.schedule())
 	s.history.add(y, s.known())
-	s.m.scheduled.Set(s.calendar.schedule.at(s.due))
+	s.m.scheduled.Set(s.calendar.schedule().At(s.due))
 	s.due = s.due.Add(s.cfg.Step)
 	s.m.show(s.engine)
 }
@@ -338,26 +307,6 @@ func (s *service) failed(at time.Time, err error) {
 	s.retryAt = at.Add(wait - time.Duration(rand.Int64N(int64(wait/2)+1)))
 	if s.failures&(s.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
 		s.log.Warn("could not read the demand; the published forecast is getting older", "kind", string(kind), "failures", s.failures, "error", err)
-	}
-}
-
-// publish updates the load for autoscalers after a sample. If the sample is missing, the
-// load is not lowered; it only ages.
-func (s *service) publish(at time.Time, y float64) {
-	want := s.engine.want(y, 0)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}
-	if math.IsNaN(y) {
-		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}
-	}
-	if err := f.Check(); err != nil {
-		s.log.Error("ignored an invalid forecast", "error", err)
-		return
-	}
-	s.newest = f
-	if !math.IsNaN(y) {
-		s.load = y
 	}
 }
 
@@ -432,7 +381,7 @@ func (s *service) place(points []series.Point, from, end time.Time) (filled int)
 func (s *service) learn() {
 	begun := time.Now()
 	s.history.trim()
-	if err := s.engine.fit(s.history, s.calendar.schedule); err != nil {
+	if err := s.engine.fit(s.history, s.calendar.schedule()); err != nil {
 		s.log.Error("could not learn from the history", "error", err)
 		return
 	}

@@ -188,7 +188,7 @@ func TestForecastOnlyTellsNothing(t *testing.T) {
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
 		pass(5 * time.Minute)
-		if wanted, _ := s.wanted(); s.published() != 0 || wanted < 1000 {
+		if wanted := s.answer().load; s.published() != 0 || wanted < 1000 {
 			t.Errorf("published %v, wanted %v", s.published(), wanted)
 		}
 	})
@@ -423,28 +423,6 @@ func TestAScheduleIsAnInput(t *testing.T) {
 	})
 }
 
-func TestSchedulesThatCannotBeUsed(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "events.yaml")
-	for says, text := range map[string]string{
-		"set start and end": "events:\n- {size: 3}\n",
-		"after the start":   "events:\n- {start: 2026-03-04T20:00:00Z, end: 2026-03-04T20:00:00Z, size: 3}\n",
-		"above 0":           "events:\n- {start: 2026-03-04T20:00:00Z, end: 2026-03-04T21:00:00Z}\n",
-		"unknown key":       "events:\n- {begin: 2026-03-04T20:00:00Z}\n",
-		"events.yaml:2":     "events:\n- {start: tomorrow}\n",
-	} {
-		writeFile(t, path, text)
-		if _, err := readSchedule(path); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v", says, err)
-		}
-	}
-	json := `{"events":[{"name":"final","start":"2026-03-04T20:00:00Z","end":"2026-03-04T22:00:00Z","size":120000}]}`
-	writeFile(t, path, json)
-	s, err := readSchedule(path)
-	if at := time.Date(2026, 3, 4, 21, 0, 0, 0, time.UTC); err != nil || s.at(at) != 120000 || s.at(at.Add(time.Hour)) != 0 {
-		t.Errorf("JSON: %v, %v", s, err)
-	}
-}
-
 func TestConfigurationsThatCannotWork(t *testing.T) {
 	for says, change := range map[string]func(*Config){
 		"region:":        func(c *Config) { c.Region = "" },
@@ -456,6 +434,9 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 		"state_every":    func(c *Config) { c.StateEvery = 0 },
 		"plan.lead":      func(c *Config) { c.Plan.Lead = time.Hour },
 		"plan.per_pod":   func(c *Config) { c.Plan.Overloaded = "x" },
+		"plan.max":       func(c *Config) { c.Plan.PerPod, c.Plan.Max = 2000, 60 },
+		"events_url":     func(c *Config) { c.EventsURL = "federation:8090" },
+		"events_share":   func(c *Config) { c.EventsShare = 50 },
 		"plan.quantile":  func(c *Config) { c.Plan.Quantile = 95 },
 		"a single late ": func(c *Config) { c.Ageing.Fresh = 10 * time.Second },
 	} {

@@ -66,6 +66,10 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_SetWebhook_FullMethodName:  {pki.Operator, pki.Federation},
 	rpc.Operator_DropWebhook_FullMethodName: {pki.Operator, pki.Federation},
 
+	rpc.Operator_GetAnnouncements_FullMethodName: {pki.Federation},
+	rpc.Operator_SetAnnouncement_FullMethodName:  {pki.Federation},
+	rpc.Operator_DropAnnouncement_FullMethodName: {pki.Federation},
+
 	rpc.Events_Follow_FullMethodName: {pki.Federation},
 	rpc.Events_Replay_FullMethodName: {pki.Federation},
 

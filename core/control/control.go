@@ -1,6 +1,6 @@
 // Package control is the pure state machine of the control shard, with the state of the whole cluster: its nodes and
 // regions, the placements and policies of rooms, the filter sets, the webhooks, the attached edges, the
-// disconnected users, and an audit log.
+// disconnected users, the announced events, and an audit log.
 //
 // It uses no clock, I/O, goroutines or locks. The time is in the log entries, and the same entries produce the same
 // bytes on every node.
@@ -73,11 +73,12 @@ type Control struct {
 	sanctions *rpc.PatternSanctions
 	audit     []*rpc.AuditRecord // consecutive indexes
 
-	disconnects disconnects
+	disconnects   disconnects
+	announcements map[string]*rpc.Announcement // by name; each is replaced, never changed
 
 	// Derived.
 	state       *rpc.ControlState
-	nextExpiry  int64 // no lease, upload, sanction or disconnect ends before this
+	nextExpiry  int64 // no lease, upload, sanction, disconnect or announcement ends before this
 	reportBytes int   // size of all edges' reports
 
 	// State of the entry that is being applied.
@@ -103,6 +104,7 @@ func New() *Control {
 
 func (c *Control) reset() {
 	*c = Control{maxAudit: c.maxAudit, chunk: c.chunk, table: &rpc.Policies{}, hooks: &rpc.Webhooks{}, nextExpiry: never}
+	c.announcements = map[string]*rpc.Announcement{}
 	c.build()
 }
 
@@ -209,6 +211,10 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return c.raiseLevel(cmd.Actor, op.RaiseLevel)
 	case *rpc.ControlCommand_Moderate:
 		return c.moderate(cmd.Actor, op.Moderate)
+	case *rpc.ControlCommand_Announce:
+		return c.announce(cmd.Actor, op.Announce)
+	case *rpc.ControlCommand_RemoveAnnouncement:
+		return c.removeAnnouncement(cmd.Actor, op.RemoveAnnouncement.GetName())
 	case *rpc.ControlCommand_Tick:
 		return nil // a tick only moves the time, which Apply has done
 	default:
@@ -289,7 +295,7 @@ func (c *Control) build() {
 	}
 }
 
-// Due returns when the leader should propose a tick: when the next lease, upload, sanction or disconnect ends.
+// Due returns when the leader should propose a tick: when the next lease, upload, sanction, disconnect or announcement ends.
 func (c *Control) Due() int64 {
 	if c.nextExpiry >= never {
 		return 0

@@ -157,6 +157,7 @@ func (c *Control) expire() {
 	c.expireUploads()
 	c.expireDisconnects()
 	c.expireSanctions()
+	c.expireAnnouncements()
 }
 
 func tooLong(texts ...string) bool {

@@ -27,6 +27,7 @@ import (
 //	u              the version of the newest rpc.Disconnect (uvarint)
 //	u user         rpc.Disconnect
 //	s              rpc.PatternSanctions
+//	v name         rpc.Announcement
 //	b digest       a bundle: its size, received bytes, time of the last chunk (uvarints)
 //	c digest offset a bundle's chunk; big endian, so that the chunks are in order. Load
 //	               does not read them
@@ -45,6 +46,8 @@ const (
 	keyBundle   = 'b'
 	keyChunk    = 'c'
 	keySanction = 's'
+
+	keyAnnouncement = 'v'
 )
 
 func edgeKey(incarnation uint64) []byte {
@@ -216,6 +219,8 @@ func (c *Control) load(key, content []byte) bool {
 	case keySanction:
 		c.sanctions = &rpc.PatternSanctions{}
 		return proto.Unmarshal(content, c.sanctions) == nil
+	case keyAnnouncement:
+		return c.loadAnnouncement(key, content)
 	case keyBundle:
 		return c.loadBundle(key, content)
 	case keyAudit:

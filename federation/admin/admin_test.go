@@ -156,7 +156,7 @@ func TestEveryOperationHasItsRole(t *testing.T) {
 		if r.Method() != http.MethodGet && r.role < access.Moderator {
 			t.Errorf("%s changes something, and %s may do it", r.Pattern, r.role)
 		}
-		path := strings.NewReplacer("{region}", "eu", "{room}", "lobby", "{shard}", "1", "{webhook}", "shop").Replace(r.Path())
+		path := strings.NewReplacer("{region}", "eu", "{room}", "lobby", "{shard}", "1", "{webhook}", "shop", "{event}", "final").Replace(r.Path())
 		for i, role := range roles {
 			if access.Role(i) >= r.role {
 				break // the handler's result does not matter here, because core does most of it
@@ -199,7 +199,7 @@ func TestTheDocumentIsThatOfTheRoutes(t *testing.T) {
 	for path, operations := range document["paths"].(map[string]any) {
 		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
 			operation, described := operations.(map[string]any)[strings.ToLower(method)].(map[string]any)
-			full := strings.NewReplacer("{region}", "eu", "{room}", "lobby", "{shard}", "1", "{webhook}", "shop").Replace(path)
+			full := strings.NewReplacer("{region}", "eu", "{room}", "lobby", "{shard}", "1", "{webhook}", "shop", "{event}", "final").Replace(path)
 			got, _, _ := x.ask(t, "", method, full, "")
 			if described == (got == http.StatusMethodNotAllowed || got == http.StatusNotFound) {
 				t.Errorf("%s %s answers %d; described: %t", method, path, got, described)

@@ -48,6 +48,11 @@ func (a *API) table() []route {
 		op(access.Operator, "POST /v1/webhooks/{webhook}/replay", "Send recent events again, with the same ids. The answer says how far back they are still kept.", a.replayWebhook),
 		op(access.Operator, "GET /v1/webhooks/{webhook}/deliveries", "The last 100 requests of this process to the receiver, the newest first.", a.webhookDeliveries),
 
+		op(access.Viewer, "GET /v1/events", "Announced events, by name, each with its next occurrence.", a.listEvents),
+		op(access.Viewer, "GET /v1/events/{event}", "One announced event.", a.showEvent),
+		op(access.Moderator, "PUT /v1/events/{event}", "Announce an event, or replace it. The predictors ask for its size in time for its start.", a.putEvent),
+		op(access.Moderator, "DELETE /v1/events/{event}", "Remove an announced event. Events that are over are removed automatically.", a.removeEvent),
+
 		op(access.Moderator, "GET /v1/audit", "Audit log: who changed what. The newest records, in order of time.", a.audit),
 	}
 }

@@ -100,6 +100,9 @@ var changes = map[string]bool{
 	rpc.Operator_TransferLeader_FullMethodName: true,
 	rpc.Operator_SetWebhook_FullMethodName:     true,
 	rpc.Operator_DropWebhook_FullMethodName:    true,
+
+	rpc.Operator_SetAnnouncement_FullMethodName:  true,
+	rpc.Operator_DropAnnouncement_FullMethodName: true,
 }
 
 // Invoke makes a call, as a grpc.ClientConn does. If it is not known whether a change

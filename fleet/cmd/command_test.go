@@ -61,7 +61,7 @@ func TestARepositoryIsWritten(t *testing.T) {
 		t.Error(out)
 	}
 	save(strings.Replace(text, "voters: 1, min: 2, max: 20}\n  - name: us", "voters: 1, min: 2, max: 21}\n  - name: us", 1))
-	if out := must(t, "diff", desc, "--out", dir); !strings.Contains(out, "-  maxReplicas: 20\n+  maxReplicas: 21\n") || !strings.Contains(out, "0 files new, 1 changed") {
+	if out := must(t, "diff", desc, "--out", dir); !strings.Contains(out, "-  maxReplicas: 20\n+  maxReplicas: 21\n") || !strings.Contains(out, "+      max: 420000\n") || !strings.Contains(out, "0 files new, 2 changed") {
 		t.Error(out)
 	}
 	must(t, "render", desc, "--out", dir)

@@ -45,6 +45,9 @@ func (c *cluster) istio() part {
 		// may do.
 		p.objects = append(p.objects, authorize("federation", object{"to": toPort(spec.AdminPort)}))
 	}
+	if c.f.Predictor.Mode != spec.Off && c.f.Federation.Replicas > 0 {
+		p.objects = append(p.objects, eventsOutsideMesh())
+	}
 	if c.f.Predictor.Mode != spec.Off && c.f.Predictor.Autoscaler == spec.KEDA {
 		p.objects = append(p.objects, authorize("predictor", object{
 			"from": list{object{"source": object{"principals": list{"*/sa/keda-operator"}}}}, "to": toPort(spec.KEDAPort),

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
@@ -24,7 +25,8 @@ func (c *cluster) predictor() part {
 	}
 	conf := object{
 		"region": c.region.Name, "mode": c.f.Predictor.Mode, "demand": demand, "state": "/var/lib/barrage/state",
-		"plan": object{"lead": c.f.Predictor.Lead.String(), "per_pod": c.f.Edge.PerPod}, "lease": object{"name": "predictor"}, "log": object{"format": "json"},
+		"plan":  object{"lead": c.f.Predictor.Lead.String(), "per_pod": c.f.Edge.PerPod, "max": cmp.Or(c.f.Predictor.Max, c.c.Max*c.f.Edge.PerPod)},
+		"lease": object{"name": "predictor"}, "log": object{"format": "json"},
 		"deletion_cost": object{"pods": "app.kubernetes.io/name=edge", "port": spec.OpsPort}, // in every mode, because it depends on the current load, not on a forecast
 	}
 	port := spec.MetricsPort
@@ -40,7 +42,9 @@ func (c *cluster) predictor() part {
 		p.outside = append(p.outside, reader)
 	}
 	p.outside = append(p.outside, c.annotationsOnly()...)
-	p.objects = append(p.objects, config("predictor", conf, nil))
+	events := c.events(conf)
+	p.objects = append(p.objects, config("predictor", conf, events))
+	p.objects = append(p.objects, c.reachEvents()...)
 	p.objects = append(p.objects, reach("predictor", "prometheus", c.f.Predictor.Prometheus)...)
 	p.patches = append(p.patches,
 		patch{"Service", "predictor", made("v1", "Service", "predictor", corev1.ServiceSpec{Ports: []corev1.ServicePort{servicePort(name, port, corev1.ProtocolTCP)}})},

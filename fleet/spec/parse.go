@@ -25,6 +25,7 @@ const (
 	maxNodes      = 9  // core nodes of a cluster
 	maxVoters     = 9  // core nodes of the fleet that vote: each publish waits for a majority
 	maxEdges      = 5000
+	maxEvents     = 1000 // a ConfigMap holds 1 MiB
 	maxSoak       = 7 * 24 * time.Hour
 	minTimeout    = 30 * time.Second // Flux raises shorter timeouts to this
 	maxTimeout    = time.Hour
@@ -277,6 +278,23 @@ func (c *checker) predictor() {
 	}
 	if u, err := url.Parse(p.Prometheus); p.Prometheus != "" && (err != nil || u.Host == "") {
 		c.bad("predictor.prometheus", "%q: want a URL such as http://prometheus.monitoring:9090", p.Prometheus)
+	}
+	if p.Max != 0 && p.Max < c.f.Edge.PerPod {
+		c.bad("predictor.max", "%d: it is a load, not a number of edges; use at least edge.per_pod", p.Max)
+	}
+	if n := len(p.Events); n > maxEvents {
+		c.bad("predictor.events", "%d events: list at most %d, and announce others through the admin API", n, maxEvents)
+	} else if n > 0 && p.Mode == Off {
+		c.bad("predictor.events", "events need the predictor: set predictor.mode to publish, or remove them")
+	}
+	for i, e := range p.Events {
+		key := fmt.Sprintf("predictor.events[%d]", i)
+		if _, err := e.Rule(); err != nil {
+			c.bad(key, "%v", err)
+		}
+		if e.Region != "" && c.f.Region(e.Region) == nil {
+			c.bad(key+".region", "there is no region %q", e.Region)
+		}
 	}
 }
 

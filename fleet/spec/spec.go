@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -118,6 +119,9 @@ type Predictor struct {
 	Prometheus string        `yaml:"prometheus" help:"URL in every cluster; empty: the predictor reads the edges"`
 	Autoscaler string        `yaml:"autoscaler" help:"adapter: the predictor serves external metrics; keda: ScaledObjects"`
 	Lead       time.Duration `yaml:"lead" help:"time until a new edge accepts connections"`
+	Max        int           `yaml:"max" help:"highest load that a cluster's predictor publishes; 0: the cluster's max times edge.per_pod"`
+
+	Events []schedule.Event `yaml:"events" help:"announced events, besides those of the admin API"`
 }
 
 // Tracing says which messages are traced through the fleet, and where the traces are

@@ -27,6 +27,7 @@ const (
 
 type backtestOptions struct {
 	Source  sourceOptions `yaml:",inline"`
+	Events  eventOptions  `yaml:",inline"`
 	Horizon int           `yaml:"horizon" help:"number of steps to forecast"`
 	Test    int           `yaml:"test" help:"number of samples at the end of the series that are forecast and scored; 0: a quarter of the series"`
 	Stride  int           `yaml:"stride" help:"samples between the starts of two forecasts; 0: about 200 forecasts"`
@@ -48,6 +49,9 @@ func (o *backtestOptions) Validate() error {
 func backtestTool(ctx context.Context, c *cli.Call, o *backtestOptions) error {
 	names, err := o.Source.names(c)
 	if err != nil {
+		return err
+	}
+	if err := o.Events.read(c); err != nil {
 		return err
 	}
 	if len(names) > 1 && o.Plot != "" {
@@ -87,7 +91,7 @@ func (o *backtestOptions) judge(ctx context.Context, c *cli.Call, name string) (
 	if t.Seasons, err = o.Source.seasons(y.Step, len(y.Values)-t.Test); err != nil {
 		return report, err
 	}
-	methods, err := o.methods(t)
+	methods, err := o.methods(t, o.Events.known(c, y, o.Horizon))
 	if err != nil {
 		return report, err
 	}
@@ -106,16 +110,16 @@ func (o *backtestOptions) judge(ctx context.Context, c *cli.Call, name string) (
 
 // methods returns the methods that o.Methods names, in that order. Without names it
 // returns all methods for the seasons of t: ours first, then from simple to complex.
-func (o *backtestOptions) methods(t backtest.Options) (list []backtest.Method, err error) {
-	own, err := backtest.Ensemble(t.Horizon, t.Seasons)
+func (o *backtestOptions) methods(t backtest.Options, known []float64) (list []backtest.Method, err error) {
+	own, err := backtest.Ensemble(t.Horizon, t.Seasons, known)
 	if err != nil {
 		return nil, err
 	}
-	without, err := backtest.EnsembleWithoutEMD(t.Horizon, t.Seasons)
+	without, err := backtest.EnsembleWithoutEMD(t.Horizon, t.Seasons, known)
 	if err != nil {
 		return nil, err
 	}
-	modes, err := backtest.EMDARIMA(t.Horizon, t.Seasons)
+	modes, err := backtest.EMDARIMA(t.Horizon, t.Seasons, known)
 	if err != nil {
 		return nil, err
 	}
@@ -131,16 +135,16 @@ func (o *backtestOptions) methods(t backtest.Options) (list []backtest.Method, e
 	if len(o.Methods) == 0 {
 		return all, nil
 	}
-	var known []string
+	var offered []string
 	byName := map[string]backtest.Method{}
 	for _, m := range all {
-		known = append(known, m.Name())
+		offered = append(offered, m.Name())
 		byName[m.Name()] = m
 	}
 	for _, name := range o.Methods {
 		m, ok := byName[name]
 		if !ok {
-			return nil, ops.Usagef("method %.40q: for this series, use some of %s", name, strings.Join(known, ", "))
+			return nil, ops.Usagef("method %.40q: for this series, use some of %s", name, strings.Join(offered, ", "))
 		}
 		list = append(list, m)
 	}

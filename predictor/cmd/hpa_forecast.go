@@ -42,7 +42,7 @@ func (o *simulateOptions) hpaWithForecast(t *sim.Trace, method string, perPod fl
 				f.Update(v.Step, nil)
 				known = f.Forecast(&next) == nil
 			}
-			return next.Maximum[lead-1][0], known
+			return max(next.Maximum[lead-1][0], o.Events.floor(t, s, v.Tick)), known
 		}))
 	}
 	replays := sim.ReplayAll(t, perPod, s, policies...)

@@ -70,11 +70,12 @@ type replayedPolicies struct {
 	habits  *habit.Finder
 	perStep int // ticks
 
-	begun    bool
-	ticks    ticksOf
-	step     []float64 // ticks of the unfinished step
-	load     float64   // of the newest tick
-	expected float64   // by the habits
+	begun     bool
+	ticks     ticksOf
+	step      []float64 // ticks of the unfinished step
+	load      float64   // of the newest tick
+	expected  float64   // by the habits
+	announced float64   // by events
 }
 
 // newReplayedPolicies fits a policy for cfg, and one for each price, to a history that begins at start.
@@ -107,7 +108,7 @@ func (p *replayedPolicies) observe(metric float64) {
 }
 
 func (p *replayedPolicies) decide(i, replicas, ready int) capacity.Decision {
-	return p.set.Decide(i, capacity.Tick{Load: p.load, Replicas: replicas, Ready: ready, Announced: p.expected})
+	return p.set.Decide(i, capacity.Tick{Load: p.load, Replicas: replicas, Ready: ready, Announced: max(p.expected, p.announced)})
 }
 
 // own replays the capacity policy with the default configuration and at each price.
@@ -122,6 +123,7 @@ func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (pol
 		policies = append(policies, func(v sim.View) (int, bool) {
 			if i == 0 { // once per tick, for the first policy
 				all.observe(v.Metric)
+				all.announced = o.Events.floor(t, s, v.Tick)
 			}
 			return all.decide(i, v.Replicas, v.Ready).Replicas, true
 		})

@@ -20,6 +20,7 @@ import (
 
 type simulateOptions struct {
 	Source   sourceOptions `yaml:",inline"`
+	Events   eventOptions  `yaml:",inline"`
 	Test     int           `yaml:"test" help:"number of samples at the end of the series that are replayed; 0: a quarter of the series"`
 	Startup  []string      `yaml:"startup" help:"time from the scaling decision until a pod is ready; one or more"`
 	Drain    time.Duration `yaml:"drain" help:"how long a removed pod still runs and costs"`
@@ -86,6 +87,9 @@ func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
 	if err != nil {
 		return err
 	}
+	if err := o.Events.read(c); err != nil {
+		return err
+	}
 	if len(names)*len(o.startups) > 1 && o.Plot != "" {
 		return ops.Usagef("a plot needs exactly one series and one start-up time: give one file and one --startup")
 	}
@@ -122,6 +126,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 		return nil, err
 	}
 	trace.Start = y.Start
+	o.Events.known(c, y, 0) // for its warning
 	for _, startup := range o.startups {
 		c.Progressf("%s: replaying with a start-up time of %s", name, human.Duration(startup))
 		r, err := o.replay(trace, startup)

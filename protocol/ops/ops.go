@@ -54,6 +54,7 @@ func (c Config) off() bool { return c.Listen == "" || c.Listen == "off" }
 type Ops struct {
 	// Set by Start, never changed.
 	registry *prometheus.Registry
+	pages    *http.ServeMux
 	listener net.Listener // nil when off
 	server   *http.Server
 	served   chan struct{} // closed when the serving goroutine has returned
@@ -73,6 +74,7 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 		reasons:  map[string]error{},
 		served:   make(chan struct{}),
 	}
+	o.pages = o.mux(c.Exemplars)
 	b := Version()
 	o.registry.MustRegister(
 		collectors.NewGoCollector(),
@@ -96,7 +98,7 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 	}
 	o.listener = ln
 	o.server = &http.Server{
-		Handler:           o.mux(c.Exemplars),
+		Handler:           o.pages,
 		ReadHeaderTimeout: headerTimeout,
 		MaxHeaderBytes:    headerBytes,
 		IdleTimeout:       idleTimeout,
@@ -111,6 +113,9 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 	log.Info("ops listener", "address", ln.Addr().String())
 	return o, nil
 }
+
+// Handle adds a page to the ops listener, which asks for no credentials.
+func (o *Ops) Handle(pattern string, page http.HandlerFunc) { o.pages.Handle(pattern, page) }
 
 // Registry returns the registry for the metrics of the process's parts.
 func (o *Ops) Registry() *prometheus.Registry { return o.registry }
@@ -168,7 +173,7 @@ func (o *Ops) Close() error {
 	return err
 }
 
-func (o *Ops) mux(exemplars bool) http.Handler {
+func (o *Ops) mux(exemplars bool) *http.ServeMux {
 	mux := http.NewServeMux()
 	// Liveness depends on no other process: if this one can answer, it is alive.
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {

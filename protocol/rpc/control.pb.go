@@ -105,6 +105,8 @@ type ControlCommand struct {
 	//	*ControlCommand_RemoveWebhook
 	//	*ControlCommand_DisconnectUser
 	//	*ControlCommand_Moderate
+	//	*ControlCommand_Announce
+	//	*ControlCommand_RemoveAnnouncement
 	Op            isControlCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -307,6 +309,24 @@ func (x *ControlCommand) GetModerate() *Moderate {
 	return nil
 }
 
+func (x *ControlCommand) GetAnnounce() *Announce {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_Announce); ok {
+			return x.Announce
+		}
+	}
+	return nil
+}
+
+func (x *ControlCommand) GetRemoveAnnouncement() *RemoveAnnouncement {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_RemoveAnnouncement); ok {
+			return x.RemoveAnnouncement
+		}
+	}
+	return nil
+}
+
 type isControlCommand_Op interface {
 	isControlCommand_Op()
 }
@@ -380,6 +400,15 @@ type ControlCommand_Moderate struct {
 	Moderate *Moderate `protobuf:"bytes,20,opt,name=moderate,proto3,oneof"` // mute, unmute, ban or unban; room is a pattern
 }
 
+type ControlCommand_Announce struct {
+	// From level 3 on:
+	Announce *Announce `protobuf:"bytes,21,opt,name=announce,proto3,oneof"`
+}
+
+type ControlCommand_RemoveAnnouncement struct {
+	RemoveAnnouncement *RemoveAnnouncement `protobuf:"bytes,22,opt,name=remove_announcement,json=removeAnnouncement,proto3,oneof"`
+}
+
 func (*ControlCommand_Init) isControlCommand_Op() {}
 
 func (*ControlCommand_PutNode) isControlCommand_Op() {}
@@ -413,6 +442,10 @@ func (*ControlCommand_RemoveWebhook) isControlCommand_Op() {}
 func (*ControlCommand_DisconnectUser) isControlCommand_Op() {}
 
 func (*ControlCommand_Moderate) isControlCommand_Op() {}
+
+func (*ControlCommand_Announce) isControlCommand_Op() {}
+
+func (*ControlCommand_RemoveAnnouncement) isControlCommand_Op() {}
 
 // Init is the first command of a cluster, once.
 type Init struct {
@@ -2486,6 +2519,215 @@ func (x *AuditRecord) GetShard() uint32 {
 	return 0
 }
 
+// Announce adds an event for the predictors, or replaces the one of that name.
+type Announce struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Definition    string                 `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`        // JSON of package schedule; core does not look into it
+	KeepMs        uint64                 `protobuf:"varint,3,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"` // after which core removes it; 0: never
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announce) Reset() {
+	*x = Announce{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announce) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announce) ProtoMessage() {}
+
+func (x *Announce) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announce.ProtoReflect.Descriptor instead.
+func (*Announce) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Announce) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Announce) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *Announce) GetKeepMs() uint64 {
+	if x != nil {
+		return x.KeepMs
+	}
+	return 0
+}
+
+type RemoveAnnouncement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveAnnouncement) Reset() {
+	*x = RemoveAnnouncement{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveAnnouncement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveAnnouncement) ProtoMessage() {}
+
+func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveAnnouncement.ProtoReflect.Descriptor instead.
+func (*RemoveAnnouncement) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *RemoveAnnouncement) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type Announcement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Definition    string                 `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
+	UntilMs       int64                  `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // by the log's time; 0: for ever
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announcement) Reset() {
+	*x = Announcement{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announcement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announcement) ProtoMessage() {}
+
+func (x *Announcement) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
+func (*Announcement) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Announcement) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Announcement) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *Announcement) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+type Announcements struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Announcements []*Announcement        `protobuf:"bytes,1,rep,name=announcements,proto3" json:"announcements,omitempty"` // by name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announcements) Reset() {
+	*x = Announcements{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announcements) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announcements) ProtoMessage() {}
+
+func (x *Announcements) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
+func (*Announcements) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Announcements) GetAnnouncements() []*Announcement {
+	if x != nil {
+		return x.Announcements
+	}
+	return nil
+}
+
 var File_protocol_rpc_control_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_control_proto_rawDesc = "" +
@@ -2494,7 +2736,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xaf\b\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xbe\t\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -2520,7 +2762,9 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"putWebhook\x12F\n" +
 	"\x0eremove_webhook\x18\x10 \x01(\v2\x1d.barrage.rpc.v1.RemoveWebhookH\x00R\rremoveWebhook\x12I\n" +
 	"\x0fdisconnect_user\x18\x11 \x01(\v2\x1e.barrage.rpc.v1.DisconnectUserH\x00R\x0edisconnectUser\x126\n" +
-	"\bmoderate\x18\x14 \x01(\v2\x18.barrage.rpc.v1.ModerateH\x00R\bmoderateB\x04\n" +
+	"\bmoderate\x18\x14 \x01(\v2\x18.barrage.rpc.v1.ModerateH\x00R\bmoderate\x126\n" +
+	"\bannounce\x18\x15 \x01(\v2\x18.barrage.rpc.v1.AnnounceH\x00R\bannounce\x12U\n" +
+	"\x13remove_announcement\x18\x16 \x01(\v2\".barrage.rpc.v1.RemoveAnnouncementH\x00R\x12removeAnnouncementB\x04\n" +
 	"\x02op\"\x94\x01\n" +
 	"\x04Init\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x129\n" +
@@ -2682,7 +2926,23 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x14\n" +
-	"\x05shard\x18\x06 \x01(\rR\x05shardB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
+	"\x05shard\x18\x06 \x01(\rR\x05shard\"W\n" +
+	"\bAnnounce\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x12\x17\n" +
+	"\akeep_ms\x18\x03 \x01(\x04R\x06keepMs\"(\n" +
+	"\x12RemoveAnnouncement\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"]\n" +
+	"\fAnnouncement\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x12\x19\n" +
+	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\"S\n" +
+	"\rAnnouncements\x12B\n" +
+	"\rannouncements\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.AnnouncementR\rannouncementsB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
 var (
 	file_protocol_rpc_control_proto_rawDescOnce sync.Once
@@ -2696,48 +2956,52 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_control_proto_rawDescData
 }
 
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_protocol_rpc_control_proto_goTypes = []any{
-	(*ControlEntry)(nil),     // 0: barrage.rpc.v1.ControlEntry
-	(*ControlCommand)(nil),   // 1: barrage.rpc.v1.ControlCommand
-	(*Init)(nil),             // 2: barrage.rpc.v1.Init
-	(*Placement)(nil),        // 3: barrage.rpc.v1.Placement
-	(*Node)(nil),             // 4: barrage.rpc.v1.Node
-	(*LevelDecision)(nil),    // 5: barrage.rpc.v1.LevelDecision
-	(*PutNode)(nil),          // 6: barrage.rpc.v1.PutNode
-	(*RemoveNode)(nil),       // 7: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),      // 8: barrage.rpc.v1.PutPolicies
-	(*Edge)(nil),             // 9: barrage.rpc.v1.Edge
-	(*PutEdge)(nil),          // 10: barrage.rpc.v1.PutEdge
-	(*RemoveEdge)(nil),       // 11: barrage.rpc.v1.RemoveEdge
-	(*PutChunk)(nil),         // 12: barrage.rpc.v1.PutChunk
-	(*FilterSet)(nil),        // 13: barrage.rpc.v1.FilterSet
-	(*FilterStage)(nil),      // 14: barrage.rpc.v1.FilterStage
-	(*PutFilter)(nil),        // 15: barrage.rpc.v1.PutFilter
-	(*RemoveFilter)(nil),     // 16: barrage.rpc.v1.RemoveFilter
-	(*FilterReport)(nil),     // 17: barrage.rpc.v1.FilterReport
-	(*Region)(nil),           // 18: barrage.rpc.v1.Region
-	(*PutRegion)(nil),        // 19: barrage.rpc.v1.PutRegion
-	(*Drill)(nil),            // 20: barrage.rpc.v1.Drill
-	(*PutDrill)(nil),         // 21: barrage.rpc.v1.PutDrill
-	(*PutWebhook)(nil),       // 22: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),    // 23: barrage.rpc.v1.RemoveWebhook
-	(*DisconnectUser)(nil),   // 24: barrage.rpc.v1.DisconnectUser
-	(*Disconnect)(nil),       // 25: barrage.rpc.v1.Disconnect
-	(*Disconnects)(nil),      // 26: barrage.rpc.v1.Disconnects
-	(*ControlTick)(nil),      // 27: barrage.rpc.v1.ControlTick
-	(*ControlResult)(nil),    // 28: barrage.rpc.v1.ControlResult
-	(*ControlState)(nil),     // 29: barrage.rpc.v1.ControlState
-	(*StateChange)(nil),      // 30: barrage.rpc.v1.StateChange
-	(*AuditRecord)(nil),      // 31: barrage.rpc.v1.AuditRecord
-	(*RaiseLevel)(nil),       // 32: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),         // 33: barrage.rpc.v1.Moderate
-	(*Policy)(nil),           // 34: barrage.rpc.v1.Policy
-	(*Webhook)(nil),          // 35: barrage.rpc.v1.Webhook
-	(*Policies)(nil),         // 36: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),         // 37: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil), // 38: barrage.rpc.v1.PatternSanctions
-	(*Sanction)(nil),         // 39: barrage.rpc.v1.Sanction
+	(*ControlEntry)(nil),       // 0: barrage.rpc.v1.ControlEntry
+	(*ControlCommand)(nil),     // 1: barrage.rpc.v1.ControlCommand
+	(*Init)(nil),               // 2: barrage.rpc.v1.Init
+	(*Placement)(nil),          // 3: barrage.rpc.v1.Placement
+	(*Node)(nil),               // 4: barrage.rpc.v1.Node
+	(*LevelDecision)(nil),      // 5: barrage.rpc.v1.LevelDecision
+	(*PutNode)(nil),            // 6: barrage.rpc.v1.PutNode
+	(*RemoveNode)(nil),         // 7: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),        // 8: barrage.rpc.v1.PutPolicies
+	(*Edge)(nil),               // 9: barrage.rpc.v1.Edge
+	(*PutEdge)(nil),            // 10: barrage.rpc.v1.PutEdge
+	(*RemoveEdge)(nil),         // 11: barrage.rpc.v1.RemoveEdge
+	(*PutChunk)(nil),           // 12: barrage.rpc.v1.PutChunk
+	(*FilterSet)(nil),          // 13: barrage.rpc.v1.FilterSet
+	(*FilterStage)(nil),        // 14: barrage.rpc.v1.FilterStage
+	(*PutFilter)(nil),          // 15: barrage.rpc.v1.PutFilter
+	(*RemoveFilter)(nil),       // 16: barrage.rpc.v1.RemoveFilter
+	(*FilterReport)(nil),       // 17: barrage.rpc.v1.FilterReport
+	(*Region)(nil),             // 18: barrage.rpc.v1.Region
+	(*PutRegion)(nil),          // 19: barrage.rpc.v1.PutRegion
+	(*Drill)(nil),              // 20: barrage.rpc.v1.Drill
+	(*PutDrill)(nil),           // 21: barrage.rpc.v1.PutDrill
+	(*PutWebhook)(nil),         // 22: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),      // 23: barrage.rpc.v1.RemoveWebhook
+	(*DisconnectUser)(nil),     // 24: barrage.rpc.v1.DisconnectUser
+	(*Disconnect)(nil),         // 25: barrage.rpc.v1.Disconnect
+	(*Disconnects)(nil),        // 26: barrage.rpc.v1.Disconnects
+	(*ControlTick)(nil),        // 27: barrage.rpc.v1.ControlTick
+	(*ControlResult)(nil),      // 28: barrage.rpc.v1.ControlResult
+	(*ControlState)(nil),       // 29: barrage.rpc.v1.ControlState
+	(*StateChange)(nil),        // 30: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),        // 31: barrage.rpc.v1.AuditRecord
+	(*Announce)(nil),           // 32: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil), // 33: barrage.rpc.v1.RemoveAnnouncement
+	(*Announcement)(nil),       // 34: barrage.rpc.v1.Announcement
+	(*Announcements)(nil),      // 35: barrage.rpc.v1.Announcements
+	(*RaiseLevel)(nil),         // 36: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 37: barrage.rpc.v1.Moderate
+	(*Policy)(nil),             // 38: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 39: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 40: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 41: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 42: barrage.rpc.v1.PatternSanctions
+	(*Sanction)(nil),           // 43: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	1,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
@@ -2753,42 +3017,45 @@ var file_protocol_rpc_control_proto_depIdxs = []int32{
 	16, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
 	19, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
 	21, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	32, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	36, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
 	22, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
 	23, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
 	24, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	33, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	3,  // 18: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	5,  // 19: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	4,  // 20: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	34, // 21: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	17, // 22: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	9,  // 23: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	14, // 24: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	14, // 25: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	18, // 26: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	20, // 27: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	35, // 28: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	25, // 29: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	3,  // 30: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	4,  // 31: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	36, // 32: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	9,  // 33: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	13, // 34: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	18, // 35: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	20, // 36: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	37, // 37: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	38, // 38: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	29, // 39: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	9,  // 40: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	9,  // 41: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	39, // 42: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	39, // 43: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	37, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	32, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	33, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	3,  // 20: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	5,  // 21: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	4,  // 22: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	38, // 23: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	17, // 24: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	9,  // 25: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	14, // 26: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	14, // 27: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	18, // 28: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	20, // 29: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	39, // 30: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	25, // 31: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	3,  // 32: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	4,  // 33: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	40, // 34: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	9,  // 35: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	13, // 36: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	18, // 37: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	20, // 38: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	41, // 39: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	42, // 40: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	29, // 41: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	9,  // 42: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	9,  // 43: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	43, // 44: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	43, // 45: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	34, // 46: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -2815,6 +3082,8 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_RemoveWebhook)(nil),
 		(*ControlCommand_DisconnectUser)(nil),
 		(*ControlCommand_Moderate)(nil),
+		(*ControlCommand_Announce)(nil),
+		(*ControlCommand_RemoveAnnouncement)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2822,7 +3091,7 @@ func file_protocol_rpc_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

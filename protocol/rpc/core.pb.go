@@ -5438,7 +5438,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0fShareHeartbeats\x12\x1e.barrage.rpc.v1.HeartbeatShare\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12@\n" +
 	"\tFindSpans\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12M\n" +
 	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12\\\n" +
-	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\x8c\x0f\n" +
+	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\x81\x11\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -5452,7 +5452,10 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\vSetPolicies\x12\x1b.barrage.rpc.v1.PutPolicies\x1a\x1d.barrage.rpc.v1.ControlResult\x12G\n" +
 	"\n" +
 	"SetWebhook\x12\x1a.barrage.rpc.v1.PutWebhook\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
-	"\vDropWebhook\x12\x1d.barrage.rpc.v1.RemoveWebhook\x1a\x1d.barrage.rpc.v1.ControlResult\x12D\n" +
+	"\vDropWebhook\x12\x1d.barrage.rpc.v1.RemoveWebhook\x1a\x1d.barrage.rpc.v1.ControlResult\x12P\n" +
+	"\x10GetAnnouncements\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1d.barrage.rpc.v1.Announcements\x12J\n" +
+	"\x0fSetAnnouncement\x12\x18.barrage.rpc.v1.Announce\x1a\x1d.barrage.rpc.v1.ControlResult\x12U\n" +
+	"\x10DropAnnouncement\x12\".barrage.rpc.v1.RemoveAnnouncement\x1a\x1d.barrage.rpc.v1.ControlResult\x12D\n" +
 	"\x05Audit\x12\x1c.barrage.rpc.v1.AuditRequest\x1a\x1d.barrage.rpc.v1.AuditResponse\x12J\n" +
 	"\fModerateRoom\x12\x18.barrage.rpc.v1.Moderate\x1a .barrage.rpc.v1.ModerateResponse\x12I\n" +
 	"\x0eRoomModeration\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1a.barrage.rpc.v1.Moderation\x12I\n" +
@@ -5573,12 +5576,15 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*PutPolicies)(nil),           // 86: barrage.rpc.v1.PutPolicies
 	(*PutWebhook)(nil),            // 87: barrage.rpc.v1.PutWebhook
 	(*RemoveWebhook)(nil),         // 88: barrage.rpc.v1.RemoveWebhook
-	(*RemoveFilter)(nil),          // 89: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 90: barrage.rpc.v1.PutRegion
-	(*PutDrill)(nil),              // 91: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 92: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 93: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 94: barrage.rpc.v1.Policies
+	(*Announce)(nil),              // 89: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 90: barrage.rpc.v1.RemoveAnnouncement
+	(*RemoveFilter)(nil),          // 91: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 92: barrage.rpc.v1.PutRegion
+	(*PutDrill)(nil),              // 93: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 94: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 95: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 96: barrage.rpc.v1.Policies
+	(*Announcements)(nil),         // 97: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	1,   // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
@@ -5679,69 +5685,75 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	86,  // 95: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
 	87,  // 96: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
 	88,  // 97: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	66,  // 98: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	84,  // 99: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	46,  // 100: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	82,  // 101: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	41,  // 102: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	57,  // 103: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	89,  // 104: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	90,  // 105: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	91,  // 106: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	92,  // 107: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	58,  // 108: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12,  // 109: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	48,  // 110: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	17,  // 111: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	31,  // 112: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	40,  // 113: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	45,  // 114: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	47,  // 115: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14,  // 116: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,   // 117: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11,  // 118: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,   // 119: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,   // 120: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	93,  // 121: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	53,  // 122: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	47,  // 123: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	93,  // 124: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	55,  // 125: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	60,  // 126: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	51,  // 127: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	72,  // 128: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	72,  // 129: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	7,   // 130: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 131: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,   // 132: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	49,  // 133: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	61,  // 134: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	60,  // 135: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	93,  // 136: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 137: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	65,  // 138: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	64,  // 139: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	40,  // 140: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	45,  // 141: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	94,  // 142: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	93,  // 143: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 144: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 145: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	67,  // 146: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	56,  // 147: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	74,  // 148: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	93,  // 149: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	43,  // 150: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	93,  // 151: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 152: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 153: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 154: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	93,  // 155: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,   // 156: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 157: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	49,  // 158: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	111, // [111:159] is the sub-list for method output_type
-	63,  // [63:111] is the sub-list for method input_type
+	58,  // 98: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	89,  // 99: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	90,  // 100: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	66,  // 101: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	84,  // 102: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	46,  // 103: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	82,  // 104: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	41,  // 105: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	57,  // 106: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	91,  // 107: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	92,  // 108: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	93,  // 109: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	94,  // 110: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	58,  // 111: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	12,  // 112: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	48,  // 113: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	17,  // 114: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	31,  // 115: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	40,  // 116: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	45,  // 117: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	47,  // 118: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	14,  // 119: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	7,   // 120: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	11,  // 121: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	2,   // 122: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	5,   // 123: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	95,  // 124: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	53,  // 125: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	47,  // 126: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	95,  // 127: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	55,  // 128: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	60,  // 129: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	51,  // 130: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	72,  // 131: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	72,  // 132: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	7,   // 133: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 134: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	2,   // 135: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	49,  // 136: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	61,  // 137: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	60,  // 138: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	95,  // 139: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 140: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	65,  // 141: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	64,  // 142: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	40,  // 143: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	45,  // 144: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	96,  // 145: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	95,  // 146: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 147: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 148: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 149: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	95,  // 150: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 151: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	67,  // 152: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	56,  // 153: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	74,  // 154: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	95,  // 155: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	43,  // 156: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	95,  // 157: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 158: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 159: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 160: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	95,  // 161: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	7,   // 162: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 163: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	49,  // 164: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	114, // [114:165] is the sub-list for method output_type
+	63,  // [63:114] is the sub-list for method input_type
 	63,  // [63:63] is the sub-list for extension type_name
 	63,  // [63:63] is the sub-list for extension extendee
 	0,   // [0:63] is the sub-list for field type_name

@@ -1094,6 +1094,9 @@ const (
 	Operator_SetPolicies_FullMethodName      = "/barrage.rpc.v1.Operator/SetPolicies"
 	Operator_SetWebhook_FullMethodName       = "/barrage.rpc.v1.Operator/SetWebhook"
 	Operator_DropWebhook_FullMethodName      = "/barrage.rpc.v1.Operator/DropWebhook"
+	Operator_GetAnnouncements_FullMethodName = "/barrage.rpc.v1.Operator/GetAnnouncements"
+	Operator_SetAnnouncement_FullMethodName  = "/barrage.rpc.v1.Operator/SetAnnouncement"
+	Operator_DropAnnouncement_FullMethodName = "/barrage.rpc.v1.Operator/DropAnnouncement"
 	Operator_Audit_FullMethodName            = "/barrage.rpc.v1.Operator/Audit"
 	Operator_ModerateRoom_FullMethodName     = "/barrage.rpc.v1.Operator/ModerateRoom"
 	Operator_RoomModeration_FullMethodName   = "/barrage.rpc.v1.Operator/RoomModeration"
@@ -1129,6 +1132,10 @@ type OperatorClient interface {
 	// SetWebhook adds a webhook, or replaces the one of that name.
 	SetWebhook(ctx context.Context, in *PutWebhook, opts ...grpc.CallOption) (*ControlResult, error)
 	DropWebhook(ctx context.Context, in *RemoveWebhook, opts ...grpc.CallOption) (*ControlResult, error)
+	// GetAnnouncements lists the events that are announced to the predictors.
+	GetAnnouncements(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*Announcements, error)
+	SetAnnouncement(ctx context.Context, in *Announce, opts ...grpc.CallOption) (*ControlResult, error)
+	DropAnnouncement(ctx context.Context, in *RemoveAnnouncement, opts ...grpc.CallOption) (*ControlResult, error)
 	// Audit lists who changed what, of one shard: 0 is control, which has all but
 	// what happened in rooms.
 	Audit(ctx context.Context, in *AuditRequest, opts ...grpc.CallOption) (*AuditResponse, error)
@@ -1280,6 +1287,36 @@ func (c *operatorClient) DropWebhook(ctx context.Context, in *RemoveWebhook, opt
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
 	err := c.cc.Invoke(ctx, Operator_DropWebhook_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) GetAnnouncements(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*Announcements, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Announcements)
+	err := c.cc.Invoke(ctx, Operator_GetAnnouncements_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) SetAnnouncement(ctx context.Context, in *Announce, opts ...grpc.CallOption) (*ControlResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlResult)
+	err := c.cc.Invoke(ctx, Operator_SetAnnouncement_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) DropAnnouncement(ctx context.Context, in *RemoveAnnouncement, opts ...grpc.CallOption) (*ControlResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlResult)
+	err := c.cc.Invoke(ctx, Operator_DropAnnouncement_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1439,6 +1476,10 @@ type OperatorServer interface {
 	// SetWebhook adds a webhook, or replaces the one of that name.
 	SetWebhook(context.Context, *PutWebhook) (*ControlResult, error)
 	DropWebhook(context.Context, *RemoveWebhook) (*ControlResult, error)
+	// GetAnnouncements lists the events that are announced to the predictors.
+	GetAnnouncements(context.Context, *StatusRequest) (*Announcements, error)
+	SetAnnouncement(context.Context, *Announce) (*ControlResult, error)
+	DropAnnouncement(context.Context, *RemoveAnnouncement) (*ControlResult, error)
 	// Audit lists who changed what, of one shard: 0 is control, which has all but
 	// what happened in rooms.
 	Audit(context.Context, *AuditRequest) (*AuditResponse, error)
@@ -1511,6 +1552,15 @@ func (UnimplementedOperatorServer) SetWebhook(context.Context, *PutWebhook) (*Co
 }
 func (UnimplementedOperatorServer) DropWebhook(context.Context, *RemoveWebhook) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method DropWebhook not implemented")
+}
+func (UnimplementedOperatorServer) GetAnnouncements(context.Context, *StatusRequest) (*Announcements, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetAnnouncements not implemented")
+}
+func (UnimplementedOperatorServer) SetAnnouncement(context.Context, *Announce) (*ControlResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetAnnouncement not implemented")
+}
+func (UnimplementedOperatorServer) DropAnnouncement(context.Context, *RemoveAnnouncement) (*ControlResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method DropAnnouncement not implemented")
 }
 func (UnimplementedOperatorServer) Audit(context.Context, *AuditRequest) (*AuditResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Audit not implemented")
@@ -1784,6 +1834,60 @@ func _Operator_DropWebhook_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServer).DropWebhook(ctx, req.(*RemoveWebhook))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_GetAnnouncements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).GetAnnouncements(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_GetAnnouncements_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).GetAnnouncements(ctx, req.(*StatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_SetAnnouncement_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Announce)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).SetAnnouncement(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_SetAnnouncement_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).SetAnnouncement(ctx, req.(*Announce))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_DropAnnouncement_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RemoveAnnouncement)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).DropAnnouncement(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_DropAnnouncement_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).DropAnnouncement(ctx, req.(*RemoveAnnouncement))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2065,6 +2169,18 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DropWebhook",
 			Handler:    _Operator_DropWebhook_Handler,
+		},
+		{
+			MethodName: "GetAnnouncements",
+			Handler:    _Operator_GetAnnouncements_Handler,
+		},
+		{
+			MethodName: "SetAnnouncement",
+			Handler:    _Operator_SetAnnouncement_Handler,
+		},
+		{
+			MethodName: "DropAnnouncement",
+			Handler:    _Operator_DropAnnouncement_Handler,
 		},
 		{
 			MethodName: "Audit",

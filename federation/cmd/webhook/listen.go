@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/cmd/adminapi"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -42,13 +43,13 @@ func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
 		}
 	}
 	if o.Key == "" {
-		err := o.connect(ctx, c, func(ctx context.Context, c *call) error {
+		err := connect(ctx, c, o.Options, func(ctx context.Context, c *call) error {
 			var h view.Webhook
 			err := c.do(ctx, http.MethodGet, path(name), nil, &h)
 			o.Key = h.PublicKey
 			return err
 		})
-		if isNotFound(err) {
+		if adminapi.IsNotFound(err) {
 			return ops.Usagef("%w. To add it, run: barrage webhook set %s http://%s/", err, name, o.Listen)
 		}
 		if err != nil {

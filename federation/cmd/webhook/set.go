@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/barrage-im/barrage/federation/cmd/adminapi"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -28,7 +29,7 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 	}
 	var h view.Webhook
 	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)
-	if isNotFound(err) {
+	if adminapi.IsNotFound(err) {
 		if len(args) == 1 {
 			return ops.Usagef("%w. To add it, give the URL of its receiver: barrage webhook set %s URL", err, args[0])
 		}

@@ -4,19 +4,18 @@ package webhook
 
 import (
 	"context"
-	"time"
 
+	"github.com/barrage-im/barrage/federation/cmd/adminapi"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/config"
-	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 // Command returns the command "barrage webhook".
 func Command() *cli.Command {
-	defaults := options{TLS: operator.Defaults().TLS, Timeout: 30 * time.Second}
+	defaults := adminapi.Defaults()
 	request := func(run func(*call, context.Context, []string) error) cli.Action {
-		return cli.Do(func() options { return defaults }, func(ctx context.Context, c *cli.Call, o *options) error {
-			return o.connect(ctx, c, func(ctx context.Context, c *call) error { return run(c, ctx, c.Args) })
+		return cli.Do(adminapi.Defaults, func(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
+			return connect(ctx, c, *o, func(ctx context.Context, c *call) error { return run(c, ctx, c.Args) })
 		})
 	}
 	return &cli.Command{
@@ -32,8 +31,8 @@ These commands call the admin API of "barrage federation" at --api, with the tok
 				Name: "set", Args: "NAME [URL]", Summary: "Add, change or enable a webhook",
 				About:    "Settings that you leave out keep their values, except that the webhook is enabled unless\nyou give --off. The secret is printed only when it is new, or with -o json.",
 				Examples: "barrage webhook set shop https://shop.example.com/events --rooms 'live:*'\nbarrage webhook set shop --events 'member.*,message.*'\nbarrage webhook set shop --off maintenance",
-				Action: cli.Do(func() setOptions { return setOptions{options: defaults} }, func(ctx context.Context, c *cli.Call, o *setOptions) error {
-					return o.connect(ctx, c, func(ctx context.Context, c *call) error { return c.set(ctx, c.Args, o) })
+				Action: cli.Do(func() setOptions { return setOptions{Options: defaults} }, func(ctx context.Context, c *cli.Call, o *setOptions) error {
+					return connect(ctx, c, o.Options, func(ctx context.Context, c *call) error { return c.set(ctx, c.Args, o) })
 				}),
 			},
 			{Name: "remove", Args: "NAME", Summary: "Remove a webhook", Examples: "barrage webhook remove shop", Action: request((*call).remove)},
@@ -50,26 +49,14 @@ These commands call the admin API of "barrage federation" at --api, with the tok
 				Name: "listen", Args: "[NAME]", Summary: "Receive events on this machine, and print them",
 				About:    "The command verifies each signature with the key of the webhook NAME, or with --key.\nWith -o json, it prints one event per line.",
 				Examples: "barrage webhook set local http://127.0.0.1:9000/\nbarrage webhook listen local",
-				Action:   cli.Do(func() listenOptions { return listenOptions{options: defaults, Listen: "127.0.0.1:9000"} }, listen),
+				Action:   cli.Do(func() listenOptions { return listenOptions{Options: defaults, Listen: "127.0.0.1:9000"} }, listen),
 			},
 		},
 	}
 }
 
-// options are the flags of all commands that call the API. API comes before TokenFile, because a
-// context's token is used only with that context's address.
-type options struct {
-	API       string        `yaml:"api" value:"URL" env:"BARRAGE_ADMIN_API" context:"api" help:"URL of barrage federation, or a console link; by default the dev server's, or http://127.0.0.1:8070"`
-	TokenFile string        `yaml:"token_file" value:"FILE" env:"BARRAGE_ADMIN_TOKEN_FILE" context:"token-file" help:"file with a token of role admin; a console link already has one"`
-	TLS       string        `yaml:"tls" value:"DIR" env:"BARRAGE_OPERATOR_TLS" context:"tls" help:"operator directory of a dev server, which has its console link"`
-	Timeout   time.Duration `yaml:"timeout" help:"how long to wait for the result"`
-}
-
-// Validate refuses options that cannot work.
-func (o options) Validate() error { return operator.Options{Timeout: o.Timeout}.Validate() }
-
 type setOptions struct {
-	options `yaml:",inline"`
+	adminapi.Options `yaml:",inline"`
 
 	Rooms  []string `yaml:"rooms" value:"PATTERN,..." help:"rooms whose events are sent, such as live:* (default: all)"`
 	Events []string `yaml:"events" value:"TYPE,..." help:"event types to send, or patterns such as message.* (default: all except message.*)"`
@@ -84,7 +71,7 @@ type setOptions struct {
 }
 
 type listenOptions struct {
-	options `yaml:",inline"`
+	adminapi.Options `yaml:",inline"`
 
 	Listen string `yaml:"listen" value:"HOST:PORT" help:"address to listen on"`
 	Key    string `yaml:"key" value:"KEY" help:"public key (whpk_…) or secret (whsec_…) of the webhook, instead of NAME"`
@@ -93,21 +80,15 @@ type listenOptions struct {
 // call is one run of a command that is connected to the API.
 type call struct {
 	*cli.Call
-	*api
+	api *adminapi.Client
+}
+
+// do makes a request below /v1/webhooks.
+func (c *call) do(ctx context.Context, method, path string, in, out any) error {
+	return c.api.Do(ctx, method, "/v1/webhooks"+path, in, out)
 }
 
 // connect calls run with a client of the API.
-func (o options) connect(ctx context.Context, c *cli.Call, run func(context.Context, *call) error) error {
-	link, tokenFile, err := o.find(c)
-	if err != nil {
-		return err
-	}
-	a, err := open(link, tokenFile)
-	if err != nil {
-		return err
-	}
-	defer a.client.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	return run(ctx, &call{c, a})
+func connect(ctx context.Context, c *cli.Call, o adminapi.Options, run func(context.Context, *call) error) error {
+	return o.Connect(ctx, c, func(ctx context.Context, api *adminapi.Client) error { return run(ctx, &call{c, api}) })
 }

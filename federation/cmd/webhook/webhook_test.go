@@ -173,7 +173,7 @@ func TestTheDevServerIsFoundByItsDirectory(t *testing.T) {
 		}
 		return filepath.Join(dir, name)
 	}
-	write(linkFile, os.Getenv("BARRAGE_ADMIN_API")+"\n")
+	write("console.url", os.Getenv("BARRAGE_ADMIN_API")+"\n")
 	t.Setenv("BARRAGE_ADMIN_API", "")
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()

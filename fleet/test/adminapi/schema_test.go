@@ -53,6 +53,8 @@ func (o *office) faults(schema map[string]any, v any, at string) (list []string)
 		_, ok = v.(string)
 	case "boolean":
 		_, ok = v.(bool)
+	case "number":
+		_, ok = v.(float64)
 	case "integer":
 		var n float64
 		n, ok = v.(float64)

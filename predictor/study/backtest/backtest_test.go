@@ -26,15 +26,15 @@ func daily(n, m int, seed uint64) []float64 {
 
 func methods(t *testing.T, h, season int) []backtest.Method {
 	t.Helper()
-	own, err := backtest.Ensemble(h, []int{season})
+	own, err := backtest.Ensemble(h, []int{season}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	without, err := backtest.EnsembleWithoutEMD(h, []int{season})
+	without, err := backtest.EnsembleWithoutEMD(h, []int{season}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	modes, err := backtest.EMDARIMA(h, []int{season})
+	modes, err := backtest.EMDARIMA(h, []int{season}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

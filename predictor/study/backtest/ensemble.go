@@ -8,28 +8,34 @@ import (
 type running struct {
 	name    string
 	f       *forecast.Forecaster
+	known   []float64 // from the next sample on
+	horizon int
 	started bool
 	result  forecast.Forecast
 }
 
 // Ensemble is Barrage's own forecaster (package forecast) with the service's settings,
-// for a series with these seasons.
-func Ensemble(horizon int, seasons []int) (Method, error) {
-	return newRunning("barrage", horizon, seasons, true, false)
+// for a series with these seasons. known is the announced load of each sample, and of the
+// horizon after the last one; nil if there is no schedule.
+func Ensemble(horizon int, seasons []int, known []float64) (Method, error) {
+	return newRunning("barrage", horizon, seasons, known, true, false)
 }
 
 // EnsembleWithoutEMD is Ensemble without the forecasts of package emdarima.
-func EnsembleWithoutEMD(horizon int, seasons []int) (Method, error) {
-	return newRunning("barrage without emd-arima", horizon, seasons, false, false)
+func EnsembleWithoutEMD(horizon int, seasons []int, known []float64) (Method, error) {
+	return newRunning("barrage without emd-arima", horizon, seasons, known, false, false)
 }
 
 // EMDARIMA uses only package emdarima, like the service with forecast.method emd-arima.
-func EMDARIMA(horizon int, seasons []int) (Method, error) {
-	return newRunning("emd-arima", horizon, seasons, true, true)
+func EMDARIMA(horizon int, seasons []int, known []float64) (Method, error) {
+	return newRunning("emd-arima", horizon, seasons, known, true, true)
 }
 
-func newRunning(name string, horizon int, seasons []int, emd, alone bool) (Method, error) {
+func newRunning(name string, horizon int, seasons []int, known []float64, emd, alone bool) (Method, error) {
 	cfg := forecast.Config{Horizon: horizon, Quantiles: Levels(), Seasons: seasons, Alone: alone}
+	if known != nil {
+		cfg.Inputs = 1
+	}
 	if emd {
 		day := 0
 		if len(seasons) > 0 {
@@ -45,7 +51,7 @@ func newRunning(name string, horizon int, seasons []int, emd, alone bool) (Metho
 	if err != nil {
 		return nil, err
 	}
-	return &running{name: name, f: f}, nil
+	return &running{name: name, f: f, known: known, horizon: horizon}, nil
 }
 
 func (m *running) Name() string { return m.name }
@@ -53,12 +59,20 @@ func (m *running) Name() string { return m.name }
 func (m *running) Observe(y []float64) {
 	if !m.started {
 		m.started = true
-		m.f.Fit(y, nil)
+		m.f.Fit(y, m.next(len(y)))
 		return
 	}
 	for _, v := range y {
-		m.f.Update(v, nil)
+		m.f.Update(v, m.next(1))
 	}
+}
+
+// next returns the announced load of the next n samples, and of the horizon after them.
+func (m *running) next(n int) (rows []float64) {
+	if m.known != nil {
+		rows, m.known = m.known[:n+m.horizon], m.known[n:]
+	}
+	return rows
 }
 
 func (m *running) Forecast(f *Forecast) error {

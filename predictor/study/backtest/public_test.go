@@ -104,7 +104,7 @@ func TestForecastsOnPublicSeries(t *testing.T) {
 			}
 			return r.Rows[0]
 		}
-		own, err := backtest.Ensemble(c.H, []int{c.M, c.W})
+		own, err := backtest.Ensemble(c.H, []int{c.M, c.W}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +114,7 @@ func TestForecastsOnPublicSeries(t *testing.T) {
 			made[f.Origin] = f
 		}
 		s := run(c.Stride, made)
-		others, err := backtest.EnsembleWithoutEMD(c.H, []int{c.M, c.W})
+		others, err := backtest.EnsembleWithoutEMD(c.H, []int{c.M, c.W}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

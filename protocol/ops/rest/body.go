@@ -187,6 +187,8 @@ func typeName(t reflect.Type) string {
 		return "a list"
 	case reflect.Struct, reflect.Map, reflect.Pointer:
 		return "an object"
+	case reflect.Float64:
+		return "a number"
 	case reflect.Uint32:
 		return "a whole number from 0 to 4294967295"
 	}

@@ -47,6 +47,8 @@ func (s *schemas) of(t reflect.Type, as use) object {
 		return object{"type": "boolean"}
 	case reflect.Int, reflect.Int64, reflect.Uint32, reflect.Uint64: // int32 has a sign, so it is too small for uint32
 		return object{"type": "integer", "format": "int64", "minimum": 0}
+	case reflect.Float64:
+		return object{"type": "number", "format": "double"}
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
 			return object{"type": "string", "format": "byte"}

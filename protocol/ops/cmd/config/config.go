@@ -5,8 +5,10 @@ package config
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -29,7 +31,7 @@ func Command(root *cli.Command) *cli.Command {
 			Name: "check", Args: "[FLAG...]", Summary: "Check whether a server would start with a configuration", About: about,
 			Examples: "barrage config check --for edge-node -f edge.yaml",
 			Action: cli.Do(nil, func(_ context.Context, c *cli.Call, o *options) error {
-				if _, err := o.load(root, c.Args); err != nil {
+				if _, err := o.load(root, c); err != nil {
 					return err
 				}
 				return c.Printf(map[string]any{"server": o.For, "valid": true}, "the configuration of %s is valid", o.For)
@@ -39,7 +41,7 @@ func Command(root *cli.Command) *cli.Command {
 			Name: "show", Args: "[FLAG...]", Summary: "Print the effective configuration, and where each value comes from", About: about,
 			Examples: "barrage config show --for core -f core.yaml -- --region eu",
 			Action: cli.Do(nil, func(_ context.Context, c *cli.Call, o *options) error {
-				settings, refusal := o.load(root, c.Args)
+				settings, refusal := o.load(root, c)
 				if settings != nil { // print the values even if the server would refuse them
 					if err := c.Print(settings, func(w io.Writer) error { return write(w, settings) }); err != nil {
 						return err
@@ -52,7 +54,7 @@ func Command(root *cli.Command) *cli.Command {
 }
 
 // load reads the configuration. It returns settings unless a value could not be read at all.
-func (o *options) load(root *cli.Command, flags []string) (settings []config.Setting, err error) {
+func (o *options) load(root *cli.Command, call *cli.Call) (settings []config.Setting, err error) {
 	var cfg any
 	var servers []string
 	for _, c := range root.Commands {
@@ -65,6 +67,7 @@ func (o *options) load(root *cli.Command, flags []string) (settings []config.Set
 	if cfg == nil {
 		return nil, ops.Usagef("--for %q: use one of %s", o.For, strings.Join(servers, ", "))
 	}
+	flags := call.Args
 	if o.File != "" {
 		flags = append([]string{"--config", o.File}, flags...)
 	}
@@ -77,6 +80,14 @@ func (o *options) load(root *cli.Command, flags []string) (settings []config.Set
 	}
 	if err != nil {
 		return settings, ops.Usagef("%s would not start: %w", o.For, err)
+	}
+	if c, ok := cfg.(interface{ CheckFiles() error }); ok { // files that a server can start without
+		switch err := c.CheckFiles(); {
+		case errors.Is(err, fs.ErrNotExist): // it may exist only where the server runs
+			call.Warnf("a file was not checked: %v", err)
+		case err != nil:
+			return settings, ops.Usagef("%s would start, but could not use a file: %w", o.For, err)
+		}
 	}
 	return settings, nil
 }

@@ -92,7 +92,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 1786c8d99e5a3333
+        barrage.im/config: 2a9df6470e35c9ab
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"
         prometheus.io/scrape: "true"
@@ -312,6 +312,8 @@ subjects:
 ---
 apiVersion: v1
 data:
+  events.yaml: |
+    events: []
   predictor.yaml: |
     adapter:
       listen: :6443
@@ -320,6 +322,8 @@ data:
       port: 8090
     demand:
       dns: edge-ops.barrage.svc:8090
+    events: /etc/barrage/predictor/events.yaml
+    events_url: http://federation-ops.barrage.svc:8090/events
     lease:
       name: predictor
     log:
@@ -327,6 +331,7 @@ data:
     mode: forecast-only
     plan:
       lead: 1m30s
+      max: 1200000
       per_pod: 20000
     region: eu
     state: /var/lib/barrage/state
@@ -337,6 +342,69 @@ metadata:
     barrage.im/region: eu
   name: predictor
   namespace: barrage
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-ops
+  namespace: barrage
+spec:
+  ports:
+  - name: http-ops
+    port: 8090
+    protocol: TCP
+    targetPort: ops
+  selector:
+    app.kubernetes.io/name: federation
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-events
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 8090
+      protocol: TCP
+    to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: federation
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
+  policyTypes:
+  - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-from-predictor
+  namespace: barrage
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: predictor
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: federation
+  policyTypes:
+  - Ingress
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

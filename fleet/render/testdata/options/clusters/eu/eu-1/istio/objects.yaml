@@ -165,6 +165,20 @@ spec:
     matchLabels:
       app.kubernetes.io/name: federation
 ---
+apiVersion: networking.istio.io/v1
+kind: DestinationRule
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-ops
+  namespace: barrage
+spec:
+  host: federation-ops
+  trafficPolicy:
+    tls:
+      mode: DISABLE
+---
 apiVersion: security.istio.io/v1
 kind: AuthorizationPolicy
 metadata:

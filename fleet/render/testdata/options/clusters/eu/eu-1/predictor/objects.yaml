@@ -92,7 +92,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 4363d6f81326a19b
+        barrage.im/config: a24068912816a902
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: 8090,6443
       labels:
@@ -247,6 +247,8 @@ spec:
 ---
 apiVersion: v1
 data:
+  events.yaml: |
+    events: []
   predictor.yaml: |
     deletion_cost:
       pods: app.kubernetes.io/name=edge
@@ -254,6 +256,8 @@ data:
     demand:
       prometheus: http://prometheus.monitoring:9090
       query: sum(barrage_edge_connections{namespace="barrage"})
+    events: /etc/barrage/predictor/events.yaml
+    events_url: http://federation-ops.barrage.svc:8090/events
     keda:
       listen: :8071
     lease:
@@ -263,6 +267,7 @@ data:
     mode: publish
     plan:
       lead: 1m30s
+      max: 1200000
       per_pod: 20000
     region: eu
     state: /var/lib/barrage/state
@@ -273,6 +278,69 @@ metadata:
     barrage.im/region: eu
   name: predictor
   namespace: barrage
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-ops
+  namespace: barrage
+spec:
+  ports:
+  - name: http-ops
+    port: 8090
+    protocol: TCP
+    targetPort: ops
+  selector:
+    app.kubernetes.io/name: federation
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-events
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 8090
+      protocol: TCP
+    to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: federation
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
+  policyTypes:
+  - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-from-predictor
+  namespace: barrage
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: predictor
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: federation
+  policyTypes:
+  - Ingress
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,4 +1,5 @@
-package webhook
+// Package adminapi is the client of the admin API for commands, with the flags that choose a server.
+package adminapi
 
 import (
 	"bytes"
@@ -15,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -27,11 +29,42 @@ const (
 	// "barrage dev" writes it.
 	linkFile = "console.url"
 	// maxAnswer is more than the longest answer, in bytes.
-	maxAnswer = 4 << 20
+	maxAnswer = 8 << 20
 )
 
+// Options are the flags of all commands that call the API. API comes before TokenFile, because a
+// context's token is used only with that context's address.
+type Options struct {
+	API       string        `yaml:"api" value:"URL" env:"BARRAGE_ADMIN_API" context:"api" help:"URL of barrage federation, or a console link; by default the dev server's, or http://127.0.0.1:8070"`
+	TokenFile string        `yaml:"token_file" value:"FILE" env:"BARRAGE_ADMIN_TOKEN_FILE" context:"token-file" help:"file with a token for the admin API; a console link already has one"`
+	TLS       string        `yaml:"tls" value:"DIR" env:"BARRAGE_OPERATOR_TLS" context:"tls" help:"operator directory of a dev server, which has its console link"`
+	Timeout   time.Duration `yaml:"timeout" help:"how long to wait for the result"`
+}
+
+// Validate refuses options that cannot work.
+func (o Options) Validate() error { return operator.Options{Timeout: o.Timeout}.Validate() }
+
+// Defaults returns the options that apply without flags.
+func Defaults() Options { return Options{TLS: operator.Defaults().TLS, Timeout: 30 * time.Second} }
+
+// Connect calls run with a client of the API.
+func (o Options) Connect(ctx context.Context, c *cli.Call, run func(context.Context, *Client) error) error {
+	link, tokenFile, err := o.find(c)
+	if err != nil {
+		return err
+	}
+	a, err := open(link, tokenFile)
+	if err != nil {
+		return err
+	}
+	defer a.client.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	return run(ctx, a)
+}
+
 // find returns the link to the API and the token file. Without --api, it looks for the link of a dev server.
-func (o options) find(c *cli.Call) (link, tokenFile string, err error) {
+func (o Options) find(c *cli.Call) (link, tokenFile string, err error) {
 	if o.API != "" && (c.Given("api") || !c.Given("tls")) {
 		c.Ignoref([]string{"tls"}, "together with --api")
 		return o.API, o.TokenFile, nil
@@ -52,15 +85,15 @@ func (o options) find(c *cli.Call) (link, tokenFile string, err error) {
 	return cmp.Or(o.API, "http://127.0.0.1:8070"), o.TokenFile, nil
 }
 
-// api calls the admin API of a federation process.
-type api struct {
+// Client calls the admin API of a federation process.
+type Client struct {
 	base   string
 	token  string
 	client *http.Client
 }
 
 // open reads the token, from a file or from the link to the console.
-func open(link, tokenFile string) (*api, error) {
+func open(link, tokenFile string) (*Client, error) {
 	u, err := url.Parse(link)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, ops.Usagef("--api: use the URL of barrage federation, such as http://127.0.0.1:8070")
@@ -83,14 +116,14 @@ func open(link, tokenFile string) (*api, error) {
 	if token == "" || len(token) > protocol.MaxToken || strings.ContainsAny(token, " \r\n") {
 		return nil, ops.Usagef("a token is needed: pass its file with --token-file; barrage token sign --admin admin creates one")
 	}
-	return &api{base: u.Scheme + "://" + u.Host, token: token, client: &http.Client{
+	return &Client{base: u.Scheme + "://" + u.Host, token: token, client: &http.Client{
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token is for this server only
 	}}, nil
 }
 
-// do makes a request. in is the body, or nil, and out is filled from the answer.
-func (a *api) do(ctx context.Context, method, path string, in, out any) error {
+// Do makes a request. in is the body, or nil, and out is filled from the answer.
+func (a *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	var body []byte
 	if in != nil {
 		var err error
@@ -98,7 +131,7 @@ func (a *api) do(ctx context.Context, method, path string, in, out any) error {
 			return err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, method, a.base+"/v1/webhooks"+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, a.base+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -139,7 +172,8 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.message }
 
-func isNotFound(err error) bool {
+// IsNotFound reports whether the API has answered with 404.
+func IsNotFound(err error) bool {
 	e, ok := errors.AsType[*statusError](err)
 	return ok && e.status == http.StatusNotFound
 }

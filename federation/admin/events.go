@@ -1,0 +1,149 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// keepEnded is how long core keeps an event after its end, so that a wrong clock does not remove it early.
+const keepEnded = time.Hour
+
+var eventName = regexp.MustCompile(`^\w[-\w.:@]{0,127}$`)
+
+// announced returns the events that core has, by name.
+func (a *API) announced(ctx context.Context) ([]schedule.Event, error) {
+	res, err := a.core.GetAnnouncements(ctx, &rpc.StatusRequest{})
+	if err != nil && status.Code(err) != codes.Unimplemented { // a cluster with an older node has no events
+		return nil, err
+	}
+	events := make([]schedule.Event, len(res.GetAnnouncements()))
+	for i, stored := range res.GetAnnouncements() {
+		if err := json.Unmarshal([]byte(stored.GetDefinition()), &events[i]); err != nil {
+			return nil, conflict("unreadable", "replace or remove it", "the stored event %s cannot be read: %v", stored.GetName(), err)
+		}
+		events[i].Name = stored.GetName()
+	}
+	return events, nil
+}
+
+// ServeEvents serves the events to predictors, on the ops listener. It asks for no token, so it
+// leaves out the names.
+func (a *API) ServeEvents(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
+	defer cancel()
+	events, err := a.announced(ctx)
+	if err != nil {
+		problemOf(err).Write(w)
+		return
+	}
+	for i := range events {
+		events[i].Name = ""
+	}
+	rest.Answer(w, http.StatusOK, schedule.List{Events: events})
+}
+
+type listEventsIn struct {
+	Region string `query:"region" doc:"only return events that apply to this region"`
+}
+
+type eventList struct {
+	Events []view.AnnouncedEvent `json:"events"`
+}
+
+func (a *API) listEvents(ctx context.Context, in *listEventsIn) (*eventList, error) {
+	events, err := a.announced(ctx)
+	out, now := &eventList{Events: []view.AnnouncedEvent{}}, time.Now()
+	for _, e := range events {
+		if in.Region == "" || e.Region == "" || e.Region == in.Region {
+			out.Events = append(out.Events, view.OfEvent(e, now))
+		}
+	}
+	return out, err
+}
+
+type eventIn struct {
+	Event string `path:"event" doc:"its name"`
+}
+
+func (a *API) showEvent(ctx context.Context, in *eventIn) (*view.AnnouncedEvent, error) {
+	events, err := a.announced(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(events, func(e schedule.Event) bool { return e.Name == in.Event })
+	if i < 0 {
+		return nil, notFound("unknown event %.80q; events are removed when they are over", in.Event)
+	}
+	return new(view.OfEvent(events[i], time.Now())), nil
+}
+
+type putEventIn struct {
+	ID string `path:"event" doc:"its name: up to 128 letters, digits and -_.:@"`
+
+	view.AnnouncedEvent // with next, so that the answer to GET can be sent back
+}
+
+func (a *API) putEvent(ctx context.Context, in *putEventIn) (*view.AnnouncedEvent, error) {
+	e, now := in.Event, time.Now()
+	switch {
+	case !eventName.MatchString(in.ID):
+		return nil, rest.Invalid("name %.80q: use up to 128 letters, digits and -_.:@, and begin with a letter or digit", in.ID)
+	case e.Name != "" && e.Name != in.ID:
+		return nil, rest.Invalid("name %.80q differs from the name in the path; leave it out", e.Name)
+	}
+	rule, err := e.Rule()
+	if err != nil {
+		return nil, rest.Invalid("%v", err)
+	}
+	if _, ok := rule.Next(now); !ok {
+		return nil, rest.Invalid("the event is already over; check its dates and its time zone, or remove it")
+	}
+	if e.Region != "" {
+		if _, err := a.showRegion(ctx, &regionIn{Region: e.Region}); err != nil {
+			return nil, fmt.Errorf("region: %w", err)
+		}
+	}
+	e.Name = ""
+	definition, err := json.Marshal(e)
+	if err != nil {
+		return nil, err
+	}
+	put := &rpc.Announce{Name: in.ID, Definition: string(definition)}
+	if over, ends := rule.Over(); ends {
+		put.KeepMs = uint64(over.Add(keepEnded).UnixMilli() - now.UnixMilli())
+	}
+	e.Name = in.ID
+	return new(view.OfEvent(e, now)), eventChanged(a.core.SetAnnouncement(ctx, put))
+}
+
+type removedEvent struct {
+	Name string `json:"name"`
+}
+
+func (a *API) removeEvent(ctx context.Context, in *eventIn) (*removedEvent, error) {
+	if !eventName.MatchString(in.Event) {
+		return nil, notFound("unknown event %.80q", in.Event)
+	}
+	return &removedEvent{in.Event}, eventChanged(a.core.DropAnnouncement(ctx, &rpc.RemoveAnnouncement{Name: in.Event}))
+}
+
+// eventChanged is failure for a call that older core nodes do not have.
+func eventChanged(res *rpc.ControlResult, err error) error {
+	if status.Code(err) == codes.Unimplemented {
+		return conflict("forbidden", "upgrade all core nodes, then see barrage core level", "announced events need level %d of the cluster", rpc.LevelAnnouncements)
+	}
+	return failure(res, err)
+}

@@ -1,0 +1,31 @@
+package view
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
+)
+
+// An AnnouncedEvent is an event for which the predictors provide capacity.
+type AnnouncedEvent struct {
+	schedule.Event
+
+	Next *Occurrence `json:"next,omitempty"`
+}
+
+// An Occurrence is the current or next occurrence of an event.
+type Occurrence struct {
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end"`
+}
+
+// OfEvent describes an event at a time.
+func OfEvent(e schedule.Event, now time.Time) AnnouncedEvent {
+	out := AnnouncedEvent{Event: e}
+	if rule, err := e.Rule(); err == nil { // otherwise a newer version has stored it
+		if next, ok := rule.Next(now); ok {
+			out.Next = new(Occurrence(next))
+		}
+	}
+	return out
+}

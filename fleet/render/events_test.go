@@ -1,0 +1,58 @@
+package render
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/barrage-im/barrage/predictor"
+	opsconfig "github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
+)
+
+// predictorOf reads the rendered files of a cluster's predictor as the predictor does, and returns
+// the load that is announced on a Friday at 20:30 in Berlin.
+func predictorOf(t *testing.T, files Files, cluster string) (cfg predictor.Config, announced float64) {
+	t.Helper()
+	var m corev1.ConfigMap
+	objects(t, files, func(name, kind string, raw []byte) {
+		if kind == "ConfigMap" && strings.Contains(name, "/"+cluster+"/predictor/") {
+			if err := yaml.Unmarshal(raw, &m); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	cfg = predictor.Default()
+	if _, err := opsconfig.ParseYAML("predictor.yaml", []byte(m.Data["predictor.yaml"]), &cfg); err != nil || cfg.Validate() != nil {
+		t.Fatal(err, cfg.Validate())
+	}
+	path := filepath.Join(t.TempDir(), "events.yaml")
+	if err := os.WriteFile(path, []byte(m.Data[filepath.Base(cfg.Events)]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	rules, err := schedule.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg, schedule.New(rules, cfg.Region, cfg.EventsShare).At(time.Date(2026, 12, 4, 19, 30, 0, 0, time.UTC))
+}
+
+func TestPredictorsGetEventsAndALimit(t *testing.T) {
+	files := render(t, fleet(t,
+		"core:\n", "predictor:\n  events:\n  - {start: 20:00, end: 22:00, days: [fri], timezone: Europe/Berlin, size: 4000000, region: eu}\ncore:\n",
+		"min: 3, max: 60}\n", "min: 3, max: 60}\n      - {name: eu-2, domain: eu-2.example.com, learners: 1}\n"))
+	for cluster, want := range map[string][2]float64{"eu-1": {3e6, 60 * 20000}, "eu-2": {1e6, 20 * 20000}, "us-1": {0, 20 * 20000}} {
+		if cfg, announced := predictorOf(t, files, cluster); announced != want[0] || cfg.Plan.Max != want[1] || cfg.EventsURL == "" {
+			t.Errorf("%s: %v is announced, of at most %v, and events come from %q", cluster, announced, cfg.Plan.Max, cfg.EventsURL)
+		}
+	}
+	files = render(t, fleet(t, "core:\n", "federation: {replicas: 0}\npredictor: {max: 50000}\ncore:\n"))
+	if cfg, _ := predictorOf(t, files, "eu-1"); cfg.EventsURL != "" || cfg.Plan.Max != 50000 {
+		t.Errorf("without federation: %q, at most %v", cfg.EventsURL, cfg.Plan.Max)
+	}
+}

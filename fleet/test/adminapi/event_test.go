@@ -1,0 +1,137 @@
+package adminapi_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/barrage-im/barrage/federation/cmd/event"
+	"github.com/barrage-im/barrage/predictor"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// page returns a page of an ops listener, or nothing.
+func page(t *testing.T, url string) string {
+	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	r.Close = true
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	text, _ := io.ReadAll(response.Body)
+	return string(text)
+}
+
+// startPredictor runs a predictor of a region that cannot read any load. publishes waits until
+// autoscalers get a load.
+func startPredictor(t *testing.T, o *office, region, state string) (publishes func(load int), stop func()) {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := predictor.Default()
+	cfg.Region, cfg.Mode, cfg.Tick, cfg.History, cfg.State, cfg.Ops.Listen = region, predictor.Publish, time.Second, time.Hour, state, ln.Addr().String()
+	cfg.Demand.Prometheus, cfg.EventsURL = "http://"+o.status.Addr().String(), "http://"+o.status.Addr().String()+"/events"
+	_ = ln.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	var group sync.WaitGroup
+	group.Go(func() {
+		if err := predictor.Run(ctx, cfg, io.Discard); err != nil {
+			t.Error(err)
+		}
+	})
+	stop = func() { cancel(); group.Wait() }
+	t.Cleanup(stop)
+	return func(load int) {
+		t.Helper()
+		line := fmt.Sprintf("barrage_predictor_published_load{region=%q} %d\n", region, load)
+		await.True(t, line, func() bool { return strings.Contains(page(t, "http://"+cfg.Ops.Listen+"/metrics"), line) })
+	}, stop
+}
+
+// command runs "barrage event" as a moderator.
+func (o *office) command(t *testing.T, args ...string) string {
+	t.Helper()
+	c := token.Claims{Admin: "moderator"}
+	c.Subject, c.ExpiresAt = "mo", jwt.NewNumericDate(time.Now().Add(time.Hour))
+	raw, err := token.Sign(c, token.EdDSA, o.key, "")
+	path := filepath.Join(t.TempDir(), "token")
+	if err != nil || os.WriteFile(path, []byte(raw), 0o600) != nil {
+		t.Fatal("no token:", err)
+	}
+	var out strings.Builder
+	if err := event.Command().RunWithInput(t.Context(), append(args, "--api", o.url, "--token-file", path), nil, &out, &out); err != nil {
+		t.Fatal(args, err)
+	}
+	return out.String()
+}
+
+func TestAnnouncedEventsReachThePredictors(t *testing.T) {
+	dir := t.TempDir()
+	stopRegions := startRegions(t, dir)
+	o, other := startOffice(t, dir, "eu"), startOffice(t, dir, "us")
+	_, o.schema = o.ask(t, "", "", "GET /v1/openapi.json", "")
+	state := filepath.Join(t.TempDir(), "state")
+	eu, stopEU := startPredictor(t, o, "eu", state)
+	us, _ := startPredictor(t, other, "us", "")
+
+	soon := fmt.Sprintf(`"start": %q, "end": %q`, time.Now().Add(time.Minute).Format(time.RFC3339), time.Now().Add(time.Hour).Format(time.RFC3339))
+	await.True(t, "the event is accepted", func() bool {
+		code, answer := o.ask(t, "site", "moderator", "PUT /v1/events/stream:7", `{`+soon+`, "size": 72000, "region": "eu"}`)
+		return code == http.StatusOK && answer["next"] != nil
+	})
+	o.command(t, "set", "always", "--start", "00:00", "--end", "24:00", "--days", "mon-sun", "--timezone", "Asia/Tokyo", "--size", "500")
+	eu(72500)
+	us(500)
+	if out := o.command(t, "list") + o.command(t, "show", "always"); !strings.Contains(out, "stream:7") || strings.Count(out, "weekly on mon-sun in Asia/Tokyo") != 2 {
+		t.Errorf("the list is:\n%s", out)
+	}
+	if _, answer := o.ask(t, "vic", "viewer", "GET /v1/events?region=us", ""); len(answer["events"].([]any)) != 1 {
+		t.Errorf("the events of us: %v", answer)
+	}
+	if text := page(t, "http://"+o.status.Addr().String()+"/events"); strings.Contains(text, "stream:7") {
+		t.Errorf("names can be read without a token: %s", text)
+	}
+	if _, answer := o.ask(t, "mo", "moderator", "GET /v1/audit", ""); !strings.Contains(fmt.Sprint(answer), "put_event") {
+		t.Errorf("the audit log: %v", answer)
+	}
+	for says, c := range map[string][2]string{
+		"known regions": {"PUT /v1/events/a", `{` + soon + `, "size": 1, "region": "mars"}`},
+		"a number":      {"PUT /v1/events/a", `{` + soon + `, "size": "many"}`},
+		"letters":       {"PUT /v1/events/a%20b", `{` + soon + `, "size": 1}`},
+		"set timezone":  {"PUT /v1/events/a", `{"start": "2099-01-01 20:00", "end": "22:00", "size": 1}`},
+		"already over":  {"PUT /v1/events/a", `{"start": "2020-01-01 20:00Z", "end": "22:00", "size": 1}`},
+		"unknown event": {"DELETE /v1/events/a", ""},
+	} {
+		if code, answer := o.ask(t, "site", "moderator", c[0], c[1]); code/100 != 4 || !strings.Contains(fmt.Sprint(answer), says) {
+			t.Errorf("%s: %d %v", says, code, answer)
+		}
+	}
+
+	o.ask(t, "site", "moderator", "PUT /v1/events/stream:7", `{`+soon+`, "size": 90000}`)
+	us(90500)
+	other.command(t, "remove", "always")
+	eu(90000)
+
+	stopRegions()
+	stopEU()
+	eu, _ = startPredictor(t, o, "eu", state)
+	eu(90000)
+
+	startRegions(t, dir)
+	us, _ = startPredictor(t, startOffice(t, dir, "us"), "us", "")
+	us(90000)
+}

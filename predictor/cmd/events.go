@@ -1,0 +1,57 @@
+package cmd
+
+import (
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/predictor/series"
+	"github.com/barrage-im/barrage/predictor/study/sim"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
+)
+
+// eventOptions give a tool the events that were announced during a series.
+type eventOptions struct {
+	File   string `yaml:"events" value:"FILE" help:"YAML or JSON file with announced events, as for the service"`
+	Region string `yaml:"region" value:"NAME" help:"with --events: region of the series; empty: only events without a region count"`
+
+	schedule *schedule.Schedule // nil: there is no file
+}
+
+// read reads the file, if there is one.
+func (o *eventOptions) read(c *cli.Call) error {
+	if o.File == "" {
+		c.Ignoref([]string{"region"}, "without --events")
+		return nil
+	}
+	rules, err := schedule.ReadFile(o.File)
+	if err != nil {
+		return ops.Usagef("--events: %w", err)
+	}
+	o.schedule = schedule.New(rules, o.Region, 1)
+	if n := len(rules) - o.schedule.Len(); n > 0 {
+		c.Warnf("%s: %d of %d events are for other regions, and do not count; --region chooses one", o.File, n, len(rules))
+	}
+	return nil
+}
+
+// known returns the announced load of each sample and of some steps after the last one, or nil
+// without a file. It warns if no event falls into the series.
+func (o *eventOptions) known(c *cli.Call, y series.Series, after int) []float64 {
+	if o.schedule == nil {
+		return nil
+	}
+	rows := o.schedule.AppendRows(nil, y.Start, y.Step, len(y.Values)+after)
+	if slices.Max(rows) == 0 {
+		c.Warnf("%s has no event during the series, which lasts from %s to %s", o.File, y.Start.Format(time.RFC3339), y.At(len(y.Values)).Format(time.RFC3339))
+	}
+	return rows
+}
+
+// floor returns the load that is announced at a tick of a replay, until a pod started now is ready.
+// A trace rises from the middle of the step before a sample, so the lead includes half a step.
+func (o *eventOptions) floor(t *sim.Trace, s sim.Settings, tick int) float64 {
+	now := t.Start.Add(time.Duration(t.First+tick) * sim.TickSeconds * time.Second)
+	return o.schedule.Peak(now, time.Duration(s.StartupSeconds+t.StepSeconds/2)*time.Second)
+}

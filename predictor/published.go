@@ -1,0 +1,95 @@
+package predictor
+
+import (
+	"math"
+	"time"
+
+	"github.com/barrage-im/barrage/predictor/signal"
+)
+
+// An answer is the load that an autoscaler should get at one time, with its parts.
+type answer struct {
+	load      float64
+	fresh     float64 // share of the forecast that still counts at its age
+	announced float64 // the floor
+	cut       float64 // by how much plan.max has lowered the load
+}
+
+// answer combines the forecast, the announced events and plan.max. The floor does not wait for a
+// tick, so it also holds while the history is read or the source of the load hangs.
+func (s *service) answer() (a answer) {
+	s.mu.Lock()
+	newest, ahead, more := s.newest, s.ahead, s.more
+	s.mu.Unlock()
+	now := steadyNow()
+	a.announced = s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead) * more
+	a.load, a.fresh = s.cfg.Ageing.Value(newest, now)
+	if limit := s.cfg.Plan.Max; limit > 0 {
+		a.cut = max(a.load, a.announced, limit) - limit
+		a.load = min(a.load, limit*a.fresh) // what fades is the load that was published
+		a.load = max(a.load, min(a.announced, limit))
+		return a
+	}
+	a.load = max(a.load, a.announced)
+	return a
+}
+
+// published returns the load that autoscalers get.
+func (s *service) published() float64 {
+	if s.cfg.Mode != Publish {
+		return 0
+	}
+	return s.answer().load
+}
+
+// reportCut logs when plan.max begins and ceases to lower the load.
+func (s *service) reportCut() {
+	a := s.answer()
+	switch cutting := a.cut > 0; {
+	case cutting == s.cutting:
+		return
+	case cutting:
+		s.log.Warn("the wanted load is above plan.max, so too few pods may be started", "wanted", s.cfg.Plan.Max+a.cut, "announced", a.announced, "max", s.cfg.Plan.Max)
+	default:
+		s.log.Info("the wanted load is within plan.max again")
+	}
+	s.cutting = !s.cutting
+}
+
+// current returns the load of the newest sample. known is true while that sample is
+// fresh.
+func (s *service) current() (load float64, known bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.load, !s.newest.At.IsZero() && steadyNow().Sub(s.newest.At) < s.cfg.Ageing.Fresh
+}
+
+// age returns the age of the newest sample, in seconds.
+func (s *service) age() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest.At.IsZero() {
+		return math.Inf(1)
+	}
+	return steadyNow().Sub(s.newest.At).Seconds()
+}
+
+// publish updates the load for autoscalers after a sample. If the sample is missing, the
+// load is not lowered; it only ages.
+func (s *service) publish(at time.Time, y float64) {
+	want := s.engine.want(y, s.calendar.schedule().Peak(at, s.cfg.Plan.Lead))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}
+	if math.IsNaN(y) {
+		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}
+	}
+	if err := f.Check(); err != nil {
+		s.log.Error("ignored an invalid forecast", "error", err)
+		return
+	}
+	s.newest = f
+	if !math.IsNaN(y) {
+		s.load = y
+	}
+}
