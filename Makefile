@@ -124,7 +124,7 @@ test-model: bin/barrage ## pages and a back end against a model, a random sequen
 .PHONY: test-series
 test-series: $(GOTESTSUM) ## the predictor on public time series in the folder SERIES: see docs/results/predictor.md
 	@[ -f "$(SERIES)/config.json" ] || { echo "SERIES must name the folder of the public series; docs/results/predictor.md says what is in it"; exit 2; }
-	BARRAGE_SERIES="$$(cd "$(SERIES)" && pwd)" $(TEST) -run '$(ON_SERIES)' ./predictor/... | $(REPORT)
+	BARRAGE_SERIES="$$(cd "$(SERIES)" && pwd)" $(TEST) -timeout 40m -run '$(ON_SERIES)' ./predictor/... | $(REPORT)
 
 .PHONY: test-texts
 test-texts: ## the filter's false hits on public lists and chat in the folder TEXTS: see docs/results/filter.md

@@ -78,10 +78,10 @@ type fitting struct {
 func newFit(s *series, o Order, constant bool) *fitting {
 	f := &fitting{s: s, ord: o, constant: constant, lik: newLikelihood(o, s, constant), value: math.Inf(1)}
 	f.u = make([]float64, o.params())
-	f.search = newSearch(len(f.u), f.lik.value)
+	f.search = newSearch(f.lik.value)
 	f.search.curve = float64(s.nobs)
 	if f.cheap = newSurrogate(f.lik, constant); f.cheap != nil {
-		f.scout = newSearch(len(f.u), f.cheap.value)
+		f.scout = newSearch(f.cheap.value)
 		f.scout.curve = f.search.curve
 		f.scout.tol = roughTol
 	}

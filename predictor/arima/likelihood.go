@@ -1,6 +1,12 @@
 package arima
 
-import "math"
+import (
+	"math"
+
+	"gonum.org/v1/gonum/blas"
+	"gonum.org/v1/gonum/blas/blas64"
+	"gonum.org/v1/gonum/lapack/lapack64"
+)
 
 // A likelihood evaluates the exact concentrated likelihood of one order on the columns of
 // a series. It has its own scratch memory, so a call allocates nothing.
@@ -277,44 +283,21 @@ func (l *likelihood) concentrate(logF float64) bool {
 			l.gram[i*n+j] = weighted(l.e[i], l.e[j], l.inv[:l.settled])
 		}
 	}
-	// Cholesky factorisation with y last: its pivot is the remaining sum of squares.
-	// Order of elimination: 1, 2, ..., n-1, 0.
-	det := 0.0
-	ssq := l.gram[0]
-	for j := 1; j < n; j++ {
-		d := l.gram[j*n+j]
-		for k := 1; k < j; k++ {
-			d -= l.gram[j*n+k] * l.gram[j*n+k]
-		}
-		if !(d > 0) {
+	det, ssq := 0.0, l.gram[0]
+	if n > 1 { // y is the first column, and the regressors follow
+		factor, ok := lapack64.Potrf(blas64.Symmetric{Uplo: blas.Lower, N: n - 1, Stride: n, Data: l.gram[n+1:]})
+		if !ok {
 			return false
 		}
-		if j <= l.s.nmiss {
-			det += math.Log(d)
-		}
-		d = math.Sqrt(d)
-		l.gram[j*n+j] = d
-		for i := j + 1; i < n; i++ {
-			v := l.gram[i*n+j]
-			for k := 1; k < j; k++ {
-				v -= l.gram[i*n+k] * l.gram[j*n+k]
+		for j := 1; j < n; j++ {
+			if l.beta[j-1] = l.gram[j*n]; j <= l.s.nmiss {
+				det += 2 * math.Log(l.gram[j*n+j])
 			}
-			l.gram[i*n+j] = v / d
 		}
-		v := l.gram[j*n]
-		for k := 1; k < j; k++ {
-			v -= l.beta[k-1] * l.gram[j*n+k]
-		}
-		v /= d
-		l.beta[j-1] = v
-		ssq -= v * v
-	}
-	for j := n - 1; j > 0; j-- {
-		v := l.beta[j-1]
-		for k := j + 1; k < n; k++ {
-			v -= l.gram[k*n+j] * l.beta[k-1]
-		}
-		l.beta[j-1] = v / l.gram[j*n+j]
+		beta := blas64.Vector{N: n - 1, Inc: 1, Data: l.beta}
+		blas64.Trsv(blas.NoTrans, factor, beta)
+		ssq -= blas64.Dot(beta, beta)
+		blas64.Trsv(blas.Trans, factor, beta)
 	}
 	if n > 1 && ssq < 1e-6*l.gram[0] {
 		ssq = l.residual() // the difference of two large sums is no longer accurate

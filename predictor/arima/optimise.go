@@ -1,33 +1,38 @@
 package arima
 
-import "math"
+import (
+	"math"
+	"slices"
 
-// A search minimises a smooth function of a few parameters by BFGS with
-// forward-difference gradients.
+	"gonum.org/v1/gonum/diff/fd"
+	"gonum.org/v1/gonum/floats"
+	"gonum.org/v1/gonum/mat"
+	"gonum.org/v1/gonum/optimize"
+)
+
+// A search minimises a smooth function of a few parameters by BFGS, with forward-difference gradients. It works in
+// coordinates in which the function is expected to have the curvature 1, so that its first step is already a good one.
 type search struct {
 	f     func(u []float64) float64
-	n     int
 	tol   float64 // stop if a Newton step would gain less
 	steps int     // maximum number of iterations
-	curve float64 // typical second derivative, for the first step
+	curve float64 // typical second derivative
 
-	u, g, next, gnext, dir, dg []float64
-	h                          []float64 // inverse of the Hessian, n by n
-	learnt                     bool      // learn has computed h
+	learnt mat.Matrix // basis of the next run; nil: from curve
 }
 
-func newSearch(n int, f func([]float64) float64) *search {
-	v := func() []float64 { return make([]float64, n) }
-	return &search{f: f, n: n, steps: 100, curve: 1, u: v(), g: v(), next: v(), gnext: v(), dir: v(), dg: v(), h: make([]float64, n*n)}
-}
+func newSearch(f func([]float64) float64) *search { return &search{f: f, steps: 100, curve: 1} }
 
-// diffStep is the step for the differences. It is this large because the values have noise
-// of about 1e-10.
-const diffStep = 1e-6
+const (
+	// diffStep is the step for the differences. It is this large because the values have noise of about 1e-10.
+	diffStep = 1e-6
+	// maxStep is the largest change of a parameter in one step: an eighth of a circle.
+	maxStep = math.Pi / 4
+	// maxTrials limits the evaluations along one direction.
+	maxTrials = 25
+)
 
-// maxStep is the largest change of a parameter in one step: an eighth of a circle.
-const maxStep = math.Pi / 4
-
+// gradient returns false if f has no value near u.
 func (s *search) gradient(dst, u []float64, f float64) bool {
 	for i, v := range u {
 		h := diffStep
@@ -35,169 +40,110 @@ func (s *search) gradient(dst, u []float64, f float64) bool {
 			h = -h // away from the unit circle
 		}
 		u[i] = v + h
-		fi := s.f(u)
+		dst[i] = (s.f(u) - f) / h
 		u[i] = v
-		if math.IsInf(fi, 1) {
-			return false
-		}
-		dst[i] = (fi - f) / h
 	}
-	return true
+	return !math.IsInf(floats.Norm(dst, 1), 0) && !floats.HasNaN(dst)
 }
 
-// learn sets the inverse Hessian for the start of the next run to that of g at u, if it
-// is positive definite.
+// learn makes the next run start with the curvature of g at u, if that is positive definite.
 func (s *search) learn(g func(u []float64) float64, u []float64) {
-	const h = 1e-3
-	n := s.n
-	copy(s.u, u)
-	mid := g(s.u)
-	plus := s.g
-	for i := range n {
-		s.u[i] = u[i] + h
-		plus[i] = g(s.u)
-		s.u[i] = u[i]
+	var hessian mat.SymDense
+	fd.Hessian(&hessian, g, u, &fd.Settings{Step: 1e-3})
+	for i := range u {
+		hessian.SetSym(i, i, hessian.At(i, i)+1e-3*s.curve) // limits the step in flat directions
 	}
-	a := make([]float64, n*n)
-	for i := range n {
-		for j := range i + 1 {
-			s.u[i] += h
-			s.u[j] += h
-			a[i*n+j] = (g(s.u) - plus[i] - plus[j] + mid) / (h * h)
-			s.u[i], s.u[j] = u[i], u[j]
-		}
-		a[i*n+i] += 1e-3 * s.curve // limits the step in flat directions
+	var factors mat.Cholesky
+	var basis mat.TriDense
+	if factors.Factorize(&hessian) && basis.InverseTri(factors.RawU()) == nil {
+		s.learnt = &basis
 	}
-	work := make([]float64, n*n)
-	x := make([]float64, n)
-	for i := range n {
-		copy(work, a)
-		clear(x)
-		x[i] = 1
-		if !Solve(work, x, minPivot) {
-			return
-		}
-		copy(s.h[i*n:], x)
-	}
-	s.learnt = true
 }
 
 // run minimises from u. It writes the result to u and returns its value.
 func (s *search) run(u []float64) float64 {
-	n := s.n
-	copy(s.u, u)
-	f := s.f(s.u)
-	if math.IsInf(f, 1) || n == 0 || !s.gradient(s.g, s.u, f) {
-		copy(u, s.u)
+	f, basis := s.f(u), s.learnt
+	s.learnt = nil
+	if math.IsInf(f, 1) || len(u) == 0 {
 		return f
 	}
-	fresh := !s.learnt
-	if fresh {
-		s.restart()
+	for left := s.steps; left > 0; basis = nil { // BFGS begins anew where it has lost its way
+		d := descent{search: s, basis: basis, from: slices.Clone(u)}
+		if basis == nil {
+			d.basis = mat.NewDiagDense(len(u), slices.Repeat([]float64{1 / math.Sqrt(s.curve)}, len(u)))
+		}
+		var steps int
+		if f, steps = d.run(u, f, left); d.converged || steps == 0 && basis == nil {
+			break
+		}
+		left -= steps
 	}
-	s.learnt = false
-	for range s.steps {
-		gain := 0.0
-		for i := range n {
-			d := 0.0
-			for j := range n {
-				d -= s.h[i*n+j] * s.g[j]
-			}
-			s.dir[i] = d
-			gain -= d * s.g[i]
-		}
-		if !(gain > s.tol) {
-			if fresh || gain >= 0 {
-				break
-			}
-			s.restart()
-			fresh = true
-			continue
-		}
-		step := 1.0
-		for _, d := range s.dir { // no parameter changes by more than maxStep
-			step = min(step, maxStep/math.Abs(d))
-		}
-		fnext := math.Inf(1)
-		for range 25 {
-			for i, v := range s.u {
-				s.next[i] = v + step*s.dir[i]
-			}
-			fnext = s.f(s.next)
-			if fnext <= f-1e-4*step*gain {
-				break
-			}
-			quad := 0.2
-			if !math.IsInf(fnext, 1) {
-				quad = 0.5 * step * gain / (fnext - f + step*gain)
-			}
-			step *= min(max(quad, 0.1), 0.5)
-		}
-		if !(fnext < f) || !s.gradient(s.gnext, s.next, fnext) {
-			if fresh {
-				break
-			}
-			s.restart()
-			fresh = true
-			continue
-		}
-		s.update(fresh)
-		fresh = false
-		copy(s.u, s.next)
-		copy(s.g, s.gnext)
-		f = fnext
-	}
-	copy(u, s.u)
 	return f
 }
 
-func (s *search) restart() {
-	clear(s.h)
-	for i := range s.n {
-		s.h[i*s.n+i] = 1 / s.curve
-	}
+// A descent is one run of BFGS over z, where the parameters are from + basis × z.
+type descent struct {
+	*search
+	bfgs      optimize.BFGS
+	basis     mat.Matrix
+	from      []float64
+	converged bool
 }
 
-// update is the BFGS update of the inverse Hessian; dir and dg become the step and
-// the change of the gradient.
-func (s *search) update(first bool) {
-	n := s.n
-	sy, yy, ss := 0.0, 0.0, 0.0
-	for i := range n {
-		s.dir[i] = s.next[i] - s.u[i]
-		s.dg[i] = s.gnext[i] - s.g[i]
-		sy += s.dir[i] * s.dg[i]
-		yy += s.dg[i] * s.dg[i]
-		ss += s.dir[i] * s.dir[i]
+func (d *descent) InitDirection(at *optimize.Location, direction []float64) float64 {
+	d.bfgs.InitDirection(at, direction)
+	return d.stepAlong(at, direction)
+}
+
+func (d *descent) NextDirection(at *optimize.Location, direction []float64) float64 {
+	d.bfgs.NextDirection(at, direction)
+	return d.stepAlong(at, direction)
+}
+
+// stepAlong returns the first step to try, and notes whether it is worth it.
+func (d *descent) stepAlong(at *optimize.Location, direction []float64) float64 {
+	gain := -floats.Dot(direction, at.Gradient)
+	d.converged = gain >= 0 && gain <= d.tol
+	change := make([]float64, len(direction))
+	multiply(change, d.basis, direction)
+	if step := maxStep / floats.Norm(change, math.Inf(1)); step > 0 && step < 1 {
+		return step
 	}
-	if !(sy > 1e-10*math.Sqrt(ss*yy)) {
-		return
+	return 1
+}
+
+// run takes at most so many steps from u, whose value is f. It updates u, and returns its value.
+func (d *descent) run(u []float64, f float64, most int) (value float64, steps int) {
+	n := len(u)
+	at := &optimize.Location{X: make([]float64, n), F: f, Gradient: make([]float64, n)}
+	trial, slope := slices.Clone(u), make([]float64, n)
+	if !d.gradient(slope, trial, f) {
+		return f, 0
 	}
-	if first && sy > 0 {
-		// scale by the curvature seen along the first step (Nocedal and Wright, 6.20)
-		hy := 0.0
-		for i := range n {
-			hy += s.dg[i] * s.h[i*n+i] * s.dg[i]
-		}
-		if f := sy / hy; f < 1 {
-			for i := range s.h {
-				s.h[i] *= f
+	multiply(at.Gradient, d.basis.T(), slope)
+	method := optimize.LinesearchMethod{NextDirectioner: d, Linesearcher: &optimize.Backtracking{}}
+	op, err := method.Init(at)
+	for trials := 0; err == nil && !d.converged && trials < maxTrials; op, err = method.Iterate(at) {
+		switch { // Backtracking asks for values until one is low enough, and then for the gradient there
+		case op&optimize.FuncEvaluation != 0:
+			multiply(trial, d.basis, at.X)
+			floats.Add(trial, d.from)
+			at.F = d.f(trial)
+			trials++
+		case op&optimize.GradEvaluation != 0:
+			if !(at.F < f) {
+				return f, steps
 			}
+			copy(u, trial)
+			if f, trials, steps = at.F, 0, steps+1; steps == most || !d.gradient(slope, trial, f) {
+				return f, steps
+			}
+			multiply(at.Gradient, d.basis.T(), slope)
 		}
 	}
-	hy := s.g // reuse the memory of the old gradient
-	yhy := 0.0
-	for i := range n {
-		hy[i] = 0
-		for j := range n {
-			hy[i] += s.h[i*n+j] * s.dg[j]
-		}
-		yhy += hy[i] * s.dg[i]
-	}
-	c := (1 + yhy/sy) / sy
-	for i := range n {
-		for j := range n {
-			s.h[i*n+j] += c*s.dir[i]*s.dir[j] - (hy[i]*s.dir[j]+s.dir[i]*hy[j])/sy
-		}
-	}
+	return f, steps
+}
+
+func multiply(dst []float64, m mat.Matrix, x []float64) {
+	mat.NewVecDense(len(dst), dst).MulVec(m, mat.NewVecDense(len(x), x))
 }

@@ -1,41 +1,30 @@
 package arima
 
-import "math"
+import (
+	"math"
+	"math/cmplx"
 
-// minRoot returns the smallest modulus of the roots of 1 - c_1 z - ... - c_p z^p, or +Inf
-// if there are no roots. It uses bisection: all roots have a modulus above r if the
-// polynomial with the coefficients c_i r^i is stable. This needs no complex arithmetic
-// and is accurate to 1e-9.
+	"gonum.org/v1/gonum/mat"
+)
+
+// minRoot returns the smallest modulus of the roots of 1 - c_1 z - ... - c_p z^p, or +Inf if there are no roots. They
+// are the inverses of the eigenvalues of the companion matrix. It returns 0 if these cannot be computed.
 func minRoot(c []float64) float64 {
-	n := len(c)
-	for n > 0 && c[n-1] == 0 {
-		n--
-	}
-	if n == 0 {
+	if len(c) == 0 {
 		return math.Inf(1)
 	}
-	work := make([]float64, n)
-	outside := func(r float64) bool { // all roots have a modulus above r
-		f := 1.0
-		for i := range work {
-			f *= r
-			work[i] = c[i] * f
-		}
-		return toPacf(work)
+	companion := mat.NewDense(len(c), len(c), nil)
+	companion.SetRow(0, c)
+	for i := range len(c) - 1 {
+		companion.Set(i+1, i, 1)
 	}
-	lo, hi := 0.0, 1.0
-	for outside(hi) && hi < 1e6 {
-		lo, hi = hi, 2*hi
+	var eigen mat.Eigen
+	if !eigen.Factorize(companion, mat.EigenNone) {
+		return 0
 	}
-	for range 60 {
-		if hi-lo < 1e-10*hi {
-			break
-		}
-		if mid := (lo + hi) / 2; outside(mid) {
-			lo = mid
-		} else {
-			hi = mid
-		}
+	largest := 0.0
+	for _, v := range eigen.Values(nil) {
+		largest = max(largest, cmplx.Abs(v))
 	}
-	return lo
+	return 1 / largest
 }

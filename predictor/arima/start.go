@@ -1,6 +1,10 @@
 package arima
 
-import "math"
+import (
+	"math"
+
+	"gonum.org/v1/gonum/mat"
+)
 
 // longAR is the order of the autoregression whose innovations replace the unknown true
 // ones when the start values are computed.
@@ -62,7 +66,7 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	n := len(w)
 	k := o.params()
 	from := max(longAR(n), o.P, o.Q)
-	if n-from < 2*k+2 {
+	if k == 0 || n-from < 2*k+2 {
 		return nil, false
 	}
 	var lagged [][]float64
@@ -74,15 +78,15 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 	cut(w, o.P)
 	cut(e, o.Q)
 
-	gram := make([]float64, k*k)
-	rhs := make([]float64, k)
+	gram, rhs := mat.NewSymDense(k, nil), make([]float64, k)
 	for a := range k {
 		for b := range a + 1 {
-			gram[a*k+b] = weighted(lagged[a], lagged[b], nil)
+			gram.SetSym(a, b, weighted(lagged[a], lagged[b], nil))
 		}
 		rhs[a] = weighted(lagged[a], w[from:], nil)
 	}
-	if !Solve(gram, rhs, minPivot) {
+	var factors mat.Cholesky
+	if x := mat.NewVecDense(k, rhs); !factors.Factorize(gram) || factors.SolveVecTo(x, x) != nil {
 		return nil, false
 	}
 	ar, ma := o.parts(rhs)

@@ -1,6 +1,12 @@
 package emd
 
-import "math"
+import (
+	"math"
+
+	"gonum.org/v1/gonum/blas"
+	"gonum.org/v1/gonum/blas/blas64"
+	"gonum.org/v1/gonum/lapack/lapack64"
+)
 
 // Parameters of the continuation beyond the ends. They are in extrema, and in steps of a
 // signal that is thinned to about perExtremum steps between extrema. So fast and slow
@@ -261,50 +267,19 @@ func (x *extension) leastSquares(w []float64, lambda float64, a []float64) {
 	solve(g, a, arRidge*trace/float64(p))
 }
 
-// solve replaces r by the solution of (g + ridge) x = r. g is symmetric, and only its
-// lower half is used.
+// solve replaces r by the solution of (g + ridge) x = r, or by zeros if that is singular. g
+// is symmetric, and only its lower half is used.
 func solve(g, r []float64, ridge float64) {
 	p := len(r)
-	for j := range p {
-		gj := g[j*p:][:j+1]
-		s := gj[j]
-		for _, v := range gj[:j] {
-			s -= v * v
-		}
-		// The diagonal stores reciprocals. Because of rounding, a pivot can be smaller
-		// than the ridge.
-		inv := 1 / math.Sqrt(max(s+ridge, 0.5*ridge, math.SmallestNonzeroFloat64))
-		gj[j] = inv
-		r[j] *= inv
-		gj = gj[:j]
-		i := j + 1
-		for ; i+4 <= p; i += 4 { // four rows at once, because each subtraction waits for the one before
-			g0, g1, g2, g3 := g[i*p:][:j+1], g[(i+1)*p:][:j+1], g[(i+2)*p:][:j+1], g[(i+3)*p:][:j+1]
-			s0, s1, s2, s3 := g0[j], g1[j], g2[j], g3[j]
-			for k, v := range gj {
-				s0 -= v * g0[k]
-				s1 -= v * g1[k]
-				s2 -= v * g2[k]
-				s3 -= v * g3[k]
-			}
-			g0[j], g1[j], g2[j], g3[j] = s0*inv, s1*inv, s2*inv, s3*inv
-		}
-		for ; i < p; i++ {
-			gi := g[i*p:][:j+1]
-			s := gi[j]
-			for k, v := range gj {
-				s -= v * gi[k]
-			}
-			gi[j] = s * inv
-		}
-		for i := j + 1; i < p; i++ {
-			r[i] -= g[i*p+j] * r[j]
-		}
+	for i := range p {
+		g[i*p+i] += ridge
 	}
-	for i := p - 1; i >= 0; i-- {
-		r[i] *= g[i*p+i]
-		for k := range i {
-			r[k] -= g[i*p+k] * r[i]
-		}
+	factor, ok := lapack64.Potrf(blas64.Symmetric{Uplo: blas.Lower, N: p, Stride: p, Data: g})
+	if !ok {
+		clear(r)
+		return
 	}
+	x := blas64.Vector{N: p, Inc: 1, Data: r}
+	blas64.Trsv(blas.NoTrans, factor, x)
+	blas64.Trsv(blas.Trans, factor, x)
 }

@@ -16,6 +16,8 @@ import (
 	"math"
 	"slices"
 
+	"gonum.org/v1/gonum/mat"
+
 	"github.com/barrage-im/barrage/predictor/arima"
 	"github.com/barrage-im/barrage/predictor/emd"
 )
@@ -254,26 +256,13 @@ func (p *parts) component(i int, part []float64, season float64, n int) ([]float
 // take most of the time and improve the result very little.
 func daily(part []float64, season float64, n int) ([]float64, error) {
 	rows := fourier(len(part)+n, season, min(harmonics, int(season/2)))
-	k := len(rows[0])
-	moments, weights := make([]float64, k*k), make([]float64, k)
-	for t, y := range part {
-		for i, v := range rows[t] {
-			weights[i] += v * y
-			for j, w := range rows[t][:i+1] {
-				moments[i*k+j] += v * w
-			}
-		}
+	waves := mat.NewDense(len(rows), len(rows[0]), slices.Concat(rows...))
+	var weights, course mat.VecDense
+	if err := weights.SolveVec(waves.Slice(0, len(part), 0, len(rows[0])), mat.NewVecDense(len(part), part)); err != nil {
+		return nil, fmt.Errorf("emdarima: could not fit the daily course: %w", err)
 	}
-	if !arima.Solve(moments, weights, 0) {
-		return nil, errors.New("emdarima: could not fit the daily course")
-	}
-	course := make([]float64, len(rows))
-	for t, row := range rows {
-		for i, v := range row {
-			course[t] += weights[i] * v
-		}
-	}
-	return course, nil
+	course.MulVec(waves, &weights)
+	return course.RawVector().Data, nil
 }
 
 // fourier returns, for each of n steps, the sine and cosine of the first k harmonics of a

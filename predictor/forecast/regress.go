@@ -33,10 +33,10 @@ type regression struct {
 	base []float64 // origin: z
 	ok   []bool    // origin × node: x and pred are valid
 
-	next             int // node to solve next
-	row, common      []float64
-	l, y, sumA, sumB []float64 // scratch of solve
-	longest          int       // samples that are needed before the first forecast
+	next          int // node to solve next
+	row, common   []float64
+	l, sumA, sumB []float64 // scratch of solve
+	longest       int       // samples that are needed before the first forecast
 }
 
 type regressionOptions struct {
@@ -100,7 +100,7 @@ func newRegression(v *view, known *inputs, horizon int, o regressionOptions) *re
 	r.x, r.pred = make([]float64, r.ring*n*p), make([]float64, r.ring*n)
 	r.base, r.ok = make([]float64, r.ring), make([]bool, r.ring*n)
 	r.row, r.common = make([]float64, p), make([]float64, 0, p)
-	r.l, r.y = make([]float64, tri), make([]float64, p)
+	r.l = make([]float64, p*p)
 	r.sumA, r.sumB = make([]float64, tri), make([]float64, p)
 	r.longest = o.lags
 	for _, m := range v.seasons[:o.days] {
@@ -250,7 +250,9 @@ func (r *regression) solve(i, part int) {
 		return
 	}
 	w := r.w[g*p:][:p]
-	ridgeSolve(a, b, r.opt.ridge/mass+1e-9, 1e-12*weight, r.l, r.y, w)
+	if !ridgeSolve(a, b, r.opt.ridge/mass+1e-9, 1e-12*weight, r.l, w) {
+		return
+	}
 	for _, v := range w {
 		if math.IsNaN(v) || math.IsInf(v, 0) {
 			clear(w)

@@ -4,9 +4,10 @@ import "math"
 
 const (
 	spreadTerms  = 5
-	spreadMemory = 3000 // samples
-	spreadRidge  = 5    // strength of the start values, in samples
-	spreadLimit  = 4    // largest absolute value of log(spread / slow spread)
+	spreadMemory = 3000                                // samples
+	spreadPacked = spreadTerms * (spreadTerms + 1) / 2 // a triangle of their products
+	spreadRidge  = 5                                   // strength of the start values, in samples
+	spreadLimit  = 4                                   // largest absolute value of log(spread / slow spread)
 	spreadFast   = 0.15
 	spreadSlow   = 0.01
 	spreadDay    = 0.15
@@ -32,15 +33,14 @@ type errorScale struct {
 	x          []float64 // origin × horizon × term
 	s          []float64 // origin × horizon: expected error
 	ring, next int
-	l          [spreadTerms * (spreadTerms + 1) / 2]float64
-	start      [spreadTerms]float64
+	l          [spreadTerms * spreadTerms]float64
 }
 
 func newSpread(horizon, season int) *errorScale {
 	s := &errorScale{horizon: horizon, ring: horizon + 1}
 	s.fast, s.slow, s.n = make([]float64, horizon), make([]float64, horizon), make([]float64, horizon)
 	s.day, s.daySeen = make([]float64, season), make([]int32, season)
-	s.a = make([]float64, horizon*len(s.l))
+	s.a = make([]float64, horizon*spreadPacked)
 	s.b, s.w = make([]float64, horizon*spreadTerms), make([]float64, horizon*spreadTerms)
 	s.x, s.s = make([]float64, s.ring*horizon*spreadTerms), make([]float64, s.ring*horizon)
 	for h := range horizon {
@@ -76,7 +76,7 @@ func (s *errorScale) learn(t, o, h int, e float64) {
 	for j, xj := range x {
 		v += w[j] * xj
 	}
-	a := s.a[h*len(s.l):][:len(s.l)]
+	a := s.a[h*spreadPacked:][:spreadPacked]
 	k := 0
 	for j, xj := range x {
 		for _, xm := range x[:j+1] {
@@ -94,15 +94,14 @@ func (s *errorScale) renew() {
 	if s.n[h] < 20 {
 		return
 	}
-	var a [spreadTerms * (spreadTerms + 1) / 2]float64
-	var b, w [spreadTerms]float64
-	copy(a[:], s.a[h*len(s.l):])
+	var a [spreadPacked]float64
+	var b [spreadTerms]float64
+	copy(a[:], s.a[h*spreadPacked:])
 	for j := range spreadTerms {
 		a[j*(j+1)/2+j] += spreadRidge
 		b[j] = s.b[h*spreadTerms+j] + spreadRidge*spreadStart[j]
 	}
-	ridgeSolve(a[:], b[:], 0, 1e-12, s.l[:], s.start[:], w[:])
-	copy(s.w[h*spreadTerms:][:spreadTerms], w[:])
+	ridgeSolve(a[:], b[:], 0, 1e-12, s.l[:], s.w[h*spreadTerms:][:spreadTerms])
 }
 
 // expect returns the expected absolute error at horizon index h from origin t. center

@@ -1,6 +1,6 @@
 package forecast
 
-import "math"
+import "gonum.org/v1/gonum/stat/distuv"
 
 const (
 	trackMemory = 400  // samples on which a tracked quantile is based, approximately
@@ -20,21 +20,14 @@ type tracker struct {
 func newTracker(rows int, levels []float64) *tracker {
 	t := &tracker{levels: levels, c: make([]float64, 0, rows*len(levels))}
 	for _, p := range levels {
-		t.step = append(t.step, laplace/(trackMemory*normalDensity(p)))
+		t.step = append(t.step, laplace/(trackMemory*distuv.UnitNormal.Prob(distuv.UnitNormal.Quantile(p))))
 	}
 	for range rows {
 		for _, p := range levels {
-			t.c = append(t.c, laplace*normalQuantile(p))
+			t.c = append(t.c, laplace*distuv.UnitNormal.Quantile(p))
 		}
 	}
 	return t
-}
-
-func normalQuantile(p float64) float64 { return math.Sqrt2 * math.Erfinv(2*p-1) }
-
-func normalDensity(p float64) float64 {
-	z := normalQuantile(p)
-	return math.Exp(-z*z/2) / math.Sqrt(2*math.Pi)
 }
 
 // row returns the current quantiles.
