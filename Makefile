@@ -32,7 +32,7 @@ export PATH := $(PATH):/usr/sbin:/sbin
 # The race detector runs the tests of packages that start goroutines or have locks. It makes
 # code ten times slower, so it does not watch arithmetic, YAML, or the schemas of others.
 CONCURRENT := ^\s*go [a-z]|\.Go\(|AfterFunc\(|sync\.(RW)?Mutex|atomic\.
-UNWATCHED  := $(addprefix ./predictor/,arima emd) gonum.org/... sigs.k8s.io/kustomize/... go.yaml.in/... \
+UNWATCHED  := $(addprefix ./predictor/,arima capacity emd forecast) gonum.org/... sigs.k8s.io/kustomize/... go.yaml.in/... \
 	k8s.io/api/... github.com/envoyproxy/...
 
 # One set of flags for programs, tests and tools, so that a package is compiled once.
