@@ -60,6 +60,7 @@ func compare(t *testing.T, trace *sim.Trace, s sim.Settings, want baseline) {
 		targets = append(targets, r.Target)
 		got := sim.ReplayAll(trace, c, s, sim.Reactive(sim.NewHPA(r.Target*c, s.Min)))[0].Score(trace, c)
 		got.CostVsOracle = r.CostVsOracle // computed by Sweep, see below
+		got.Deepest = 0                   // the reference program does not report it
 		if got != r.Result {
 			t.Errorf("HPA at %v:\n got %+v\nwant %+v", r.Target, got, r.Result)
 		}
