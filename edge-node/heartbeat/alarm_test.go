@@ -31,22 +31,22 @@ func TestDeathsAreCountedForMinutes(t *testing.T) {
 func TestAClassBeginsAnewAfterAnAlarm(t *testing.T) {
 	classes := known(here)
 	at := start.Add(time.Hour)
-	if _, prober := classes.Join(here, at, 0); !prober {
+	if _, prober := classes.Join(here, true, at, 0); !prober {
 		t.Fatal("nobody probes")
 	}
 	alarm := false
 	for user := range uint64(9) {
 		alarm = classes.Observe(here, user, fell, at) || alarm
 	}
-	if _, prober := classes.Join(here, at, 0); !alarm || prober {
+	if _, prober := classes.Join(here, true, at, 0); !alarm || prober {
 		t.Errorf("an alarm: %v; and somebody is to probe in it: %v", alarm, prober)
 	}
 	at = at.Add(6 * time.Minute)
-	if !classes.Estimate(here, at).Probe {
+	if !classes.Estimate(here, true, at).Probe {
 		t.Error("nobody is to find out what holds now")
 	}
 	classes.Observe(here, 50, bracket, at)
-	if e := classes.Estimate(here, at); e.Interval == 0 {
+	if e := classes.Estimate(here, true, at); e.Interval == 0 {
 		t.Fatalf("nothing is learnt: %+v", e)
 	}
 	if classes.Observe(here, 60, fell, at) {
@@ -97,10 +97,10 @@ func TestManyUsersAreHeardOnceEach(t *testing.T) {
 
 func TestEstimatesFade(t *testing.T) {
 	classes := known(here)
-	if e := classes.Estimate(here, start.Add(24*time.Hour)); e.Interval == 0 {
+	if e := classes.Estimate(here, true, start.Add(24*time.Hour)); e.Interval == 0 {
 		t.Error("after a day nothing is known")
 	}
-	if e := classes.Estimate(here, start.Add(20*24*time.Hour)); e.Interval != 0 {
+	if e := classes.Estimate(here, true, start.Add(20*24*time.Hour)); e.Interval != 0 {
 		t.Errorf("after 20 days it still says %v", e.Interval)
 	}
 }
@@ -109,7 +109,7 @@ func TestEstimatesFade(t *testing.T) {
 func TestAnEstimateOfOneIsCareful(t *testing.T) {
 	one, many := heartbeat.NewClasses(0), known(here)
 	one.Observe(here, 1, bracket, start)
-	a, b := one.Estimate(here, start).Interval, many.Estimate(here, start).Interval
+	a, b := one.Estimate(here, true, start).Interval, many.Estimate(here, true, start).Interval
 	if a > b*96/100 || a < b*90/100 {
 		t.Errorf("one says %v, five say %v", a, b)
 	}
@@ -118,8 +118,8 @@ func TestAnEstimateOfOneIsCareful(t *testing.T) {
 // Members receive an alarm from another edge even if nothing was known about their class.
 func TestAnAlarmOfTheUnknownIsNews(t *testing.T) {
 	classes := heartbeat.NewClasses(0)
-	classes.Join(here, start, 0.5)
-	before := classes.Estimate(here, start)
+	classes.Join(here, true, start, 0.5)
+	before := classes.Estimate(here, true, start)
 	news := []heartbeat.Entry{{Class: here, Counts: idle.Counts{Epoch: uint32(start.Unix())}}}
 	if !classes.Put(news, start) || classes.Put(news, start) {
 		t.Error("the alarm is to be told once")
@@ -127,7 +127,7 @@ func TestAnAlarmOfTheUnknownIsNews(t *testing.T) {
 	if heartbeat.NewClasses(0).Put(news, start) {
 		t.Error("where the class has no members it alarms somebody")
 	}
-	if after := classes.Estimate(here, start); after.Version == before.Version || !after.Alarm {
+	if after := classes.Estimate(here, true, start); after.Version == before.Version || !after.Alarm {
 		t.Errorf("it said %+v and says %+v", before, after)
 	}
 }
@@ -152,9 +152,9 @@ func TestASilenceFromBeforeAnAlarmDoesNotCount(t *testing.T) {
 func TestClassesOfManyMembersComeFirst(t *testing.T) {
 	classes := known(here, faraway)
 	for range 3 {
-		classes.Join(faraway, start, 0.5)
+		classes.Join(faraway, true, start, 0.5)
 	}
-	classes.Join(here, start, 0.5)
+	classes.Join(here, true, start, 0.5)
 	if l := classes.List(1, start); len(l) != 1 || l[0].Class != faraway || l[0].Members != 3 {
 		t.Errorf("first comes %+v", l)
 	}
@@ -163,7 +163,7 @@ func TestClassesOfManyMembersComeFirst(t *testing.T) {
 // A class is kept for a week after its last member, however long ago the first one came.
 func TestAClassIsKeptForAWeekAfterItsLastMember(t *testing.T) {
 	classes := known(here)
-	classes.Join(here, start, 0.5)
+	classes.Join(here, true, start, 0.5)
 	left := start.Add(30 * 24 * time.Hour)
 	classes.Leave(here, left)
 	classes.Take(1, left.Add(heartbeat.MaxAge-time.Hour))

@@ -28,6 +28,9 @@ func (d doubt) silence(proven millis) millis { return proven >> (again - d) }
 // now have a longer timeout. Each successful test leads to the next entry.
 var ages = [...]time.Duration{6 * time.Hour, 12 * time.Hour, 24 * time.Hour}
 
+// closed reports whether the search has ended below the cap.
+func (t *Tracker) closed() bool { return t.dead != 0 && t.dead <= t.proven.times(tight) }
+
 // due reports whether the bracket has to be tested again.
 func (t *Tracker) due(now time.Time) bool {
 	if t.guess {
@@ -52,9 +55,12 @@ func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 		t.doubt++
 	default:
 		t.doubt = sure
-		if t.dead == 0 && silence < longest {
+		if t.prober && t.dead == 0 && silence < longest {
 			t.dead, t.guess = silence.times(near), true
 		}
+	}
+	if silence > t.cut {
+		t.cut, t.cuts = 0, 0
 	}
 	if silence > t.proven {
 		t.proven, t.told = silence, false
@@ -96,6 +102,7 @@ func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 // restart discards the bracket. safe is the silence that is still considered proven.
 func (t *Tracker) restart(safe millis, now time.Time) {
 	t.proven, t.dead, t.tested = safe, 0, unix(now)
+	t.cut, t.cuts = 0, 0
 	t.doubt, t.guess, t.told, t.held = sure, false, false, 0
 }
 

@@ -23,6 +23,9 @@ type class struct {
 	recent window // how many members kept and lost their connections
 	fallen recentUsers
 	voted  recentUsers
+
+	ceiling  ceiling
+	outdated bool // sum gives an interval above the ceiling
 }
 
 // How probers are chosen.
@@ -38,7 +41,7 @@ func (k *class) elect(now time.Time, drawn bool) bool {
 	if k.alarmed(now) || now.Unix()-int64(k.elected) < int64(electEvery/time.Second) {
 		return false
 	}
-	if !drawn && k.sure() {
+	if !drawn && k.sure() && !k.outdated {
 		return false
 	}
 	k.elected = unix(now)
@@ -81,6 +84,9 @@ func (k *class) update(now time.Time) {
 	known := k.sum.Known()
 	if !k.sure() {
 		known = time.Duration(float64(known) * unsureShare)
+	}
+	if k.outdated = k.ceiling.exceeded(known); k.outdated {
+		known = k.ceiling.interval()
 	}
 	if known != k.interval || k.sum.Epoch != epoch {
 		k.interval = known

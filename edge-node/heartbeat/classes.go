@@ -106,8 +106,8 @@ func (t *Classes) forgetOne(now time.Time) bool {
 }
 
 // Join adds a member to a class. prober is true if the member must search for the
-// interval. random is in [0, 1).
-func (t *Classes) Join(c idle.Class, now time.Time, random float64) (e Estimate, prober bool) {
+// interval; only a candidate is chosen for that. random is in [0, 1).
+func (t *Classes) Join(c idle.Class, candidate bool, now time.Time, random float64) (e Estimate, prober bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k := t.get(c, now)
@@ -116,7 +116,7 @@ func (t *Classes) Join(c idle.Class, now time.Time, random float64) (e Estimate,
 	}
 	k.members++
 	e = k.estimate(now)
-	e.Probe = k.elect(now, random < probers)
+	e.Probe = candidate && k.elect(now, random < probers)
 	return e, e.Probe
 }
 
@@ -131,8 +131,8 @@ func (t *Classes) Leave(c idle.Class, now time.Time) {
 }
 
 // Estimate returns the class's current estimate. Call it only before Plan: a class with
-// few observations makes the member that asks a prober.
-func (t *Classes) Estimate(c idle.Class, now time.Time) Estimate {
+// few observations makes the member that asks a prober, if it is a candidate.
+func (t *Classes) Estimate(c idle.Class, candidate bool, now time.Time) Estimate {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k := t.known[c]
@@ -140,8 +140,17 @@ func (t *Classes) Estimate(c idle.Class, now time.Time) Estimate {
 		return Estimate{}
 	}
 	e := k.estimate(now)
-	e.Probe = k.elect(now, false)
+	e.Probe = candidate && k.elect(now, false)
 	return e
+}
+
+// Resign lets a class choose another prober at once, because the last one cannot probe.
+func (t *Classes) Resign(c idle.Class) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if k := t.known[c]; k != nil {
+		k.elected = 0
+	}
 }
 
 // Observe adds an observation of a member. source is a hash of the member's user, because
@@ -156,6 +165,9 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 	k := t.get(c, now)
 	if k == nil || k.alarmed(now) {
 		return false
+	}
+	if k.ceiling.observe(source, o, now) {
+		k.update(now)
 	}
 	if o.Held || o.Fell && k.fallen.counts(source, now, fallEvery) {
 		k.recent.count(o.Fell, now)

@@ -34,7 +34,7 @@ func near(got, want time.Duration) bool { return got <= want && got >= want*95/1
 
 func TestMembersBeginWhereOthersAre(t *testing.T) {
 	classes := known(here)
-	e, _ := classes.Join(here, start, 0.5)
+	e, _ := classes.Join(here, true, start, 0.5)
 	if !near(e.Interval, 280*time.Second) {
 		t.Errorf("the estimate is %v, want 280 s", e.Interval)
 	}
@@ -43,7 +43,7 @@ func TestMembersBeginWhereOthersAre(t *testing.T) {
 	if got := l.Plan(r, e, start, 0.5); got < 250*time.Second || got > 280*time.Second {
 		t.Errorf("its first interval is %v", got)
 	}
-	if e, _ := classes.Join(faraway, start, 0.5); e.Interval != 0 {
+	if e, _ := classes.Join(faraway, true, start, 0.5); e.Interval != 0 {
 		t.Errorf("another class has its estimate: %v", e.Interval)
 	}
 }
@@ -59,12 +59,12 @@ func TestMembersThatOnlyFollowSayNothing(t *testing.T) {
 	}
 	// Nor does a follower ever make an observation that counts.
 	r := heartbeat.RulesFor(idle.TCP, false, 0, 0)
-	e := classes.Estimate(here, start)
+	e := classes.Estimate(here, true, start)
 	l := heartbeat.Begin(r, e, heartbeat.Saved{}, false, start)
 	for range 50 {
 		l.Plan(r, e, start, 0.5)
 		l.Sent(l.Interval())
-		if o := l.Answered(r, 0, start); o != held {
+		if o := l.Answered(r, 0, start); counted(o) != held {
 			t.Fatalf("a follower observed %+v", o)
 		}
 	}
@@ -72,16 +72,16 @@ func TestMembersThatOnlyFollowSayNothing(t *testing.T) {
 
 func TestFewProbe(t *testing.T) {
 	classes := heartbeat.NewClasses(0)
-	if _, prober := classes.Join(here, start, 0.99); !prober {
+	if _, prober := classes.Join(here, true, start, 0.99); !prober {
 		t.Error("nobody is to find out what nobody knows")
 	}
 	probers := 0
 	for i := range 10_000 {
 		at := start.Add(time.Duration(i) * time.Second)
-		if _, prober := classes.Join(here, at, 0.99); prober {
+		if _, prober := classes.Join(here, true, at, 0.99); prober {
 			probers++
 		}
-		if classes.Estimate(here, at).Probe {
+		if classes.Estimate(here, true, at).Probe {
 			probers++
 		}
 	}
@@ -89,10 +89,10 @@ func TestFewProbe(t *testing.T) {
 		t.Errorf("%d probers in 10,000 s, want one in ten minutes", probers)
 	}
 	classes = known(here)
-	if _, prober := classes.Join(here, start, 0.99); prober {
+	if _, prober := classes.Join(here, true, start, 0.99); prober {
 		t.Error("a member probes though the class knows enough")
 	}
-	if _, prober := classes.Join(here, start, 0.01); !prober {
+	if _, prober := classes.Join(here, true, start, 0.01); !prober {
 		t.Error("nobody probes any more when the class knows enough")
 	}
 }
@@ -103,7 +103,7 @@ func TestOneUserCannotOutvoteOthers(t *testing.T) {
 		classes.Observe(here, somebody, heartbeat.Observation{Survived: 30 * time.Second, Dead: 31 * time.Second}, start.Add(time.Duration(i)*time.Second))
 		classes.Observe(here, somebody, fell, start.Add(time.Duration(i)*time.Second))
 	}
-	if e := classes.Estimate(here, start.Add(500*time.Second)); !near(e.Interval, 280*time.Second) || e.Since != 0 {
+	if e := classes.Estimate(here, true, start.Add(500*time.Second)); !near(e.Interval, 280*time.Second) || e.Since != 0 {
 		t.Errorf("one user has moved the class to %+v", e)
 	}
 }
@@ -111,7 +111,7 @@ func TestOneUserCannotOutvoteOthers(t *testing.T) {
 func TestManyDeathsEndAnEstimate(t *testing.T) {
 	classes := known(here, faraway)
 	r := heartbeat.RulesFor(idle.TCP, false, 0, 0)
-	e := classes.Estimate(here, start)
+	e := classes.Estimate(here, true, start)
 	member := heartbeat.Begin(r, e, heartbeat.Saved{}, false, start)
 	member.Plan(r, e, start, 0.5)
 	kept := member.Saved(r, start)
@@ -127,17 +127,17 @@ func TestManyDeathsEndAnEstimate(t *testing.T) {
 			alarms++
 		}
 	}
-	if e = classes.Estimate(here, at); alarms != 1 || e.Interval != 0 || !e.Alarm || e.Since == 0 {
+	if e = classes.Estimate(here, true, at); alarms != 1 || e.Interval != 0 || !e.Alarm || e.Since == 0 {
 		t.Fatalf("%d alarms, and the class says %+v", alarms, e)
 	}
-	if far := classes.Estimate(faraway, at); far.Since != 0 || far.Interval == 0 {
+	if far := classes.Estimate(faraway, true, at); far.Since != 0 || far.Interval == 0 {
 		t.Errorf("another class says %+v", far)
 	}
 	if got := member.Plan(r, e, at, 0.5); got > r.Floor {
 		t.Errorf("a member that is connected still has %v", got)
 	}
 	later := at.Add(time.Hour)
-	e, _ = classes.Join(here, later, 0.5)
+	e, _ = classes.Join(here, true, later, 0.5)
 	back := heartbeat.Begin(r, e, kept, false, later)
 	back.Failed(r, heartbeat.Failure{Silence: 270 * time.Second, Ping: heartbeat.Silent}, later)
 	if got := back.Plan(r, e, later, 0.5); got > 3*r.Floor {
@@ -145,11 +145,11 @@ func TestManyDeathsEndAnEstimate(t *testing.T) {
 	}
 
 	classes.Observe(here, 1, bracket, at.Add(time.Minute))
-	if e := classes.Estimate(here, at.Add(time.Minute)); e.Interval != 0 {
+	if e := classes.Estimate(here, true, at.Add(time.Minute)); e.Interval != 0 {
 		t.Error("it learns while members still die")
 	}
 	classes.Observe(here, 1, bracket, at.Add(time.Hour))
-	if e := classes.Estimate(here, at.Add(time.Hour)); e.Interval == 0 || e.Alarm {
+	if e := classes.Estimate(here, true, at.Add(time.Hour)); e.Interval == 0 || e.Alarm {
 		t.Errorf("it does not learn afterwards: %+v", e)
 	}
 }
@@ -164,7 +164,7 @@ func TestFewDeathsAreNoAlarm(t *testing.T) {
 	}
 	classes = known(here)
 	for range 1000 {
-		classes.Join(here, start, 0.5)
+		classes.Join(here, true, start, 0.5)
 	}
 	for user := range uint64(20) {
 		if classes.Observe(here, user, fell, start) {
@@ -191,13 +191,13 @@ func TestTroubleOfTheEdgeIsNoAlarm(t *testing.T) {
 func TestThereIsRoomForSoManyClasses(t *testing.T) {
 	classes := heartbeat.NewClasses(3)
 	for i := range 3 {
-		classes.Join(idle.Class{Network: strings.Repeat("n", i)}, start, 0.5)
+		classes.Join(idle.Class{Network: strings.Repeat("n", i)}, true, start, 0.5)
 	}
-	if e, prober := classes.Join(here, start, 0.5); prober || e != (heartbeat.Estimate{}) {
+	if e, prober := classes.Join(here, true, start, 0.5); prober || e != (heartbeat.Estimate{}) {
 		t.Error("a class is forgotten though it has members")
 	}
 	classes.Leave(idle.Class{Network: "n"}, start)
-	if _, prober := classes.Join(here, start.Add(time.Second), 0.5); !prober {
+	if _, prober := classes.Join(here, true, start.Add(time.Second), 0.5); !prober {
 		t.Error("no room is made where nobody is")
 	}
 	members := 0
@@ -209,7 +209,7 @@ func TestThereIsRoomForSoManyClasses(t *testing.T) {
 	}
 	classes.Leave(here, start.Add(2*time.Second))
 	classes.Leave(idle.Class{Network: "nn"}, start.Add(3*time.Second))
-	classes.Join(faraway, start.Add(4*time.Second), 0.5)
+	classes.Join(faraway, true, start.Add(4*time.Second), 0.5)
 	for _, c := range classes.List(100, start) {
 		if c.Class == here {
 			t.Error("the class that nobody has been in for longest is still there")

@@ -35,7 +35,7 @@ func newClient(patience time.Duration) *client {
 }
 
 func (c *client) connect(failures ...heartbeat.Failure) {
-	e, prober := c.classes.Join(idle.Class{}, c.now, c.rand.Float64())
+	e, prober := c.classes.Join(idle.Class{}, true, c.now, c.rand.Float64())
 	c.tracker = heartbeat.Begin(c.rules, e, c.saved, prober, c.now)
 	for _, f := range failures {
 		_, o := c.tracker.Failed(c.rules, f, c.now)
@@ -61,7 +61,7 @@ func (c *client) beat() (alive bool) {
 	}
 	c.now = c.now.Add(interval)
 	c.tracker.Sent(interval)
-	c.plan(c.classes.Estimate(idle.Class{}, c.now))
+	c.plan(c.classes.Estimate(idle.Class{}, true, c.now))
 	c.classes.Observe(idle.Class{}, c.user, c.tracker.Answered(c.rules, 0, c.now), c.now)
 	return true
 }
@@ -87,7 +87,7 @@ func (c *client) near(t *testing.T, want time.Duration) {
 }
 
 func TestALinkIsSmall(t *testing.T) {
-	if size := unsafe.Sizeof(heartbeat.Tracker{}); size > 32 {
+	if size := unsafe.Sizeof(heartbeat.Tracker{}); size > 40 {
 		t.Errorf("%d bytes", size)
 	}
 }

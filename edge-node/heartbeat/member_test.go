@@ -9,6 +9,12 @@ import (
 
 const known280 = 280 * time.Second
 
+// counted returns the part of an observation that goes into the counts of a class.
+func counted(o heartbeat.Observation) heartbeat.Observation {
+	o.Lived = 0
+	return o
+}
+
 func TestAMemberGoesWithItsClass(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	for _, interval := range []time.Duration{900 * time.Second, 5 * time.Hour, time.Second, known280} {
@@ -37,7 +43,7 @@ func TestAMemberThatIsNotLikeItsClassLeavesIt(t *testing.T) {
 			deaths++
 			continue
 		}
-		if o := w.lives(); deaths > 1 && o != (heartbeat.Observation{}) {
+		if o := w.lives(); deaths > 1 && counted(o) != (heartbeat.Observation{}) {
 			t.Fatalf("it counts for its class: %+v", o)
 		}
 	}
@@ -69,10 +75,10 @@ func TestWhatAMemberSays(t *testing.T) {
 	held, fell, nothing := heartbeat.Observation{Held: true}, heartbeat.Observation{Fell: true}, heartbeat.Observation{}
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	w.tracker.Sent(time.Minute)
-	if o := w.tracker.Answered(w.r, 0, w.now); o != nothing {
+	if o := w.tracker.Answered(w.r, 0, w.now); o != (heartbeat.Observation{Lived: time.Minute}) {
 		t.Errorf("an answer after a short silence says %+v", o)
 	}
-	if o := w.lives(); o != held {
+	if o := w.lives(); counted(o) != held {
 		t.Errorf("an answer after the whole silence says %+v", o)
 	}
 	if o := w.tracker.Answered(w.r, 0, w.now); o != nothing {
@@ -95,7 +101,7 @@ func TestWhatAMemberSays(t *testing.T) {
 	}
 	w = newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)
-	if o := w.lives(); o != held {
+	if o := w.lives(); counted(o) != held {
 		t.Errorf("an answer of a prober that has found its bracket says %+v", o)
 	}
 	if o := w.tracker.Rebound(w.r, 100*time.Second, w.now); o != fell {

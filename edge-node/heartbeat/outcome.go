@@ -11,6 +11,9 @@ type Observation struct {
 	// Held and Fell report whether a member has survived a silence that was considered
 	// safe.
 	Held, Fell bool
+	// Lived is a silence that the connection has just survived. Limit is one after which
+	// a proxy cuts it.
+	Lived, Limit time.Duration
 }
 
 // Sent records that a heartbeat is sent after this silence in both directions. Call it
@@ -44,8 +47,11 @@ func (t *Tracker) Answered(r Rules, late time.Duration, now time.Time) (o Observ
 		return Observation{}
 	}
 	t.survived(r, silence, now)
-	if silence < t.proven.times(shortest) {
+	if !r.Search { // keep-alives have interrupted the silence
 		return Observation{}
+	}
+	if o.Lived = silence.duration(); silence < t.proven.times(shortest) {
+		return o
 	}
 	o.Held = t.member()
 	if _, open := t.probe(r, now); t.prober && !open && !t.told {
@@ -65,7 +71,9 @@ func (t *Tracker) member() bool { return t.prober || t.dead == 0 }
 func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observation) {
 	v = f.Judge()
 	t.tried = 0
-	if v.Dead() {
+	if v == Cut {
+		o = t.wasCut(r, f.Silence, now)
+	} else if v.Dead() {
 		o = t.dies(r, f.Silence, now)
 	}
 	return v, o
@@ -96,11 +104,19 @@ func (t *Tracker) Probe(r Rules, now time.Time) (silence time.Duration, ok bool)
 	return s.duration(), ok
 }
 
-// Probed records whether the separate connection has survived the silence.
+// Probed records whether the separate connection has survived the silence. If it has ended
+// before the silence that Probe asks for, it was cut.
 func (t *Tracker) Probed(r Rules, silence time.Duration, alive bool, now time.Time) Observation {
-	if !alive {
-		return t.dies(r, silence, now)
+	asked, _ := t.probe(r, now)
+	switch {
+	case alive:
+		t.survived(r, inMillis(silence), now)
+		if !r.Search {
+			return Observation{}
+		}
+		return Observation{Lived: silence}
+	case inMillis(silence) < asked:
+		return t.wasCut(r, silence, now)
 	}
-	t.survived(r, inMillis(silence), now)
-	return Observation{}
+	return t.dies(r, silence, now)
 }

@@ -10,8 +10,8 @@ import (
 type Rules struct {
 	Floor time.Duration // the interval that every network is assumed to survive
 	Cap   time.Duration // the longest interval
-	// Search is false if a longer interval has no advantage. An example is WebTransport
-	// in browsers, which keep the connection alive themselves.
+	// Search is false for a client that keeps its connection alive itself, as many browsers
+	// do. It is never silent for long, so it does not probe, and what it survives is no evidence.
 	Search bool
 }
 
@@ -32,8 +32,8 @@ const (
 
 // RulesFor returns the rules of a transport. A floor or cap of 0 means the default. For
 // QUIC the cap is at most QUICCap. The cap is never below the floor.
-func RulesFor(t idle.Transport, browser bool, floor, longest time.Duration) Rules {
-	r := Rules{Floor: floor, Cap: longest, Search: t != idle.WebTransport || !browser}
+func RulesFor(t idle.Transport, keepsAlive bool, floor, longest time.Duration) Rules {
+	r := Rules{Floor: floor, Cap: longest, Search: !keepsAlive}
 	if r.Floor <= 0 {
 		r.Floor = DefaultFloor
 	}
@@ -70,6 +70,9 @@ func (r Rules) limit(m Mode) time.Duration {
 	}
 	return r.Cap
 }
+
+// CanProbe reports whether a client in this mode can test longer intervals.
+func (r Rules) CanProbe(m Mode) bool { return r.probes(m &^ SideFlow) }
 
 // probes reports whether longer intervals may be tested on the connection itself.
 func (r Rules) probes(m Mode) bool { return r.Search && m == 0 }

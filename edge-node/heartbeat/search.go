@@ -22,6 +22,10 @@ const (
 	longest  = 0.99
 )
 
+// margin is the least time between the interval and the proven silence, or 5 % of a very
+// short one. A heartbeat leaves up to 100 ms after it is due.
+const margin = 250 * time.Millisecond
+
 // next returns the silence after which the next heartbeat is due.
 func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
 	limit := inMillis(r.limit(t.mode))
@@ -32,7 +36,8 @@ func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
 	if t.doubt != sure {
 		steady = max(t.doubt.silence(t.proven), inMillis(r.Floor))
 	}
-	return time.Duration(float64(min(steady, limit).duration()) * (shortest + (longest-shortest)*random))
+	safe := min(steady, limit).duration()
+	return min(time.Duration(float64(safe)*(shortest+(longest-shortest)*random)), safe-min(margin, safe/20))
 }
 
 // probe returns the silence whose test gives the most information now. ok is false if
@@ -48,7 +53,7 @@ func (t *Tracker) probe(r Rules, now time.Time) (silence millis, ok bool) {
 		return min(floor.times(first), longest), true
 	case t.dead == 0:
 		return min(t.proven.times(grow), longest), true
-	case t.dead > t.proven.times(tight):
+	case !t.closed():
 		part := math.Pow(float64(t.dead)/float64(t.proven), lean)
 		return min(t.proven.times(part), longest), true
 	case t.due(now):
@@ -68,6 +73,8 @@ func (t *Tracker) learn(r Rules, e Estimate, now time.Time) {
 		t.restart(inMillis(r.Floor), now)
 		t.prober, t.tried, t.since = false, 0, unix(now)
 		t.follow(r, e)
+	case !t.prober && t.closed() && e.Interval > 0 && inMillis(e.Interval) < t.dead && t.due(now):
+		t.holds(now) // the class has found no longer timeout, and its probers keep testing that
 	case t.searches():
 	case e.Probe:
 		t.prober = true

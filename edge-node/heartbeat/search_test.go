@@ -94,22 +94,18 @@ func TestASecondDeathKeepsWhatWasSafe(t *testing.T) {
 	w.is("below a quarter", w.r.Floor, follows.Interval/4-time.Second)
 }
 
-// A member that lost its connection at its class's interval, and then survived it, may be just
-// below its network's limit. It probes at once instead of hours later.
-func TestAMemberThatWasInDoubtLooksHowNearItIs(t *testing.T) {
+// A member that lost its connection at its class's interval, and then survived it, has seen a
+// router restart. It does not begin to probe because of that.
+func TestAMemberThatWasInDoubtStaysAMember(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: 280 * time.Second}, false)
 	w.dies()
 	for range 3 {
 		w.lives()
 	}
-	w.is("a little longer", 281*time.Second, 310*time.Second)
-	back := heartbeat.Begin(w.r, w.e, w.tracker.Saved(w.r, w.now), false, w.now)
-	if got := back.Plan(w.r, w.e, w.now, 1); got != w.tracker.Interval() {
-		t.Errorf("after a new connection it is %v", got)
+	for range 1000 {
+		w.is("after the doubt", 260*time.Second, 279*time.Second)
+		w.lives()
 	}
-	w.lives()
-	w.lives()
-	w.is("no longer than that", 270*time.Second, 300*time.Second)
 }
 
 // A bracket is reported to the class when it is closed, confirmed or moved. That a network
@@ -121,7 +117,7 @@ func TestAClassHearsOfEachBracket(t *testing.T) {
 		t.Errorf("first it hears of %+v", first)
 	}
 	closed := w.now
-	if o := w.until(280 * time.Second); o != first || w.now.Sub(closed) < 6*time.Hour {
+	if o := w.until(280 * time.Second); counted(o) != counted(first) || w.now.Sub(closed) < 6*time.Hour {
 		t.Errorf("after %v of %+v", w.now.Sub(closed), o)
 	}
 	w.now = w.now.Add(24 * time.Hour)

@@ -72,7 +72,7 @@ func TestWhatComesBackCountsAndIsGivenAgain(t *testing.T) {
 	entries := classes.Take(10, start)
 	classes.Return(entries, start)
 	classes.Put([]heartbeat.Entry{{Class: here}}, start)
-	if e := classes.Estimate(here, start); !near(e.Interval, 280*time.Second) {
+	if e := classes.Estimate(here, true, start); !near(e.Interval, 280*time.Second) {
 		t.Errorf("the estimate is %v, want 280 s", e.Interval)
 	}
 	all := core{}
@@ -95,21 +95,21 @@ func TestAnAlarmReachesOtherEdges(t *testing.T) {
 	one, two, all := known(here), heartbeat.NewClasses(0), core{}
 	all.add(one.Take(10, start), start)
 	two.Put(all.totals(), start)
-	before := two.Estimate(here, start)
+	before := two.Estimate(here, true, start)
 	at := start.Add(time.Hour)
 	for user := range uint64(5) {
 		one.Observe(here, user, fell, at)
 	}
 	all.add(one.Take(10, at), at)
 	two.Put(all.totals(), at)
-	if e := two.Estimate(here, at); before.Interval == 0 || e.Interval != 0 || !e.Alarm || e.Version == before.Version {
+	if e := two.Estimate(here, true, at); before.Interval == 0 || e.Interval != 0 || !e.Alarm || e.Version == before.Version {
 		t.Errorf("the other edge said %+v and says %+v", before, e)
 	}
 }
 
 func TestClassesWithoutMembersAreForgotten(t *testing.T) {
 	classes := known(here)
-	classes.Join(faraway, start, 0.5)
+	classes.Join(faraway, true, start, 0.5)
 	classes.Take(10, start.Add(heartbeat.MaxAge+time.Hour))
 	if list := classes.List(10, start); len(list) != 1 || list[0].Class != faraway {
 		t.Errorf("left are %v", list)

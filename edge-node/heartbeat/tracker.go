@@ -5,13 +5,14 @@ import (
 )
 
 // A Tracker is what is known about one connection's network: a bracket around the silence
-// after which the network drops the connection. It has 32 bytes and no pointers. It is
+// after which the network drops the connection. It has 40 bytes and no pointers. It is
 // not safe for concurrent use.
 type Tracker struct {
 	proven   millis // the longest silence that the connection has survived, or is assumed to survive; at least the floor
 	dead     millis // the shortest silence that it did not survive; more than proven; 0: none
 	interval millis // the last result of Plan
 	tried    millis // the silence before the unanswered heartbeat; 0: none
+	cut      millis // the silence before the last cut, while that is not believed; 0: none
 	tested   uint32 // when the bracket was last confirmed, in Unix seconds
 	since    uint32 // when the oldest part of this state was learnt, in Unix seconds
 	mode     Mode
@@ -21,6 +22,7 @@ type Tracker struct {
 	told     bool  // this bracket has been reported to the class
 	repeated bool  // the unanswered heartbeat has been sent twice
 	held     uint8 // how many tests in a row have confirmed the bracket
+	cuts     uint8 // how many cuts in a row are not believed yet
 	late     uint8 // by how many seconds heartbeats arrive late, by the client's clock
 }
 
@@ -49,6 +51,11 @@ const (
 	stateHeld   = 5 // shift of held, which has two bits
 	stateTested = 7 // shift of the time at which the bracket was tested, in units of testedUnit seconds
 	testedUnit  = 2 * 60
+
+	// heldCut is a value that held never has. It says that Saved.Dead is a cut that is not believed
+	// yet. Then stateGuess says that there was a closed bracket, and stateTold that it is the second
+	// cut. Released SDKs store nothing but the three numbers of Saved.
+	heldCut = 3
 )
 
 // Begin returns the state of a new connection. It starts from what the client has saved,
@@ -66,12 +73,22 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 	}
 	if s.State != 0 {
 		t.doubt = min(doubt(s.State&stateDoubt), again)
-		t.prober = prober || s.State&stateProber != 0
+		t.prober = prober || r.Search && s.State&stateProber != 0
 		t.told = s.State&stateTold != 0
 		t.guess = s.State&stateGuess != 0 && t.dead > 0
 		t.held = uint8(s.State >> stateHeld & 3)
 		t.tested = uint32(min(uint64(t.tested), uint64(s.State>>stateTested)*testedUnit))
 		t.since = t.tested
+	}
+	if t.held == heldCut {
+		t.cut, t.cuts, t.dead = inMillis(s.Dead), 1, 0
+		if t.told {
+			t.cuts++
+		}
+		if s.State&stateGuess != 0 {
+			t.dead = t.proven.times(tight)
+		}
+		t.held, t.told, t.guess = 0, false, false
 	}
 	return t
 }
@@ -80,6 +97,10 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 // heartbeat arrives, because that heartbeat carries this state to the client.
 func (t *Tracker) Saved(r Rules, now time.Time) Saved {
 	after := t.ifAnswered(r, now)
+	if after.cuts > 0 {
+		after.held, after.told, after.guess = heldCut, after.cuts > 1, after.closed() && !after.guess
+		after.dead = after.cut
+	}
 	state := uint32(after.doubt) | uint32(after.held)<<stateHeld | after.tested/testedUnit<<stateTested
 	if after.prober {
 		state |= stateProber
@@ -145,5 +166,17 @@ func (t *Tracker) Repeat() time.Duration { return min(t.slack()/2, maxRepeat) }
 
 // Prober reports whether the connection searches for its class.
 func (t *Tracker) Prober() bool { return t.prober }
+
+// Candidate reports whether the connection could become a prober now.
+func (t *Tracker) Candidate(r Rules) bool { return r.CanProbe(t.mode) && !t.searches() }
+
+// Resign makes a prober that has found nothing yet an ordinary member, and reports whether it did.
+func (t *Tracker) Resign() bool {
+	if !t.prober || t.told || t.dead != 0 {
+		return false
+	}
+	t.prober = false
+	return true
+}
 
 func unix(now time.Time) uint32 { return uint32(max(now.Unix(), 0)) }

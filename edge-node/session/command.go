@@ -46,7 +46,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 	case *wire.ClientFrame_HeartbeatMode:
 		s.changeHeartbeat(id, func(now time.Time) { s.beat.SwitchMode(c.HeartbeatMode, now) })
 	case *wire.ClientFrame_HeartbeatTrial:
-		s.changeHeartbeat(id, func(now time.Time) { s.beat.Probed(c.HeartbeatTrial, now) })
+		s.changeHeartbeat(id, func(now time.Time) { s.beat.Probed(c.HeartbeatTrial, s.claims.User, now) })
 	case *wire.ClientFrame_Ping:
 		s.withBeat(func() { s.beat.Pinged(s.srv.now()) })
 		s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Pong{Pong: &wire.Pong{TimeMs: time.Now().UnixMilli()}}})

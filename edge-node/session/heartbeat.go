@@ -1,8 +1,10 @@
 package session
 
 import (
+	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -14,14 +16,15 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user string) *wire.HeartbeatPo
 	if adapts && c.GetHeartbeat().GetLost() != nil {
 		s.srv.users.closeLost(user, c.GetResume())
 	}
-	source := user
+	who := monitor.Client{User: user, Source: user}
+	who.Resumes, _, _ = strings.Cut(c.GetResume(), resumeUser)
 	if _, guests := s.srv.Verifier.(Host); guests && s.address != "" {
-		source = s.address // one client can be any number of guests
+		who.Source = s.address // one client can be any number of guests
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if adapts {
-		s.beat.Begin(c, source, s.srv.Count(), s.srv.now())
+		s.beat.Begin(c, who, s.srv.Count(), s.srv.now())
 	}
 	return s.beat.Policy(s.srv.now())
 }

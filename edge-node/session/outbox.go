@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -54,7 +55,7 @@ func (s *Session) flush() {
 	switch err := s.conn.Send(encoded); {
 	case err == nil:
 		s.out, s.large = nil, 0 // the connection now owns the buffer
-		s.beat.Flushed(s.srv.clock.Load())
+		s.beat.Flushed(steady.Nano(s.srv.now()))
 		admit := s.admit
 		s.admit = nil
 		for _, m := range admit {

@@ -79,24 +79,26 @@ type Server struct {
 	users     *users
 	count     atomic.Int64
 	draining  atomic.Bool
-	clock     atomic.Int64 // steady.Nano, as of the wheel's last tick
 	wheel     wheel
 
 	ctx    context.Context //nolint:containedctx // the server's lifetime, for work that sessions start
 	cancel context.CancelFunc
 	done   sync.WaitGroup
+
+	// now reads the clock. The time of the wheel's last tick would be cheaper, but it is old after a
+	// stall of the process: a silence would seem to begin earlier, and prove more than it does.
+	now func() time.Time
 }
 
 // New starts the server's goroutines; Close stops them.
 func New(cfg Config, o Options) (_ *Server, err error) {
 	cfg = cfg.WithDefaults()
-	s := &Server{Options: o, cfg: cfg, addresses: limit.NewCounter(cfg.PerAddress, maxCounted), users: newUsers(cfg.PerUser)}
+	s := &Server{now: time.Now, Options: o, cfg: cfg, addresses: limit.NewCounter(cfg.PerAddress, maxCounted), users: newUsers(cfg.PerUser)}
 	if s.met, err = newMetrics(o.Registry, &s.count); err != nil {
 		return nil, fmt.Errorf("register session metrics: %w", err)
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	now := time.Now()
-	s.clock.Store(steady.Nano(now))
 	s.wheel.init(now)
 	s.done.Go(s.runWheel)
 	s.done.Go(s.watchRegion)
@@ -149,7 +151,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	s.count.Add(1)
 	s.met.sessions.WithLabelValues(info.Transport).Inc()
 	c := &Session{srv: s, conn: outageConn{conn, s.Outage}, format: info.Format, address: address, transport: info.Transport, udp: udp}
-	now := s.clock.Load()
+	now := steady.Nano(s.now())
 	c.beat.Init(s.Heartbeats, (*beatOwner)(c), udp, now)
 	c.budget, c.budgetAt = int32(s.cfg.FrameBurst), now
 	handler := intercept(c)
@@ -159,9 +161,6 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 
 // intercept returns the handler of a new session. Only builds with the tag plantedbugs replace it.
 var intercept = func(s *Session) transport.Handler { return s }
-
-// now returns the time of the wheel's last tick.
-func (s *Server) now() time.Time { return steady.Time(s.clock.Load()) }
 
 // countedAddress returns the key by which connections are counted. It is empty for
 // loopback, where all clients of a local proxy, or an operator's tests, have one address.

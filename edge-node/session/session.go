@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -72,7 +73,7 @@ func (s *Session) OnFrame(frame []byte) {
 	if s.srv.Outage.Active() {
 		return
 	}
-	now := s.srv.clock.Load()
+	now := steady.Nano(s.srv.now())
 	if s.beat.Heard(now) {
 		s.withBeat(func() { s.beat.SilenceEnded(now) })
 	}
@@ -155,7 +156,11 @@ func (s *Session) OnWritable() {
 // OnClose ends the session after its connection has closed.
 func (s *Session) OnClose(err error) {
 	defer s.guard()
+	closed, hasCode := errors.AsType[*protocol.Error](err)
 	s.mu.Lock()
+	if s.phase == connected && err != nil && !hasCode {
+		s.beat.Broke(s.claims.User, s.id, s.srv.now())
+	}
 	s.phase = ended
 	claims, seats := s.claims, s.rooms
 	s.out, s.admit, s.rooms, s.pages = nil, nil, nil, nil
@@ -166,8 +171,8 @@ func (s *Session) OnClose(err error) {
 	}
 
 	reason := "client"
-	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code >= 4000 {
-		reason = e.Code.Name()
+	if hasCode && closed.Code >= 4000 {
+		reason = closed.Code.Name()
 	}
 	s.srv.met.closed.WithLabelValues(reason).Inc()
 	s.srv.met.sessions.WithLabelValues(s.transport).Dec()

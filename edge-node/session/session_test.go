@@ -189,7 +189,7 @@ func TestFrameBudgetComesBack(t *testing.T) {
 	for day := range time.Duration(400) {
 		c := &conn{}
 		at := steady.Nano(time.Now().Add(day * 24 * time.Hour))
-		s.clock.Store(at)
+		s.now = func() time.Time { return steady.Time(at) }
 		session := s.Accept(c).(*Session)
 		for range s.cfg.FrameBurst {
 			session.spend(at)

@@ -86,7 +86,6 @@ func (s *Server) runWheel() {
 		case <-s.ctx.Done():
 			return
 		case now := <-tick.C:
-			s.clock.Store(steady.Nano(now))
 			if s.Heartbeats.TakeAlarm() { // here, between two visits, every session is in a slot
 				for _, c := range s.wheel.all() {
 					c.withBeat(func() { c.beat.Wake(now.Add(rand.N(s.cfg.Heartbeat))) })

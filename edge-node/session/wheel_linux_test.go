@@ -44,6 +44,7 @@ func newCrowd(b *testing.B, size int, interval time.Duration) *crowd {
 	s := startServer(b, Config{}.WithDefaults(), monitor.Config{Cap: interval}, Options{Core: &upstream.Client{}, Verifier: verifier(anybody)})
 	s.Close() // only the benchmark runs the wheel
 	n, clients, nowhere := &crowd{s: s, now: s.now()}, make([]idleClient, size), &conn{}
+	s.now = func() time.Time { return n.now }
 	hello := &wire.HeartbeatHello{Background: true, Memory: &wire.HeartbeatMemory{ProvenMs: uint32(interval.Milliseconds())}}
 	for i := range clients {
 		c := &clients[i]
@@ -59,7 +60,6 @@ func newCrowd(b *testing.B, size int, interval time.Duration) *crowd {
 func (n *crowd) second() {
 	for range time.Second / wheelTick {
 		n.now = n.now.Add(wheelTick)
-		n.s.clock.Store(steady.Nano(n.now))
 		for _, c := range n.asked {
 			s := c.session
 			s.beat.Heard(steady.Nano(n.now))

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -15,6 +16,7 @@ import (
 // arrive, the client sends a ping.
 type heartbeatState struct {
 	watchdog time.Duration // silence after which the client sends a ping; 0: fixed heartbeat interval
+	cutAfter time.Duration // shortest silence after which a broken connection is reported; 0: the server has not said
 	server   string        // opaque server id, included when a loss is reported
 	missed   time.Time     // when the client last sent a ping because of a missed heartbeat
 	lastSent time.Time     // when the client last sent something
@@ -43,6 +45,7 @@ func (c *Client) applyPolicyLocked(l *connection, p *wire.HeartbeatPolicy) {
 		return
 	}
 	l.heartbeat.server, l.info.HeartbeatTimeout = p.GetServer(), pingTimeout
+	l.heartbeat.cutAfter = milliseconds(p.GetCutMs())
 	if p.GetTimeoutMs() > 0 {
 		l.info.HeartbeatTimeout = milliseconds(p.GetTimeoutMs())
 	}
@@ -133,7 +136,7 @@ func (c *Client) recordLossLocked(l *connection, err error) {
 		end.how = lossSilent
 	case l.pingedAfterMiss():
 		end.how = lossReset
-	case quiet >= l.interval/2: // shorter silences are known to work: the server at most doubles the interval
+	case quiet >= cmp.Or(l.heartbeat.cutAfter, l.interval/2):
 		end.how, end.interval = lossClosed, min(quiet, l.interval)
 	default:
 		return

@@ -25,8 +25,12 @@ func (c *Client) startProbeLocked(l *connection, silence time.Duration) {
 		return
 	}
 	c.probing = true
+	cutAfter := l.heartbeat.cutAfter
 	c.wg.Go(func() {
-		outlived, known := c.probe(l.endpoint, silence)
+		lasted, outlived, known := c.probe(l.endpoint, silence)
+		if cutAfter > 0 && lasted < silence {
+			silence, known = lasted, known && lasted >= cutAfter
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.probing = false
@@ -39,12 +43,12 @@ func (c *Client) startProbeLocked(l *connection, silence time.Duration) {
 }
 
 // probe connects, sends nothing, and waits for the heartbeat at the end of the
-// silence. known is false if the test could not be completed.
-func (c *Client) probe(endpoint string, silence time.Duration) (outlived, known bool) {
+// silence. lasted is how long the connection was silent. known is false if the test could not be completed.
+func (c *Client) probe(endpoint string, silence time.Duration) (lasted time.Duration, outlived, known bool) {
 	l, err := c.connect(c.ctx, endpoint, "", silence, func() {})
 	if err != nil {
 		c.log.Debug("heartbeat probe failed", "endpoint", endpoint, "error", err)
-		return false, false
+		return 0, false, false
 	}
 	defer l.conn.Close()
 	if p, ok := l.conn.(transport.Path); ok {
@@ -57,17 +61,17 @@ func (c *Client) probe(endpoint string, silence time.Duration) (outlived, known 
 	for {
 		raw, err := l.conn.ReadFrame()
 		if err != nil {
-			return false, c.ctx.Err() == nil
+			return time.Since(began), false, c.ctx.Err() == nil
 		}
 		f, err := l.codec.decode(raw)
 		switch {
 		case err != nil, f.GetClose() != nil, f.GetReconnect() != nil:
-			return false, false
+			return 0, false, false
 		case f.GetHeartbeat() != nil:
 			// An edge that does not support probes sends heartbeats at its fixed
 			// interval, which proves nothing.
 			whole := time.Since(began) >= silence*minProbePercent/100
-			return whole, whole
+			return silence, whole, whole
 		}
 	}
 }

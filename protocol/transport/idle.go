@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net"
+	"strings"
 	"time"
 )
 
@@ -25,6 +26,16 @@ const (
 	// the client gives up. By default the pauses grow to two minutes.
 	resendLimit = 3 * time.Second
 )
+
+// sendsKeepAlives reports whether the program with this User-Agent sends TCP keep-alives. Chromium does
+// every 45 s, except on phones; Firefox and the WebSocket of Node.js do at longer intervals. Any other
+// browser on a desktop is assumed to: that error only costs heartbeats, and the opposite one messages.
+func sendsKeepAlives(agent string) bool {
+	if !strings.HasPrefix(agent, "Mozilla/") {
+		return agent == "node" || agent == "undici"
+	}
+	return strings.Contains(agent, "Firefox/") || !strings.Contains(agent, "Android") && !strings.Contains(agent, "Mobile")
+}
 
 // tcpOf returns the TCP socket below a connection, or nil if there is none.
 func tcpOf(nc net.Conn) *net.TCPConn {

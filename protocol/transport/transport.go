@@ -58,9 +58,12 @@ type Info struct {
 	Transport string // Kind.Name
 	Format    Format
 	Deflate   bool // WebSocket only: Send also accepts the results of Deflate
-	Remote    net.Addr
-	Origin    string // WebSocket and WebTransport only
-	Since     time.Time
+	// KeepsAlive says that the client is a program that sends TCP keep-alives, which its
+	// application cannot switch off. WebSocket only.
+	KeepsAlive bool
+	Remote     net.Addr
+	Origin     string // WebSocket and WebTransport only
+	Since      time.Time
 }
 
 // ErrBusy: the previous bytes have not been written completely; OnWritable will be called.

@@ -1371,6 +1371,7 @@ type HeartbeatPolicy struct {
 	Memory        *HeartbeatMemory       `protobuf:"bytes,4,opt,name=memory,proto3" json:"memory,omitempty"`
 	Server        string                 `protobuf:"bytes,5,opt,name=server,proto3" json:"server,omitempty"`                   // opaque; for HeartbeatLoss
 	TrialMs       uint32                 `protobuf:"varint,6,opt,name=trial_ms,json=trialMs,proto3" json:"trial_ms,omitempty"` // a silence to try out on another connection; 0: none
+	CutMs         uint32                 `protobuf:"varint,7,opt,name=cut_ms,json=cutMs,proto3" json:"cut_ms,omitempty"`       // a connection that breaks after at least this much silence was cut: see HeartbeatLoss
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1443,6 +1444,13 @@ func (x *HeartbeatPolicy) GetServer() string {
 func (x *HeartbeatPolicy) GetTrialMs() uint32 {
 	if x != nil {
 		return x.TrialMs
+	}
+	return 0
+}
+
+func (x *HeartbeatPolicy) GetCutMs() uint32 {
+	if x != nil {
+		return x.CutMs
 	}
 	return 0
 }
@@ -4008,7 +4016,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\n" +
 	"frame_rate\x18\a \x01(\rR\tframeRate\x12\x1f\n" +
 	"\vframe_burst\x18\b \x01(\rR\n" +
-	"frameBurst\"\xda\x01\n" +
+	"frameBurst\"\xf1\x01\n" +
 	"\x0fHeartbeatPolicy\x12\x1f\n" +
 	"\vinterval_ms\x18\x01 \x01(\rR\n" +
 	"intervalMs\x12\x1d\n" +
@@ -4018,7 +4026,8 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"watchdogMs\x123\n" +
 	"\x06memory\x18\x04 \x01(\v2\x1b.barrage.v1.HeartbeatMemoryR\x06memory\x12\x16\n" +
 	"\x06server\x18\x05 \x01(\tR\x06server\x12\x19\n" +
-	"\btrial_ms\x18\x06 \x01(\rR\atrialMs\"/\n" +
+	"\btrial_ms\x18\x06 \x01(\rR\atrialMs\x12\x15\n" +
+	"\x06cut_ms\x18\a \x01(\rR\x05cutMs\"/\n" +
 	"\rHeartbeatMode\x12\x1e\n" +
 	"\n" +
 	"background\x18\x01 \x01(\bR\n" +

@@ -17,7 +17,7 @@ import (
 // both directions decides when the next heartbeat is sent, and the time without frames
 // from the client decides when the client is gone, whatever was sent to it.
 type adaptive struct {
-	// The fields that every visit needs come first, in 64 bytes (one cache line): with a
+	// The fields that every visit needs come first, side by side: with a
 	// million sessions, most of the time is spent on loading them.
 	tracker    heartbeat.Tracker
 	rules      *heartbeat.Rules
@@ -29,10 +29,11 @@ type adaptive struct {
 	measures   bool           // the silence before the last heartbeat was as long as planned, so its answer is a measurement
 	rests      bool           // the last heartbeat was answered, and nothing has changed since
 
-	probes  bool // the client can test longer silences on separate connections
 	class   idle.Class
 	source  uint64              // hash of the user or address that the measurements come from
 	granted prometheus.Observer // metric of the class's intervals
+
+	probes bool // the client can test longer silences on separate connections
 
 	// The last heartbeat.
 	seq     uint32
@@ -63,6 +64,7 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 		a.rests = false
 		return steady.Time(c.seen.Load()).Add(a.tracker.Interval())
 	}
+	watchdog := a.tracker.Watchdog()
 	e := c.applyChanges(now)
 	seen, sent := c.seen.Load(), c.Sent.Load()
 	unheard, silence := now.Sub(steady.Time(seen)), now.Sub(steady.Time(max(seen, sent)))
@@ -72,6 +74,9 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 	}
 	rides := unheard >= c.mon.interval && now.Sub(steady.Time(sent)) < rideTime
 	if unheard >= interval || rides {
+		if silence >= watchdog {
+			silence = 0 // this process has stalled, and may not have read the client's ping yet
+		}
 		c.sendBeat(silence, e, now)
 		return now.Add(a.repeat)
 	}
@@ -154,7 +159,7 @@ func (c *Conn) Answered(ack *wire.HeartbeatAck, now time.Time) {
 	}
 	first := c.firstAsked()
 	c.asked = 0
-	if c.before >= steady.Nano(first) && now.Sub(first) >= a.repeat {
+	if c.before >= steady.Nano(first) {
 		// The client sent a frame before it answered. That frame may have opened a path
 		// for the heartbeat, so the answer does not prove that the connection survived
 		// the silence.
@@ -178,7 +183,7 @@ func (c *Conn) Pinged(now time.Time) {
 	}
 	c.asked, a.wake = 0, 0
 	c.failed(heartbeat.Failure{Silence: a.silence, Ping: heartbeat.Answered}, now)
-	c.plan(c.mon.classes.Estimate(a.class, now), now)
+	c.plan(c.estimate(now), now)
 	c.owner.Push(&wire.ServerFrame{Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: c.Policy(now)}})
 }
 

@@ -130,6 +130,7 @@ func (c *Conn) Policy(now time.Time) *wire.HeartbeatPolicy {
 	return &wire.HeartbeatPolicy{
 		IntervalMs: ms(t.Interval()), TimeoutMs: ms(c.mon.timeout), WatchdogMs: ms(t.Watchdog()),
 		Memory: c.memory(now), Server: serverName(c.mon.core.Incarnation()), TrialMs: c.nextProbeMS(now),
+		CutMs: ms(c.adaptive.rules.CutAfter()),
 	}
 }
 

@@ -45,20 +45,22 @@ type Options struct {
 // A Monitor has what the heartbeats of all connections share. Any goroutine may use it.
 type Monitor struct {
 	// Set by Start, never changed.
-	fixed        bool // the adaptive heartbeat is off
-	interval     time.Duration
-	timeout      time.Duration
-	core         Cluster
-	log          *slog.Logger
-	met          *metrics
-	networks     networks
-	classes      *heartbeat.Classes
-	rules        [idle.NumTransports]heartbeat.Rules // by transport
-	browserRules heartbeat.Rules                     // of WebTransport in browsers
-	seed         maphash.Seed
+	fixed     bool // the adaptive heartbeat is off
+	interval  time.Duration
+	timeout   time.Duration
+	core      Cluster
+	log       *slog.Logger
+	met       *metrics
+	networks  networks
+	classes   *heartbeat.Classes
+	rules     [idle.NumTransports]heartbeat.Rules // by transport
+	keptAlive [idle.NumTransports]heartbeat.Rules // the same for clients that send keep-alives
+	seed      maphash.Seed
 
 	alarmed      atomic.Int64 // steady.Nano: when a class last discarded its estimate
 	alarmPending atomic.Bool  // TakeAlarm has not reported the last alarm yet
+
+	cuts cuts
 
 	mu   sync.Mutex // guards the field below
 	rush heartbeat.Rush
@@ -72,10 +74,10 @@ func Start(cfg Config, o Options) (_ *Monitor, err error) {
 	m := &Monitor{
 		fixed: cfg.Fixed, interval: o.Interval, timeout: o.Timeout, core: o.Core, log: o.Log,
 		classes: heartbeat.NewClasses(0), seed: maphash.MakeSeed(),
-		browserRules: heartbeat.RulesFor(idle.WebTransport, true, cfg.Floor, cfg.Cap),
 	}
 	for kind := range m.rules {
 		m.rules[kind] = heartbeat.RulesFor(idle.Transport(kind), false, cfg.Floor, cfg.Cap)
+		m.keptAlive[kind] = heartbeat.RulesFor(idle.Transport(kind), true, cfg.Floor, cfg.Cap)
 	}
 	if m.networks, err = newNetworks(cfg.Networks); err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"hash/maphash"
 	"math/rand/v2"
 	"time"
 	"unique"
@@ -19,10 +18,16 @@ func (m *Monitor) Adapts(connect *wire.Connect) bool {
 	return connect.GetHeartbeat() != nil && !m.fixed
 }
 
-// Begin starts the heartbeat that the client has asked for, if Monitor.Adapts. source names
-// whose measurements these are, so that one user has little influence. connections is the number
-// of connections to this edge.
-func (c *Conn) Begin(connect *wire.Connect, source string, connections int, now time.Time) {
+// A Client says who has connected.
+type Client struct {
+	User    string
+	Source  string // whose measurements these are, so that one user has little influence
+	Resumes string // the id of the session that it continues; "": none
+}
+
+// Begin starts the heartbeat that the client has asked for, if Monitor.Adapts. connections is the
+// number of connections to this edge.
+func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now time.Time) {
 	hello := connect.GetHeartbeat()
 	if path, ok := c.owner.Transport().(transport.Path); ok {
 		path.LetIdle()
@@ -32,16 +37,18 @@ func (c *Conn) Begin(connect *wire.Connect, source string, connections int, now 
 		c.owner.Schedule(now.Add(c.probe))
 		return
 	}
-	a := &adaptive{foreground: !hello.GetBackground(), probes: hello.GetTrials(), source: maphash.String(c.mon.seed, source), at: c.remote()}
+	a := &adaptive{foreground: !hello.GetBackground(), probes: hello.GetTrials(), source: c.mon.hash(who.Source), at: c.remote()}
 	c.adaptive = a
 	known := hello.GetMemory()
 	e := c.enterNetwork(accessOf(connect.GetNetwork()), heartbeat.Saved{
 		Proven: fromMS(known.GetProvenMs()), Dead: fromMS(known.GetDeadMs()), State: known.GetState(),
 	}, now)
+	seen, wasCut := c.mon.seenCut(who.User, who.Resumes, now)
 	if f, ok := c.mon.failureOf(hello.GetLost()); ok {
 		c.failed(f, now)
+	} else if wasCut && known != nil { // a page that was reloaded resumes too, but has no memory
+		c.failed(seen, now)
 	}
-	c.setMode()
 	c.plan(e, now)
 	a.early = c.mon.phase(a.tracker.Interval(), connections, now)
 	c.owner.Schedule(now.Add(a.early))
@@ -52,15 +59,23 @@ func (c *Conn) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.
 	info := c.owner.Transport().Info()
 	a, kind := c.adaptive, idle.TransportNamed(info.Kind().Class)
 	a.rules = &c.mon.rules[kind]
-	if kind == idle.WebTransport && info.Origin != "" {
-		a.rules = &c.mon.browserRules
+	if info.KeepsAlive || kind == idle.WebTransport && info.Origin != "" {
+		a.rules = &c.mon.keptAlive[kind]
 	}
 	a.class = c.mon.networks.class(kind, a.at.ip, access)
 	a.class.Network = unique.Make(a.class.Network).Value() // all sessions share one string, which stays in the CPU cache
 	a.granted = c.mon.met.intervals.WithLabelValues(c.mon.networks.label(a.class)...)
-	e, prober := c.mon.classes.Join(a.class, now, rand.Float64())
-	a.tracker, a.mode = heartbeat.Begin(*a.rules, e, saved, prober, now), 0
+	a.mode = c.mode()
+	e, prober := c.mon.classes.Join(a.class, a.rules.CanProbe(a.mode), now, rand.Float64())
+	a.tracker = heartbeat.Begin(*a.rules, e, saved, prober, now)
+	a.tracker.SetMode(a.mode)
 	return e
+}
+
+// estimate returns the class's estimate. Call plan if it asks the connection to probe.
+func (c *Conn) estimate(now time.Time) heartbeat.Estimate {
+	a := c.adaptive
+	return c.mon.classes.Estimate(a.class, a.tracker.Candidate(*a.rules), now)
 }
 
 // Close removes the connection from its class.
@@ -78,15 +93,13 @@ func (c *Conn) SwitchMode(m *wire.HeartbeatMode, now time.Time) {
 		return
 	}
 	if a.foreground = !m.GetBackground(); c.setMode() {
-		c.plan(c.mon.classes.Estimate(a.class, now), now)
+		c.plan(c.estimate(now), now)
 	}
 	c.Wake(now.Add(c.mon.interval))
 }
 
-// setMode passes the needs of the client and its rooms to the tracker, and reports whether
-// they have changed.
-func (c *Conn) setMode() bool {
-	var mode heartbeat.Mode
+// mode returns the needs of the client and its rooms.
+func (c *Conn) mode() (mode heartbeat.Mode) {
 	if c.adaptive.foreground {
 		mode |= heartbeat.Foreground
 	}
@@ -96,11 +109,21 @@ func (c *Conn) setMode() bool {
 	if c.owner.ShowsPresence() {
 		mode |= heartbeat.Presence
 	}
-	if mode == c.adaptive.mode {
+	return mode
+}
+
+// setMode passes the mode to the tracker, and reports whether it has changed.
+func (c *Conn) setMode() bool {
+	a, mode := c.adaptive, c.mode()
+	if mode == a.mode {
 		return false
 	}
-	c.adaptive.mode = mode
-	c.adaptive.tracker.SetMode(mode)
+	a.mode = mode
+	a.tracker.SetMode(mode)
+	// A client is chosen before it joins its rooms. One in the foreground will probe later.
+	if mode&heartbeat.Presence != 0 && a.tracker.Resign() {
+		c.mon.classes.Resign(a.class)
+	}
 	return true
 }
 
@@ -130,12 +153,11 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 		} else {
 			c.mon.classes.Leave(a.class, now)
 			c.enterNetwork(a.class.Access, heartbeat.Saved{}, now)
-			c.setMode()
 		}
 		changed = true
 	}
 	a.wake = 0
-	e := c.mon.classes.Estimate(a.class, now)
+	e := c.estimate(now)
 	if !changed && !e.Probe && e.Version == a.version {
 		return e
 	}

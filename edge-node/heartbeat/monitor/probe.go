@@ -29,10 +29,14 @@ func (c *Conn) visitProbe(now time.Time) (next time.Time) {
 }
 
 // Probed handles the result of a probe, which the client reports on its main connection.
-func (c *Conn) Probed(t *wire.HeartbeatTrial, now time.Time) {
+func (c *Conn) Probed(t *wire.HeartbeatTrial, user string, now time.Time) {
 	if a := c.adaptive; a != nil {
-		c.mon.observe(a, a.tracker.Probed(*a.rules, fromMS(t.GetSilenceMs()), t.GetOutlived(), now), now)
-		c.plan(c.mon.classes.Estimate(a.class, now), now)
+		silence := fromMS(t.GetSilenceMs())
+		if !t.GetOutlived() {
+			silence = c.mon.probeCut(user, silence, now)
+		}
+		c.mon.observe(a, a.tracker.Probed(*a.rules, silence, t.GetOutlived(), now), now)
+		c.plan(c.estimate(now), now)
 		c.Wake(now.Add(c.mon.interval))
 	}
 }

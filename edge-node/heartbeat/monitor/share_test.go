@@ -68,10 +68,10 @@ func TestWhatAnEdgeKnowsOutlivesItAndItsCoreNode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	known := func(s *sharing) time.Duration { return s.classes.Estimate(class, now).Interval }
+	known := func(s *sharing) time.Duration { return s.classes.Estimate(class, true, now).Interval }
 
 	first := newSharing(node)
-	first.classes.Join(class, now, 0)
+	first.classes.Join(class, true, now, 0)
 	first.classes.Observe(class, 1, heartbeat.Observation{Survived: 5 * time.Minute, Dead: 6 * time.Minute}, now)
 	node.away = true
 	if err := first.exchange(t.Context(), now); !errors.Is(err, errAway) {
@@ -109,7 +109,7 @@ func TestNetworksThatNobodyHearsOfAreForgotten(t *testing.T) {
 	node.restart()
 	now := time.Now()
 	s := newSharing(node)
-	s.classes.Join(class, now, 0)
+	s.classes.Join(class, true, now, 0)
 	s.classes.Observe(class, 1, heartbeat.Observation{Survived: 5 * time.Minute, Dead: 6 * time.Minute}, now)
 	for _, c := range []struct {
 		after time.Duration

@@ -120,6 +120,7 @@ export interface HeartbeatPolicy {
   memory?: HeartbeatMemory;
   server?: string;
   trial_ms?: number;
+  cut_ms?: number;
 }
 
 export interface HeartbeatMode {

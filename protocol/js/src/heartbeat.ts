@@ -42,12 +42,11 @@ export class Heartbeat {
   }
 
   private lossOf({ pingedAt, lastAt, endedAt }: Session): wire.HeartbeatLoss | undefined {
-    const { interval = 0, timeout = 0, server } = this.policy;
+    const { interval = 0, timeout = 0, server, cut } = this.policy;
     const quiet = (endedAt || now()) - lastAt;
     const common = { server, away_ms: endedAt ? now() - endedAt : 0, moved: this.networkChangedAt > lastAt };
     if (pingedAt) return { ...common, how: endedAt && quiet < timeout ? "reset" : "silent", interval_ms: interval };
-    // A shorter silence says nothing new: the server probes at most twice the last proven interval.
-    if (endedAt && quiet > interval / 2) return { ...common, how: "closed", interval_ms: Math.min(quiet, interval) };
+    if (endedAt && quiet >= (cut || interval / 2)) return { ...common, how: "closed", interval_ms: Math.min(quiet, interval) };
     return undefined;
   }
 }

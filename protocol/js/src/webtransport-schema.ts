@@ -113,6 +113,7 @@ export const schema: Record<string, Record<number, Field>> = {
     4: ["memory", "HeartbeatMemory"],
     5: ["server", "string"],
     6: ["trial_ms", "uint32"],
+    7: ["cut_ms", "uint32"],
   },
   HeartbeatMode: {
     1: ["background", "bool"],

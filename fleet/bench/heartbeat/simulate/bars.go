@@ -65,6 +65,14 @@ func (o *Options) bars(r *Report, f *Floor) []Bar {
 		{Name: "recovered alone, longest", Unit: "min", Got: f.FallAlone.Recovered[2].Minutes(), Limit: 70},
 		{Name: "disconnects of a follower, maximum", Got: float64(f.FallMembers.Deaths[2]), Limit: 2},
 		{Name: "recovered as a follower, 90th percentile", Unit: "min", Got: f.FallMembers.Recovered[1].Minutes(), Limit: 5},
+		{Name: "proxy: disconnects until its limit is learnt, maximum", Got: float64(f.Paths.Learn), Limit: 3},
+		{Name: "proxy: disconnects after its limit has fallen, maximum", Got: float64(f.Paths.Fall), Limit: 3},
+		{Name: "proxy: share of its limit that is used, minimum", Unit: "%", Got: 100 * f.Paths.Used, Limit: 85, Least: true},
+		{Name: "proxy: the same after it has restarted", Unit: "%", Got: 100 * f.Paths.Kept, Limit: 75, Least: true},
+		{Name: "limit learnt: disconnects of followers behind a proxy", Got: float64(f.Paths.BehindProxy), Limit: 0},
+		{Name: "limit learnt: the same after a fall", Got: float64(f.Paths.AfterFall), Limit: 0},
+		{Name: "limit learnt: the same behind a NAT, with desktop browsers", Got: float64(f.Paths.BehindNAT), Limit: 0},
+		{Name: "NATs not learnt because desktops and visible pages came first", Got: float64(f.Paths.Unlearnt), Limit: 0},
 		{Name: "100,000 reconnect at once: busiest second to mean", Got: o.Herd(herdSize, herdInterval, true), Limit: 1.3},
 	}
 }

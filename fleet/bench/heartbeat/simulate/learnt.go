@@ -40,7 +40,7 @@ const never = 1000 * 24 * time.Hour
 // connect starts a connection. f is the failure of the previous one, if it failed.
 func (l *learnt) connect(now time.Duration, f heartbeat.Failure) {
 	at := origin.Add(now)
-	e, prober := l.classes.Join(l.class, at, l.rand.Float64())
+	e, prober := l.classes.Join(l.class, l.rules.CanProbe(l.mode), at, l.rand.Float64())
 	l.tracker = heartbeat.Begin(l.rules, e, l.saved, prober, at)
 	l.tracker.SetMode(l.mode)
 	if f != (heartbeat.Failure{}) {
@@ -48,6 +48,10 @@ func (l *learnt) connect(now time.Duration, f heartbeat.Failure) {
 		l.observe(o, at)
 	}
 	l.plan(at, e)
+}
+
+func (l *learnt) estimate(at time.Time) heartbeat.Estimate {
+	return l.classes.Estimate(l.class, l.tracker.Candidate(l.rules), at)
 }
 
 func (l *learnt) observe(o heartbeat.Observation, at time.Time) {
@@ -90,12 +94,15 @@ func (l *learnt) done(now time.Duration, s silence) {
 	switch s.ending {
 	case answered:
 		l.tracker.Sent(s.length)
-		l.plan(at, l.classes.Estimate(l.class, at))
+		l.plan(at, l.estimate(at))
 		l.observe(l.tracker.Answered(l.rules, 0, at), at)
 	case missed, revived:
 		_, o := l.tracker.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Answered}, at)
 		l.observe(o, at)
-		l.plan(at, l.classes.Estimate(l.class, at))
+		l.plan(at, l.estimate(at))
+	case cut:
+		l.classes.Leave(l.class, at)
+		l.connect(now, heartbeat.Failure{Silence: s.length, Reconnect: reconnect})
 	case refused, expired, broken:
 		l.classes.Leave(l.class, at)
 		f := heartbeat.Failure{Silence: l.interval, Ping: heartbeat.Silent, Reconnect: reconnect}
@@ -130,6 +137,6 @@ func (p *probing) idle(now time.Duration) silence {
 func (p *probing) done(now time.Duration, s silence) {
 	if p.tries > 0 {
 		at := origin.Add(now)
-		p.observe(p.tracker.Probed(p.rules, p.tries, s.ending == answered, at), at)
+		p.observe(p.tracker.Probed(p.rules, s.length, s.ending == answered, at), at)
 	}
 }

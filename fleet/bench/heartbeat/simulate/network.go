@@ -95,6 +95,7 @@ func spread(r *rand.Rand, from, to time.Duration) time.Duration {
 const (
 	pingTimeout = 8 * time.Second // until an unanswered ping is given up
 	reconnect   = 2 * time.Second
+	roundTrip   = 300 * time.Millisecond // at most; a client sees a cut this much later
 )
 
 // A network is the path between one client and the server.
@@ -103,6 +104,11 @@ type network struct {
 	quic    bool
 	loss    float64 // share of exchanges in which a packet is lost and not retransmitted
 	timeout time.Duration
+	proxy   bool          // timeout is that of a proxy, which closes the connection at that moment
+	restart time.Duration // when the proxy restarts, which closes all connections; 0: never
+	// keepAlive is the interval of the client's own keep-alives; 0: none. A NAT sees them, a proxy
+	// ignores them.
+	keepAlive time.Duration
 	// changed is when the timeout changes (0: never), and then is its new value.
 	changed time.Duration
 	then    time.Duration
@@ -142,6 +148,7 @@ const (
 	revived                // the network had dropped the connection: see NAT
 	refused
 	expired
+	cut // a proxy closed the connection
 )
 
 // A silence is the time from a connection's last packet until it works again.
@@ -158,6 +165,18 @@ type silence struct {
 func (n *network) serverBeats(now, length, repeat, watchdog time.Duration) silence {
 	s := silence{length: length, lasts: length, beats: 1}
 	memory := n.memory(now)
+	switch {
+	case n.proxy:
+		if n.restart > now {
+			memory = min(memory, n.restart-now)
+		}
+		if length >= memory {
+			measured := memory + time.Duration(n.rand.Int64N(int64(roundTrip)))
+			return silence{length: min(measured, length), lasts: memory + reconnect, dark: reconnect, beats: 1, ending: cut}
+		}
+	case n.keepAlive > 0 && n.keepAlive < memory:
+		memory = never
+	}
 	if length < memory {
 		if !n.lost() {
 			return s

@@ -32,6 +32,7 @@ type Floor struct {
 	QUICMembers Members       `json:"quic_members"`
 	FallAlone   Fall          `json:"fall_alone"`
 	FallMembers Fall          `json:"fall_members"`
+	Paths       Paths         `json:"paths"`
 	Bars        []Bar         `json:"bars"`
 }
 
@@ -95,6 +96,7 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func
 			QUICMembers: o.Members(idle.QUIC, heartbeat.RulesFor(idle.QUIC, false, 0, 0)),
 			FallAlone:   o.Fall(rules, false),
 			FallMembers: o.Fall(rules, true),
+			Paths:       o.Paths(rules),
 		}
 		f.Bars = o.bars(&r, &f)
 		r.Floors = append(r.Floors, f)

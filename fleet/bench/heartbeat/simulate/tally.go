@@ -50,7 +50,7 @@ func (t *tally) count(a *actor, now time.Duration) {
 	case revived:
 		t.revived++
 		t.failures = append(t.failures, now)
-	case refused, expired:
+	case refused, expired, cut:
 		t.deaths++
 		t.failures = append(t.failures, now)
 	case answered:

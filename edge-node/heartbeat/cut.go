@@ -1,0 +1,70 @@
+package heartbeat
+
+import "time"
+
+// A proxy closes a connection as soon as it has been silent for the proxy's limit, so a cut
+// shows that limit, and no search is needed. But a proxy that restarts cuts connections too, after
+// any silence. A cut is therefore believed only when it is repeated after the same silence.
+const (
+	belowCut = 0.94 // the part of a limit that is used; it closes the bracket
+	sameCut  = 0.95 // two cuts agree if the shorter silence is at least this part of the longer one,
+	cutNoise = 200  // or if they differ by at most this many milliseconds
+	mostCuts = 3    // the last of this many cuts in a row is believed, whether they agree or not
+)
+
+// CutAfter returns the shortest silence after which the end of a connection is a cut. It is
+// below the floor, because a limit just above the floor may be measured as just below it.
+func (r Rules) CutAfter() time.Duration { return r.Floor * 9 / 10 }
+
+func agree(a, b millis) bool {
+	low, high := min(a, b), max(a, b)
+	return low > 0 && (low >= high.times(sameCut) || high-low <= cutNoise)
+}
+
+// wasCut records that the connection was closed on its way after this silence.
+func (t *Tracker) wasCut(r Rules, silence time.Duration, now time.Time) (o Observation) {
+	if silence < r.CutAfter() {
+		return o
+	}
+	s := inMillis(min(silence, r.Cap))
+	expected := s > t.proven && agree(s, t.dead)
+	repeated := agree(s, t.cut)
+	if t.cut, t.cuts = s, t.cuts+1; !expected && !repeated && t.cuts < mostCuts {
+		return o
+	}
+	held := t.held
+	t.restart(max(s.times(belowCut), inMillis(r.Floor)), now)
+	t.dead = max(s, t.proven+1)
+	if expected {
+		t.held = held
+		t.holds(now)
+	}
+	return Observation{Limit: s.duration()}
+}
+
+// A ceiling is the limit of a proxy in front of a whole class. It corrects the class's estimate at
+// once when that limit has fallen, until enough probers have reported it. If only some members are
+// behind that proxy, the next of the others that survives a longer silence removes the ceiling.
+type ceiling struct {
+	limit time.Duration // 0: none
+	users recentUsers
+}
+
+// observe reports whether o has changed the ceiling.
+func (c *ceiling) observe(source uint64, o Observation, now time.Time) bool {
+	switch {
+	case c.limit > 0 && o.Lived > c.limit:
+		c.limit = 0
+	case o.Limit > 0 && o.Limit < c.limit, o.Limit > 0 && c.limit == 0 && c.users.counts(source, now, voteEvery):
+		c.limit = o.Limit
+	default:
+		return false
+	}
+	return true
+}
+
+// exceeded reports whether connections with this interval would be cut.
+func (c *ceiling) exceeded(interval time.Duration) bool { return c.limit > 0 && interval >= c.limit }
+
+// interval returns the interval of a class whose estimate is too long.
+func (c *ceiling) interval() time.Duration { return time.Duration(float64(c.limit) * belowCut) }
