@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // Clients behind a NAT run in a separate process in the NAT's network. It is this test
@@ -29,6 +30,7 @@ type nap struct {
 	URLs  []string
 	Token string
 	Asks  time.Duration // interval of the pings; 0: none
+	Plain bool          // the client does not name its kind of network, like a page
 	Both  bool          // start two clients for each URL: one tests longer silences on a separate connection, the other has a single connection
 }
 
@@ -100,6 +102,9 @@ func (n nap) take(ctx context.Context, url string, single bool, tell func(napper
 	state := napper{URL: url, Single: single}
 	network := map[bool]string{true: "wifi", false: "cellular"}[single] // different networks, so that they do not learn from each other
 	var mu sync.Mutex                                                   // guards state
+	if n.Plain {
+		network = ""
+	}
 	c, err := client.Dial(ctx, client.Config{
 		Endpoints: []string{url}, Background: true, SingleConnection: single, Network: network, TLS: &tls.Config{InsecureSkipVerify: true}, // the certificate is made by the test
 		Token: func(context.Context) (string, error) { return n.Token, nil },
@@ -194,7 +199,7 @@ func edgeBehind(t *testing.T, n *nat, change func(*Config)) (e *Edge, raw string
 			change(c)
 		})
 	})
-	return e, sign("ann", time.Hour)
+	return e, sign("ann", time.Hour, token.Grant{Pattern: "*", Role: "member"})
 }
 
 // Four kinds of NAT drop a connection after a silence of 8 s. Silent clients behind them
@@ -224,9 +229,13 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 				if k := s.Known; !learnt[who] && k.Dead > 0 && k.Proven >= forgets*13/16 && k.Dead < k.Proven*5/4 {
 					learnt[who] = true
 					t.Logf("%s: %v after %v, with %d connections", who, k.Proven, time.Since(began).Round(time.Second), s.Sessions)
-					// A process that stalls sends its last packet late, so the NAT sees a shorter silence than the edge.
-					// The allowance is bounded, or a long stall would excuse any result.
-					if late := min(stall()+s.Stall, forgets/2); k.Proven > forgets+acknowledged+late {
+					// QUIC's acknowledgements come from the process. One that stalls sends them late, so the NAT sees a
+					// shorter silence than the edge. The allowance is bounded, or a long stall would excuse any result.
+					var late time.Duration
+					if strings.HasPrefix(s.URL, "quic") {
+						late = min(stall()+s.Stall, forgets/2)
+					}
+					if k.Proven > forgets+acknowledged+late {
 						t.Errorf("%s: %v is considered safe, but the NAT drops connections after %v; the processes stalled for %v", who, k.Proven, forgets, late)
 					}
 					// A probe connection of another client has keepalives until its handshake ends.

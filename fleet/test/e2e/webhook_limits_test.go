@@ -98,7 +98,8 @@ func (s *hookSite) events(t *testing.T, name string) (events []webhook.Event) {
 }
 
 // startNginx starts a proxy for HTTP and WebSocket with the default limits, and returns its address.
-func startNginx(t *testing.T, to string) string {
+// directives change those limits.
+func startNginx(t *testing.T, to string, directives ...string) string {
 	t.Helper()
 	address := freeAddress(t)
 	conf := file(t, "nginx.conf", fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
@@ -107,10 +108,10 @@ http {
   map $http_upgrade $connection_header { default upgrade; '' close; }
   client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
   server { listen %s; location / {
-    proxy_pass http://%s;
+    proxy_pass http://%s; %s
     proxy_http_version 1.1; proxy_set_header Host $http_host; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $connection_header;
   } }
-}`, address, to))
+}`, address, to, strings.Join(directives, " ")))
 	newProcess(t, "nginx", need.Program(t, "nginx"), "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").start(t)
 	return address
 }

@@ -1,0 +1,73 @@
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
+
+// startHAProxy starts a proxy that closes connections after a silence of limit, and returns its address.
+func startHAProxy(t *testing.T, to string, limit time.Duration) string {
+	t.Helper()
+	address := freeAddress(t)
+	conf := file(t, "haproxy.cfg", fmt.Sprintf(`global
+  maxconn 100
+listen edges
+  mode http
+  bind %s
+  timeout connect 10s
+  timeout client %[3]dms
+  timeout server %[3]dms
+  server edge %[2]s
+`, address, to, limit.Milliseconds()))
+	newProcess(t, "haproxy", need.Program(t, "haproxy"), "", "-db", "-f", conf).start(t)
+	return address
+}
+
+// Hidden pages learn the limit of a real proxy, and again when it has fallen to less than half. Pages
+// that do not report an early cut, as those of 0.2.0, learn it too.
+func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("takes a minute and a half of silence")
+	}
+	const floor, high, low = 2 * time.Second, 11 * time.Second, 4 * time.Second
+	node := need.Program(t, "node")
+	installed(t, webDir)
+	var all sync.WaitGroup // the pages only wait, so they run at once whatever -parallel is
+	defer all.Wait()
+	for name, start := range map[string]func(*testing.T, string, time.Duration) string{
+		"HAProxy": startHAProxy,
+		"nginx": func(t *testing.T, to string, limit time.Duration) string {
+			t.Helper()
+			return startNginx(t, to, fmt.Sprintf("proxy_read_timeout %dms;", limit.Milliseconds()))
+		},
+	} {
+		for _, sdk := range []string{"current", "0.2.0"} {
+			all.Go(func() {
+				t.Run(name+"/"+sdk, func(t *testing.T) {
+					c, _ := twoRegions(t, "--heartbeat-floor", floor.String(), "--heartbeat-cap", "1m")
+					launch(t, c.edges[0])
+					edge := c.edges[0].args[slices.Index(c.edges[0].args, "--listen-http")+1]
+					args := []string{"heartbeat-proxy.mjs", sdk, edge}
+					for _, user := range []string{"ann", "ben"} {
+						token, err := c.token(user)
+						if err != nil {
+							t.Fatal(err)
+						}
+						args = append(args, token)
+					}
+					for _, limit := range []time.Duration{high, low} {
+						args = append(args, start(t, edge, limit), strconv.FormatInt(limit.Milliseconds(), 10))
+					}
+					script(t, node, args...)
+				})
+			})
+		}
+	}
+}
