@@ -3,15 +3,32 @@ package ops
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
+	"unicode"
+	"unicode/utf8"
 )
 
-// WriteJSON writes v as JSON that people can read too.
+// WriteJSON writes v as JSON that people can read too. It escapes the characters that a
+// terminal would obey, because strings may be from users.
 func WriteJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
+	text, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	for {
+		i := bytes.IndexFunc(text, func(r rune) bool { return r >= 0x7f && (r <= 0x9f || unicode.Is(unicode.Bidi_Control, r)) })
+		if i < 0 {
+			_, err = w.Write(append(text, '\n'))
+			return err
+		}
+		r, size := utf8.DecodeRune(text[i:])
+		if _, err := fmt.Fprintf(w, `%s\u%04x`, text[:i], r); err != nil {
+			return err
+		}
+		text = text[i+size:]
+	}
 }
 
 // SaveJSON is WriteJSON to a file, or to stdout if its name is empty or "-".
