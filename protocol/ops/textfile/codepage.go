@@ -25,6 +25,11 @@ const evidence = 20
 // beyond ASCII, the text is Cyrillic; if such letters occur one by one, it is Western
 // European.
 func CodePage(raw []byte) (text []byte, name string) {
+	text, _, name = codePage(raw)
+	return text, name
+}
+
+func codePage(raw []byte) (text []byte, page encoding.Encoding, name string) {
 	var p pairs
 	p.count(raw)
 	try := func(e encoding.Encoding, called string) bool {
@@ -32,12 +37,12 @@ func CodePage(raw []byte) (text []byte, name string) {
 		if err != nil || bytes.ContainsRune(decoded, utf8.RuneError) {
 			return false
 		}
-		text, name = decoded, called
+		text, page, name = decoded, e, called
 		return true
 	}
 	switch {
 	case p.all+p.single < evidence:
-		return nil, ""
+		return nil, nil, ""
 	case p.all >= evidence && p.single*20 < p.all:
 		switch {
 		case p.japanese > p.all/4 && try(japanese.ShiftJIS, "Shift JIS"), p.kana > p.all/4 && try(japanese.EUCJP, "EUC-JP"):
@@ -47,14 +52,14 @@ func CodePage(raw []byte) (text []byte, name string) {
 		}
 	case wordsBeyondASCII(raw):
 		if try(charmap.Windows1251, "Windows-1251") && !mostlyLetters(text, unicode.Cyrillic) {
-			return nil, ""
+			return nil, nil, ""
 		}
 	default:
 		if try(charmap.Windows1252, "Windows-1252") && !mostlyLetters(text, unicode.Latin) {
-			return nil, ""
+			return nil, nil, ""
 		}
 	}
-	return text, name
+	return text, page, name
 }
 
 // pairs counts the bytes beyond ASCII by how they read as two-byte characters.

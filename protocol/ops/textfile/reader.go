@@ -1,0 +1,72 @@
+package textfile
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"unicode/utf8"
+)
+
+// readerSample is the number of bytes from which NewReader recognises the encoding.
+const readerSample = 64 << 10
+
+// NewReader does for a stream what Foreign, Decode and CodePage do for a whole file. It decides
+// by the first 64 KiB, and returns the name of the encoding. Text that it does not recognise is
+// passed on unchanged, as UTF-8.
+func NewReader(r io.Reader) (text io.Reader, name string, err error) {
+	raw := bufio.NewReaderSize(r, readerSample)
+	sample, err := raw.Peek(readerSample)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, "", err
+	}
+	if advice := Foreign(sample); advice != "" {
+		return nil, "", errors.New(advice)
+	}
+	text, name = raw, string(UTF8)
+	kind, rest := detect(sample)
+	switch {
+	case decoders[kind] != nil:
+		text, name = decoders[kind].NewDecoder().Reader(raw), string(kind)
+	case kind == UTF8 || mostlyUTF8(sample):
+		rest = bytes.TrimPrefix(sample, []byte("\ufeff"))
+	default:
+		lines := sample
+		if end := bytes.LastIndexAny(sample, "\r\n"); end > 0 { // the sample may end inside a character
+			lines = sample[:end]
+		}
+		if _, e, called := codePage(lines); called != "" {
+			text, name = e.NewDecoder().Reader(raw), called
+		}
+	}
+	if bytes.IndexByte(sample, '\n') < 0 && bytes.IndexByte(sample, '\r') >= 0 {
+		text = returnsAsNewlines{text}
+	}
+	_, err = raw.Discard(len(sample) - len(rest))
+	return text, name, err
+}
+
+// mostlyUTF8 says whether a text is UTF-8 with a few damaged characters.
+func mostlyUTF8(raw []byte) bool {
+	valid, invalid := 0, 0
+	for _, r := range string(raw) {
+		if r == utf8.RuneError {
+			invalid++
+		} else if r >= utf8.RuneSelf {
+			valid++
+		}
+	}
+	return invalid*4 <= valid
+}
+
+type returnsAsNewlines struct{ io.Reader }
+
+func (r returnsAsNewlines) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	for i, c := range p[:n] {
+		if c == '\r' {
+			p[i] = '\n'
+		}
+	}
+	return n, err
+}
