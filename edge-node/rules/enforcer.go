@@ -15,7 +15,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/barrage-im/barrage/filter/corpus"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -43,10 +42,6 @@ const (
 	// as scanning a short message.
 	timedOf = 16
 )
-
-// baseline returns ordinary messages that good rules rarely match. They are generated
-// when the first rules are loaded.
-var baseline = sync.OnceValue(corpus.Canary)
 
 // A Source provides the rules, and receives reports on them.
 type Source interface {

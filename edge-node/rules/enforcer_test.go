@@ -256,3 +256,19 @@ func TestASetThatGoesWhileItIsLoadedDoesNotComeBack(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLogSaysWhatTheHitRateDoesNotShow(t *testing.T) {
+	me := newSigner(t, 'a')
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		s := startEnforcer(t, Config{Keys: []string{me.public}}, w)
+		w.put(aSet("words", "*", w.stage(me, "words", 1, modeEnforce, word("그리고", filter.Flag), word("です", filter.Flag))))
+		settle()
+		s.expect("lobby", "そうです", filter.Flag)
+		for _, want := range []string{`untested="script Hangul (1)"`, "language=Japanese"} {
+			if !strings.Contains(s.log.String(), want) {
+				t.Errorf("the log has no %s:\n%s", want, s.log)
+			}
+		}
+	})
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/filter/corpus"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -119,7 +120,8 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 	took := time.Since(began)
 	s.met.build.Observe(took.Seconds())
 	made := &set{name: name, rooms: rooms, stage: stage, filter: compiled, built: took}
-	made.hits = made.rate(baseline())
+	made.guard = corpus.Guard(compiled, entries)
+	made.hits = made.guard.Trials[0].Percent() / 100
 	return made, nil
 }
 
@@ -135,6 +137,21 @@ func (s *Enforcer) checkHitRate(made, before *set) error {
 	}
 	return refuse(reasonHits, "the rules match %.2f%% of ordinary messages, the limit is %.2f%%; check the list, or push it with --accept-hits",
 		100*made.hits, 100*most)
+}
+
+// warnOfGuard logs what the hit rate does not show. It is no reason for a refusal: rules that are
+// in force must load on a newer edge too, and the other languages have too few messages for the limit.
+func (s *Enforcer) warnOfGuard(r *set) {
+	if gaps := r.guard.Gaps; len(gaps) > 0 {
+		s.log.Warn("some filter entries were not tested, because there are no ordinary messages for them; use barrage filter check --against",
+			"set", r.name, "version", r.version(), "untested", gaps.String())
+	}
+	for _, t := range r.guard.Trials[1:] {
+		if t.Percent() > corpus.MaxPercent {
+			s.log.Warn("the filter rules match many ordinary messages of a language; use barrage filter check",
+				"set", r.name, "version", r.version(), "language", t.Language, "hits", t.Hits, "messages", t.Messages)
+		}
+	}
 }
 
 // finish applies the result of a load.
@@ -154,6 +171,7 @@ func (s *Enforcer) finish(r loadResult) {
 		s.met.describe(w.force)
 		s.log.Info("filter rules are in force", "set", w.name, "version", w.force.version(), "mode", w.force.mode(), "words", w.force.filter.Len(),
 			"engine", w.force.filter.Engine(), "built_in", w.force.built.Round(time.Millisecond), "canary_hits", w.force.hits)
+		s.warnOfGuard(w.force)
 	case errors.As(r.err, &no):
 		w.refused, w.problem = w.stage, brief(r.err)
 		s.met.refused.WithLabelValues(no.reason).Inc()

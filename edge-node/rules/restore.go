@@ -47,6 +47,7 @@ func (s *Enforcer) restoreOne(path string) error {
 	s.sets[made.name] = &setState{name: made.name, force: made}
 	s.met.describe(made)
 	s.log.Info("filter rules are in force, restored from a copy", "set", made.name, "version", made.version(), "mode", made.mode(), "words", made.filter.Len())
+	s.warnOfGuard(made)
 	return nil
 }
 

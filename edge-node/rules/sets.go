@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/filter/corpus"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -17,6 +18,7 @@ type set struct {
 	filter *filter.Filter
 	built  time.Duration // how long compiling took
 	hits   float64       // share of the baseline messages that it matches
+	guard  corpus.Findings
 }
 
 // holds reports whether r has the bundle of this stage. r may be nil.
@@ -42,20 +44,6 @@ func (r *set) with(rooms string, stage *rpc.FilterStage) *set {
 	n := *r
 	n.rooms, n.stage = rooms, stage
 	return &n
-}
-
-// rate returns the share of texts that the set matches.
-func (r *set) rate(texts [][]byte) float64 {
-	if len(texts) == 0 {
-		return 0
-	}
-	hits := 0
-	for _, text := range texts {
-		if r.filter.Judge(text, filter.MinSeverity).Action != filter.Pass {
-			hits++
-		}
-	}
-	return float64(hits) / float64(len(texts))
 }
 
 // activeSets are all sets in force. Only the cache covers changes.

@@ -7,17 +7,30 @@ import (
 	"io"
 
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/filter/corpus"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-// defaultMaxHits is the maximum share of ordinary messages that a set may match, in
-// percent. More is probably a mistake in a list.
-const defaultMaxHits = 5
+// Defaults of check.
+const (
+	defaultMaxHits = corpus.MaxPercent
+	defaultTop     = 20
+)
 
 type checkOptions struct {
 	Pub     string  `yaml:"pub" value:"FILE" help:"file with the public keys, to check a bundle's signature"`
 	MaxHits float64 `yaml:"max-hits" help:"maximum share of ordinary messages with a match, in percent"`
+	Against string  `yaml:"against" value:"FILE" help:"your own chat to try the lists on: one message per line, JSON, or a table with a header; -: standard input"`
+	Field   string  `yaml:"field" value:"NAME" help:"column or JSON member with the text in --against; empty: text, message or a similar name"`
+	Top     int     `yaml:"top" help:"number of entries to show for --against, those with the most hits first"`
+}
+
+func (o checkOptions) Validate() error {
+	if o.Top < 0 {
+		return fmt.Errorf("top %d: use 0 or more", o.Top)
+	}
+	return nil
 }
 
 // checkView is the result of check and compile in JSON.
@@ -25,24 +38,42 @@ type checkView struct {
 	Mistakes int      `json:"mistakes"`
 	Problems []string `json:"problems"` // mistakes and warnings
 	Entries  int      `json:"entries"`
-	Messages int      `json:"messages"` // ordinary messages that were tried
+	Messages int      `json:"messages"` // ordinary messages in Chinese and English
 	Hits     int      `json:"hits"`     // how many of them match
+
+	Languages []languageView `json:"languages"`
+	Untested  corpus.Gaps    `json:"untested"`
+	Against   *againstView   `json:"against,omitempty"`
 
 	Bundle  string `json:"bundle,omitempty"` // the file that compile has written
 	Set     string `json:"set,omitempty"`
 	Version uint64 `json:"version,omitempty"`
 }
 
+// languageView is the result for the ordinary messages of a language.
+type languageView struct {
+	Language string `json:"language"`
+	Messages int    `json:"messages"`
+	Hits     int    `json:"hits"`
+}
+
 // viewCheck describes a set. r is nil if it cannot be compiled.
 func viewCheck(s *set, r *report) checkView {
 	v := checkView{Mistakes: s.fatal, Problems: append([]string{}, s.problems...), Entries: len(s.entries)}
-	if r != nil {
-		v.Messages, v.Hits = r.messages, r.hit
+	v.Languages, v.Untested = []languageView{}, corpus.Gaps{}
+	if r == nil {
+		return v
+	}
+	v.Messages, v.Hits, v.Untested = r.Trials[0].Messages, r.Trials[0].Hits, r.Gaps
+	for _, t := range r.Trials {
+		if t.Relevant {
+			v.Languages = append(v.Languages, languageView{t.Language, t.Messages, t.Hits})
+		}
 	}
 	return v
 }
 
-func check(_ context.Context, c *cli.Call, o *checkOptions) error {
+func check(ctx context.Context, c *cli.Call, o *checkOptions) error {
 	paths := c.Args
 	all, err := load(paths, o.Pub)
 	if err != nil {
@@ -58,14 +89,27 @@ func check(_ context.Context, c *cli.Call, o *checkOptions) error {
 		all.problems = append(all.problems, paths[0]+": warning: the signature was not checked; use --pub")
 	}
 	r := all.compileSet(o.MaxHits)
+	var own *againstView
+	if o.Against == "" {
+		c.Ignoref([]string{"field", "top"}, "without --against")
+	} else if r != nil {
+		if own, err = all.against(ctx, c, r.filter, o); err != nil {
+			return err
+		}
+	}
 	if c.JSON {
-		return errors.Join(ops.WriteJSON(c.Out, viewCheck(all, r)), all.writeProblems(io.Discard))
+		v := viewCheck(all, r)
+		v.Against = own
+		return errors.Join(ops.WriteJSON(c.Out, v), all.writeProblems(io.Discard))
 	}
 	problems := all.writeProblems(c.Out)
 	if r != nil {
 		if err := r.write(c.Out, all); err != nil {
 			return err
 		}
+	}
+	if own != nil {
+		return errors.Join(own.write(c.Out), problems)
 	}
 	return problems
 }

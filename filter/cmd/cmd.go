@@ -24,8 +24,9 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "check", Args: "FILE...", Summary: "Find mistakes in word lists or in a bundle",
-				Examples: "barrage filter check words.txt more.txt\nbarrage filter check rules.bundle --pub keys/filter.pub",
-				Action:   cli.Do(func() checkOptions { return checkOptions{MaxHits: defaultMaxHits} }, check),
+				Examples: "barrage filter check words.txt more.txt\nbarrage filter check rules.bundle --pub keys/filter.pub\n" +
+					"# Show what the list would hit in your own chat:\nbarrage filter check words.txt --against chat.txt",
+				Action: cli.Do(func() checkOptions { return checkOptions{MaxHits: defaultMaxHits, Top: defaultTop} }, check),
 			},
 			{
 				Name: "test", Args: "FILE [TEXT...]", Summary: "Show what a word list or a bundle does with a text",

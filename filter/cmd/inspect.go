@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -12,30 +11,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
-// Limits of the report.
-const (
-	maxReported = 20 // remarks of one kind
-	maxWorst    = 10 // entries with the most matches in ordinary messages
-)
-
-// report is the result of compiling and testing a set.
-type report struct {
-	filter   *filter.Filter
-	built    time.Duration
-	messages int // of the canary corpus
-	hit      int // messages with a match
-	worst    []worst
-}
-
-// worst is an entry that matches ordinary messages.
-type worst struct {
-	entry   uint32
-	hits    int
-	example []byte // the first message with a match
-}
-
-// percent returns the share of ordinary messages with a match.
-func (r *report) percent() float64 { return 100 * float64(r.hit) / float64(max(1, r.messages)) }
+// maxReported is the number of remarks of one kind that are shown.
+const maxReported = 20
 
 // compileSet compiles and tests a set, and adds the problems that it finds to the set.
 // maxHits is the percentage of ordinary messages that may match. It returns nil if the
@@ -57,8 +34,10 @@ func (s *set) compileSet(maxHits float64) *report {
 		return nil
 	}
 	s.checkOwnMatches(f)
-	r.canary()
-	s.tooMany(r, maxHits)
+	s.onlyExceptions()
+	r.Findings = corpus.Guard(f, s.entries)
+	s.tooMany(r.Trials, maxHits, "raise --max-hits")
+	s.untested(r.Gaps)
 	return r
 }
 
@@ -149,62 +128,6 @@ func (s *set) checkOwnMatches(f *filter.Filter) {
 	if reported > maxReported {
 		s.problems = append(s.problems, fmt.Sprintf("warning: and %d more words that do not match their own entry", reported-maxReported))
 	}
-}
-
-// canary scans ordinary messages with the filter.
-func (r *report) canary() {
-	byEntry := map[uint32]*worst{}
-	var spans []filter.Span
-	for _, message := range corpus.Canary() {
-		r.messages++
-		spans = r.filter.Scan(spans[:0], message)
-		if len(spans) == 0 {
-			continue
-		}
-		r.hit++
-		for i, m := range spans {
-			if slices.ContainsFunc(spans[:i], func(before filter.Span) bool { return before.Entry == m.Entry }) {
-				continue // count an entry once for each message
-			}
-			w := byEntry[m.Entry]
-			if w == nil {
-				w = &worst{entry: m.Entry, example: message}
-				byEntry[m.Entry] = w
-			}
-			w.hits++
-		}
-	}
-	for _, w := range byEntry {
-		r.worst = append(r.worst, *w)
-	}
-	slices.SortFunc(r.worst, func(a, b worst) int {
-		return cmp.Or(cmp.Compare(b.hits, a.hits), cmp.Compare(a.entry, b.entry))
-	})
-	r.worst = r.worst[:min(len(r.worst), maxWorst)]
-}
-
-// tooMany reports a set that matches more ordinary messages than allowed. A list that
-// matches nearly everything is a mistake, even if it is signed.
-func (s *set) tooMany(r *report, limit float64) {
-	if r.percent() > limit {
-		s.fatal++
-		s.problems = append(s.problems, fmt.Sprintf("%.1f %% of ordinary messages have a match, more than the %g %% allowed; check the worst entries, or raise --max-hits", r.percent(), limit))
-	}
-}
-
-// write prints the report.
-func (r *report) write(w io.Writer, s *set) error {
-	_, err := fmt.Fprintf(w, "%s of %s: engine %s, %s, built in %s\n%d of %d ordinary messages hit (%.2f %%)\n",
-		human.Count(r.filter.Len(), "entry", "entries"), human.Count(len(s.lists), "list", "lists"), r.filter.Engine(), human.Size(r.filter.MemBytes()),
-		r.built.Round(10*time.Microsecond), r.hit, r.messages, r.percent())
-	for _, entry := range r.worst {
-		if err != nil {
-			return err
-		}
-		e := &s.entries[entry.entry]
-		_, err = fmt.Fprintf(w, "%6d  %s (%s), for example: %s\n", entry.hits, asWritten(clip(e.Word, 40)), s.where(entry.entry), asWritten(clip(string(entry.example), 60)))
-	}
-	return err
 }
 
 // writeProblems prints the problems, and returns an error if one of them is fatal.

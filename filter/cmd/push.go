@@ -38,7 +38,7 @@ type pushOptions struct {
 	Regions    []string      `yaml:"regions" help:"regions for this version; empty: all regions, which also replaces versions that are in force in single regions"`
 	Mode       string        `yaml:"mode" value:"MODE" help:"enforce, or report (verdicts are only reported); empty: the mode in the bundle, or enforce"`
 	Key        string        `yaml:"key" value:"FILE" help:"private key to sign lists with; empty: filter.key in --tls"`
-	AcceptHits bool          `yaml:"accept_hits" help:"apply the rules even if they match far more messages than the previous version"`
+	AcceptHits bool          `yaml:"accept_hits" help:"apply the rules even if they match many ordinary messages"`
 	Wait       time.Duration `yaml:"wait" help:"how long to wait for the edges; 0: do not wait"`
 }
 
@@ -64,7 +64,7 @@ func push(ctx context.Context, c *cli.Call, o *pushOptions) error {
 	var p *parcel
 	if slices.ContainsFunc(inputs, func(in input) bool { return bundle.Is(in.data) }) {
 		c.Ignoref([]string{"key"}, "on a bundle, which is signed already")
-		p, err = o.fromBundle(inputs)
+		p, err = o.fromBundle(inputs, c.Err)
 	} else {
 		p, err = o.fromLists(inputs, c.Err)
 	}
@@ -110,8 +110,9 @@ func readInputs(paths []string) ([]input, error) {
 	return all, nil
 }
 
-// fromBundle returns the parcel for a bundle that "barrage filter compile" made.
-func (o pushOptions) fromBundle(inputs []input) (*parcel, error) {
+// fromBundle returns the parcel for a bundle that "barrage filter compile" made. It writes
+// warnings to remarks.
+func (o pushOptions) fromBundle(inputs []input, remarks io.Writer) (*parcel, error) {
 	if len(inputs) != 1 {
 		return nil, errors.New("push either one bundle or lists, not both")
 	}
@@ -125,6 +126,12 @@ func (o pushOptions) fromBundle(inputs []input) (*parcel, error) {
 	case o.Set != "" && o.Set != b.Name:
 		return nil, fmt.Errorf("%s was made for the set %s, not %s", path, b.Name, o.Set)
 	}
+	var read set
+	read.addBundle(path, b)
+	read.guardPush(false) // compile has applied the limit that its user chose
+	if err := read.writeProblems(remarks); err != nil {
+		return nil, err
+	}
 	return &parcel{set: b.Name, mode: cmp.Or(o.Mode, b.Mode, bundle.Enforce), version: b.Version, data: inputs[0].data}, nil
 }
 
@@ -135,6 +142,9 @@ func (o pushOptions) fromLists(inputs []input, remarks io.Writer) (*parcel, erro
 		if err := read.addList(in.path, in.data); err != nil {
 			return nil, err
 		}
+	}
+	if read.fatal == 0 {
+		read.guardPush(!o.AcceptHits)
 	}
 	if read.fatal > 0 {
 		return nil, errors.New(strings.Join(read.problems, "\n"))

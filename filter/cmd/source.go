@@ -27,7 +27,7 @@ type set struct {
 
 // addList reads a list as its user has saved it. Mistakes inside it are added to problems.
 func (s *set) addList(path string, data []byte) error {
-	source, notes, err := tidy(data)
+	source, notes, err := tidy(path, data)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -35,11 +35,22 @@ func (s *set) addList(path string, data []byte) error {
 		s.problems = append(s.problems, path+": "+note)
 	}
 	l, problems := filter.ParseList(listName(path), source)
-	s.lists, s.files = append(s.lists, l), append(s.files, path)
+	s.add(l, path)
 	for _, p := range problems {
 		s.problem(path, p)
 	}
+	s.useless(path, l)
 	return nil
+}
+
+func (s *set) add(l *filter.List, file string) {
+	s.lists, s.files, s.entries = append(s.lists, l), append(s.files, file), append(s.entries, l.Entries...)
+}
+
+func (s *set) addBundle(path string, b *bundle.Bundle) {
+	for _, l := range b.Lists {
+		s.add(l, path+"("+l.Name+")")
+	}
 }
 
 // load reads the files. It returns an error if a file cannot be read at all; mistakes
@@ -63,15 +74,10 @@ func load(paths []string, pub string) (*set, error) {
 		if s.bundle, err = openBundle(data, pub); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		for _, l := range s.bundle.Lists {
-			s.lists, s.files = append(s.lists, l), append(s.files, path+"("+l.Name+")")
-		}
+		s.addBundle(path, s.bundle)
 	}
 	if s.bundle == nil && pub != "" {
 		return nil, ops.Usagef("--pub works only with a bundle, because lists are not signed")
-	}
-	for _, l := range s.lists {
-		s.entries = append(s.entries, l.Entries...)
 	}
 	return s, nil
 }

@@ -1,9 +1,12 @@
 package cmd
 
 import (
-	"encoding/json"
+	"bytes"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -12,13 +15,13 @@ import (
 )
 
 // tidy converts a file that was saved or exported in another format into an ordinary
-// list. It handles separators, quotes, bullets, columns, several words in one line, and
-// JSON arrays. notes say what was removed. Words keep their line numbers, unless a line
+// list. It handles separators, quotes, bullets, numbers, several words in one line, tables
+// and JSON. notes say what was removed. Words keep their line numbers, unless a line
 // with several words is split.
 //
 // Only commands that read files of users do this. The result is what gets compiled, so
 // edges never have to guess.
-func tidy(data []byte) (source []byte, notes []string, err error) {
+func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 	if advice := textfile.Foreign(data); advice != "" {
 		return nil, nil, errors.New(advice)
 	}
@@ -36,16 +39,40 @@ func tidy(data []byte) (source []byte, notes []string, err error) {
 	default:
 		notes = append(notes, "read as "+string(encoding))
 	}
+	if bytes.Contains(text, []byte("\n```")) && len(fence.FindAllIndex(text, 3)) == 2 {
+		text, notes = fence.ReplaceAll(text, nil), append(notes, "the Markdown fence is ignored")
+	}
 	lines := strings.Split(string(text), "\n")
-	words := entryLines(lines)
-	for _, step := range []func([]string, []int) string{allInOne, bulleted, separated, quoted, columned} {
-		if note := step(lines, words); note != "" {
-			notes = append(notes, note)
-			words = entryLines(lines)
+	inJSON, note, err := fromJSON(string(text), lines)
+	if err != nil {
+		return nil, nil, err
+	}
+	if note != "" {
+		notes = append(notes, note)
+	}
+	if note := framed(lines); note != "" {
+		notes = append(notes, note)
+	} else {
+		steps := []func([]string, []int) string{allInOne, bulleted, numbered, separated, quoted, columned}
+		if ext := strings.ToLower(filepath.Ext(path)); ext == ".csv" || ext == ".tsv" {
+			steps = append(steps, headed)
 		}
+		words := entryLines(lines)
+		for _, step := range steps {
+			if note := step(lines, words); note != "" {
+				notes = append(notes, note)
+				words = entryLines(lines)
+			}
+		}
+	}
+	for i, words := range inJSON {
+		lines[i] = strings.Join(words, "\n")
 	}
 	return []byte(strings.Join(lines, "\n")), notes, nil
 }
+
+// fence finds the lines around a block of code in Markdown.
+var fence = regexp.MustCompile("(?m)^```[a-z]*\r?$")
 
 // entryLines returns the indexes of the lines that hold words. It leaves out lines with a
 // tab: they have options after it, so they are in this program's format already.
@@ -76,15 +103,6 @@ func allInOne(lines []string, words []int) string {
 	}
 	parted := 0
 	for _, i := range words[:min(len(words), manyInOne)] {
-		var list []string
-		if json.Unmarshal([]byte(lines[i]), &list) == nil && len(list) > 0 {
-			for k := range list {
-				list[k] = marked.Replace(list[k])
-			}
-			lines[i] = strings.Join(list, "\n")
-			parted += len(list)
-			continue
-		}
 		for _, separator := range separators {
 			if parts := strings.Split(lines[i], string(separator)); len(parts) >= least {
 				lines[i] = strings.Join(parts, "\n")
@@ -129,6 +147,48 @@ func bullet(line string) (after, mark string, ok bool) {
 		}
 	}
 	return line, "", false
+}
+
+// rowNumber splits a line into a number, the mark after it, and a word.
+var rowNumber = regexp.MustCompile(`^\s*[(（]?(\d+)(?:\s*([.):．）、：]|-\s)\s*|\s+)(\S.*)`)
+
+// numbered removes the numbers of a numbered list. Without a mark and a space after them
+// they could be parts of words, so they must count up.
+func numbered(lines []string, words []int) string {
+	n, before := 0, 0
+	for k, i := range words {
+		if (k-n)*10 > len(words) {
+			return ""
+		}
+		m := rowNumber.FindStringSubmatch(lines[i])
+		if m == nil {
+			continue
+		}
+		number, _ := strconv.Atoi(m[1]) // too large: it does not count up
+		spaced := m[2] != "" && strings.Contains(m[0], m[2]+" ")
+		if spaced || number == before+1 && len(words) > 2 && strings.ContainsFunc(m[3], unicode.IsLetter) {
+			n++
+		}
+		before = number
+	}
+	if !nearly(n, len(words)) {
+		return ""
+	}
+	for _, i := range words {
+		if m := rowNumber.FindStringSubmatch(lines[i]); m != nil {
+			lines[i] = strings.TrimSpace(m[3])
+		}
+	}
+	return "the numbers before the words are ignored"
+}
+
+// headed removes the header of a table that has one column.
+func headed(lines []string, words []int) string {
+	if len(words) < 2 || named([]string{strings.TrimSpace(lines[words[0]])}, wordNames) < 0 {
+		return ""
+	}
+	lines[words[0]] = ""
+	return fmt.Sprintf("the header on line %d is ignored", words[0]+1)
 }
 
 // separated removes separators at the ends of lines.
@@ -178,12 +238,14 @@ func quoted(lines []string, words []int) string {
 	return "quotes around the words are ignored"
 }
 
-// columned keeps the first column of a table.
+// columned keeps the first column of a table without a header.
 func columned(lines []string, words []int) string {
 	for _, separator := range separators + "|" {
 		counts := map[int]int{}
 		for _, i := range words {
-			counts[strings.Count(lines[i], string(separator))]++
+			if strings.Contains(strings.Trim(lines[i], "| \r"), string(separator)) { // | at the ends is a mark
+				counts[len(cells(lines[i], separator))-1]++
+			}
 		}
 		delete(counts, 0)
 		for marks, n := range counts {
@@ -191,8 +253,7 @@ func columned(lines []string, words []int) string {
 				continue
 			}
 			for _, i := range words {
-				first, _, _ := strings.Cut(lines[i], string(separator))
-				lines[i], _ = unquote(first)
+				lines[i] = asEntry(cells(lines[i], separator)[0])
 			}
 			return fmt.Sprintf("only the first of %d columns is used; write severities and categories as options after a tab", marks+1)
 		}
@@ -205,7 +266,8 @@ func columned(lines []string, words []int) string {
 func lastColumnRepeats(lines []string, words []int, separator rune) bool {
 	seen, numbers := map[string]bool{}, 0
 	for _, i := range words {
-		cell := strings.TrimSpace(lines[i][strings.LastIndex(lines[i], string(separator))+utf8.RuneLen(separator):])
+		row := cells(lines[i], separator)
+		cell := row[len(row)-1]
 		seen[cell] = true
 		if strings.IndexFunc(cell, func(r rune) bool { return !unicode.IsDigit(r) && r != '.' }) < 0 {
 			numbers++

@@ -26,12 +26,12 @@ func TestListsAsPeopleSaveThem(t *testing.T) {
 		"bullets":              {head + "- zounds\n- gadzooks\n- egad\n", `"-" before the words is ignored`},
 		"in one line":          {head + "zounds, gadzooks, egad\n", "3 words in one line were split"},
 		"in one line, Chinese": {head + "zounds、gadzooks、egad\n", "3 words in one line were split"},
-		"as JSON":              {head + `["zounds", "gadzooks", "egad"]` + "\n", "3 words in one line were split"},
+		"as JSON":              {head + `["zounds", "gadzooks", "egad"]` + "\n", "read as JSON: 3 words"},
 		"with a severity":      {head + "zounds,3\ngadzooks,1\negad,2\n", "only the first of 2 columns is used"},
 		"a table":              {head + "zounds,3,old\ngadzooks,1,old\negad,2,old\n", "only the first of 3 columns is used"},
 		"Notepad":              {wide(head + "zounds\r\ngadzooks\r\negad\r\n"), "read as UTF-16"},
 	} {
-		source, notes, err := tidy([]byte(c.text))
+		source, notes, err := tidy("t.txt", []byte(c.text))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -60,7 +60,7 @@ func TestOrdinaryListsStayAsTheyAre(t *testing.T) {
 		"%list 1\nrock'n'roll\n'tis\nzounds\n",
 		"%list 1\na phrase, with a comma\n",
 	} {
-		if source, notes, err := tidy([]byte(text)); err != nil || string(source) != text || len(notes) > 0 {
+		if source, notes, err := tidy("t.txt", []byte(text)); err != nil || string(source) != text || len(notes) > 0 {
 			t.Errorf("%q became %q, %q, %v", text, source, notes, err)
 		}
 	}

@@ -13,10 +13,13 @@ import (
 var chatData string
 
 // chat has the lines of chatData, by section.
-var chat = sync.OnceValue(func() map[string][]string {
+var chat = sync.OnceValue(func() map[string][]string { return sections(chatData) })
+
+// sections returns the lines of a data file, by section.
+func sections(data string) map[string][]string {
 	sections := map[string][]string{}
 	name := ""
-	for line := range strings.Lines(chatData) {
+	for line := range strings.Lines(data) {
 		line = strings.TrimSpace(line)
 		switch {
 		case line == "" || line[0] == '#':
@@ -27,7 +30,7 @@ var chat = sync.OnceValue(func() map[string][]string {
 		}
 	}
 	return sections
-})
+}
 
 // fill appends a template and replaces its placeholders: {zh} and {en} by a common word,
 // {n} by a number, and each other {name} by a line of that section.

@@ -1,0 +1,233 @@
+package cmd
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
+)
+
+// chatSample is the number of bytes from which the format of a chat is recognised.
+const chatSample = 64 << 10
+
+// textNames are the usual names of the column or member with a message's text, the likeliest first.
+var textNames = []string{"text", "message", "content", "body", "msg", "utterance", "comment", "tweet"}
+
+// historyTable is the header of what "barrage room history" prints for people.
+var historyTable = regexp.MustCompile(`^SEQ +TIME +SENDER +KIND +TEXT\s`)
+
+var errLongRecord = fmt.Errorf("a line, row or JSON value has more than %s, and no message is as long; check that it is the right file, and that its quotes are closed", human.Size(maxLine))
+
+// A chatReader streams the messages of a file: lines, JSON, or a table with a header.
+type chatReader struct {
+	field string // name of the column or member; "": one of textNames
+	each  func(message []byte) error
+
+	format   string
+	warnings []string
+	source   io.Reader
+	pending  int // bytes that were read since the last record
+}
+
+func (c *chatReader) warnf(format string, args ...any) {
+	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
+}
+
+// Read bounds what a parser can buffer for one record.
+func (c *chatReader) Read(p []byte) (int, error) {
+	if c.pending > maxLine {
+		return 0, errLongRecord
+	}
+	n, err := c.source.Read(p[:min(len(p), chatSample)])
+	c.pending += n
+	return n, err
+}
+
+// record passes on a message, unless it is empty.
+func (c *chatReader) record(message []byte) error {
+	if c.pending = 0; len(bytes.TrimSpace(message)) == 0 {
+		return nil
+	}
+	return c.each(message)
+}
+
+func (c *chatReader) read(r io.Reader) error {
+	text, encoding, err := textfile.NewReader(r)
+	if err != nil {
+		return err
+	}
+	buffered := bufio.NewReaderSize(text, chatSample)
+	sample, err := buffered.Peek(chatSample)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	c.source = buffered
+	err = c.parse(string(sample))
+	if encoding != string(textfile.UTF8) {
+		c.format += ", " + encoding
+	}
+	return err
+}
+
+func (c *chatReader) parse(sample string) error {
+	if historyTable.MatchString(sample) {
+		return errors.New("this table is for people to read; print it with barrage room history -o json")
+	}
+	if trimmed := strings.TrimSpace(sample); jsonStart.MatchString(trimmed) || trimmed == "[]" || trimmed == "null" {
+		return c.readJSON()
+	}
+	lines := strings.SplitN(sample, "\n", maxTitle+manyInOne)
+	for skip, line := range lines[:min(len(lines), maxTitle)] {
+		for _, separator := range "\t,;" {
+			header := cells(line, separator)
+			if c.field == "" && (len(header) < 2 || !sameWidth(lines[skip:], separator)) {
+				continue
+			}
+			if column := named(header, c.names()); column >= 0 && (len(header) > 1 || !strings.ContainsAny(line, "\t,;")) {
+				c.format = fmt.Sprintf("table, column %q", header[column])
+				return c.readTable(skip+1, separator, column, len(header))
+			}
+		}
+	}
+	if len(lines) > 1 && (fence.MatchString(lines[0]) || strings.HasPrefix(sample, "//") || strings.HasPrefix(sample, "#")) && jsonStart.MatchString(sample[len(lines[0])+1:]) {
+		return fmt.Errorf("it is JSON after the line %q; remove what is not JSON", clip(lines[0], 40))
+	}
+	if c.field != "" {
+		return fmt.Errorf("it has no column %q: its first line is %q; leave out --field to read whole lines", c.field, clip(lines[0], 80))
+	}
+	if len(lines) > 3 && slices.ContainsFunc([]rune("\t,;"), func(separator rune) bool { return sameWidth(lines, separator) }) {
+		c.warnf("it looks like a table, but whole lines were tried; give it a header, and name the column of the text with --field")
+	}
+	c.format = "one message per line"
+	return c.lines(c.record)
+}
+
+func (c *chatReader) names() []string {
+	if c.field != "" {
+		return []string{c.field}
+	}
+	return textNames
+}
+
+// sameWidth says whether most lines have as many cells as the first, and more than one.
+func sameWidth(lines []string, separator rune) bool {
+	width, same, all := len(cells(lines[0], separator)), 0, 0
+	for _, line := range lines[:min(len(lines), manyInOne)] {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		if all++; len(cells(line, separator)) == width {
+			same++
+		}
+	}
+	return width > 1 && same*3 >= all*2
+}
+
+func (c *chatReader) lines(each func([]byte) error) error {
+	lines := bufio.NewScanner(c)
+	lines.Buffer(nil, 2*maxLine) // Read has the limit
+	for lines.Scan() && lines.Err() == nil {
+		c.pending = 0
+		if err := each(lines.Bytes()); err != nil {
+			return err
+		}
+	}
+	return lines.Err()
+}
+
+// readTable reads one column of the rows after the first skip lines.
+func (c *chatReader) readTable(skip int, separator rune, column, width int) error {
+	skipped, first := 0, 0
+	row := func(line int, cells []string) error {
+		switch c.pending = 0; {
+		case line <= skip, len(cells) == 1 && width > 1 && strings.TrimSpace(cells[0]) == "":
+		case len(cells) <= column:
+			skipped, first = skipped+1, cmp.Or(first, line)
+		case column == width-1: // the text may have separators without quotes
+			return c.record([]byte(strings.Join(cells[column:], string(separator))))
+		default:
+			return c.record([]byte(cells[column]))
+		}
+		return nil
+	}
+	defer func() {
+		if skipped > 0 {
+			c.warnf("skipped %s with too few columns or misplaced quotes, the first on line %d", human.Count(skipped, "row", "rows"), first)
+		}
+	}()
+	if separator == '\t' { // most programs that write tabs take a quote for an ordinary character
+		n := 0
+		return c.lines(func(line []byte) error {
+			if n++; len(line) == 0 {
+				return nil
+			}
+			return row(n, cells(string(line), separator))
+		})
+	}
+	rows := csv.NewReader(c)
+	rows.Comma, rows.FieldsPerRecord, rows.TrimLeadingSpace = separator, -1, true
+	for {
+		cells, err := rows.Read()
+		bad, malformed := errors.AsType[*csv.ParseError](err)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case malformed:
+			for line := bad.StartLine; line <= bad.Line; line++ {
+				_ = row(line, nil) // only counts
+			}
+			err = nil
+		case err == nil:
+			line, _ := rows.FieldPos(0)
+			err = row(line, cells)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// readJSON reads any number of JSON values. Messages are the strings in arrays at the top,
+// and at any depth the members with the name that is found first.
+func (c *chatReader) readJSON() error {
+	d, names, member := json.NewDecoder(c), c.names(), ""
+	c.format = "JSON"
+	for {
+		err := walkJSON(d, func(path []string, value json.Token) error {
+			c.pending = 0
+			text, ok := value.(string)
+			name := strings.Join(path[max(0, len(path)-1):], "")
+			if !ok || name == "" && (len(path) > 1 || c.field != "") {
+				return nil
+			}
+			if member == "" && name != "" && named([]string{name}, names) == 0 {
+				member, c.format = name, fmt.Sprintf("JSON, member %q", name)
+			}
+			if name != member {
+				return nil
+			}
+			return c.record([]byte(text))
+		})
+		_, syntax := errors.AsType[*json.SyntaxError](err)
+		switch {
+		case errors.Is(err, io.EOF) && member == "" && c.field != "":
+			return fmt.Errorf("its JSON has no member %q with text; check --field", c.field)
+		case errors.Is(err, io.EOF):
+			return nil
+		case syntax || errors.Is(err, io.ErrUnexpectedEOF):
+			return fmt.Errorf("invalid JSON after byte %d: %w; export the messages again", d.InputOffset(), err)
+		case err != nil:
+			return err
+		}
+	}
+}

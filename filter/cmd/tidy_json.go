@@ -1,0 +1,179 @@
+package cmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/ops/human"
+)
+
+// fromJSON takes the JSON values out of lines, and returns their words by line. The other lines
+// stay, so a list can have its own entries before and after them.
+func fromJSON(text string, lines []string) (words map[int][]string, note string, err error) {
+	found := jsonWords{byLine: map[int][]string{}}
+	first := true
+	for i, at := 0, 0; i < len(lines); i, at = i+1, at+1 {
+		line, rest := strings.TrimSpace(lines[i]), strings.TrimLeft(text[at:], " \t")
+		at += len(lines[i])
+		if line == "" || line[0] == '#' || line[0] == '%' {
+			continue
+		}
+		whole := first && (line[0] == '[' || line[0] == '{') && json.Valid([]byte(rest)) && (len(line) <= 2 || strings.Contains(line, `"`))
+		if first = false; !whole && (line[0] != '[' && line[0] != '{' || !jsonStart.MatchString(rest[:min(len(rest), chatSample)])) {
+			continue
+		}
+		root, last, end, err := readNode(rest, i)
+		if after, _, _ := strings.Cut(rest[end:], "\n"); err == nil && strings.Trim(after, " \t\r,;") != "" {
+			err = fmt.Errorf("%q follows the value", clip(after, 20))
+		}
+		if err != nil {
+			return nil, "", fmt.Errorf("line %d: the list is JSON, but cannot be read: %w; correct it, or write one word per line", last+1, err)
+		}
+		if err := found.add(root); err != nil {
+			return nil, "", err
+		}
+		for lines[i] = ""; i < last; lines[i] = "" {
+			i++
+			at += 1 + len(lines[i])
+		}
+		found.values++
+	}
+	if found.values > 0 {
+		note = "read as JSON: " + human.Count(found.count, "word", "words")
+	}
+	if len(found.sources) > 0 {
+		note += ", from " + clip(strings.Join(found.sources, ", "), 200) + "; the rest is ignored"
+	}
+	return found.byLine, note, nil
+}
+
+// allowNames are parts of the names under which lists keep their innocent words.
+var allowNames = regexp.MustCompile(`(?i)^(white.?list|allow|except|exclu|ignore|safe|false.?pos)`)
+
+// jsonWords finds the words in JSON values.
+type jsonWords struct {
+	byLine        map[int][]string
+	values, count int
+	sources       []string // for the note
+}
+
+func (w *jsonWords) word(text string, line int) {
+	if text = strings.Join(strings.Fields(text), " "); text != "" {
+		w.byLine[line] = append(w.byLine[line], marked.Replace(text))
+		w.count++
+	}
+}
+
+func (w *jsonWords) from(source string) {
+	if len(w.sources) < maxReported && !slices.Contains(w.sources, source) {
+		w.sources = append(w.sources, source)
+	}
+}
+
+func (w *jsonWords) add(n *node) error {
+	switch n.kind {
+	case '{':
+		return w.object(n, false)
+	case '[':
+		for _, element := range n.children {
+			var err error
+			switch {
+			case element.kind == '{':
+				err = w.object(element, true)
+			case element.kind == '[' && len(element.children) > 0: // a row, such as ["word", 3]
+				w.from("the first text of each inner array")
+				if i := slices.IndexFunc(element.children, func(c *node) bool { return c.kind == '"' }); i >= 0 {
+					err = w.add(element.children[i])
+				}
+			default:
+				err = w.add(element)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	default:
+		w.word(n.text, n.line)
+	}
+	return nil
+}
+
+// object finds the words of an object, or refuses to guess. A record is an element of an array.
+func (w *jsonWords) object(n *node, record bool) error {
+	var names []string
+	kinds, texts := map[byte][]*node{}, map[string]bool{}
+	numbers, masks := 0, 0
+	for _, c := range n.children {
+		names, kinds[c.kind] = append(names, c.name), append(kinds[c.kind], c)
+		for _, v := range append([]*node{c}, c.children...) {
+			if v.kind == '"' {
+				texts[v.text] = true
+			}
+		}
+		if isNumber(c.name) {
+			numbers++
+		}
+		if strings.Contains(c.text, "*") {
+			masks++
+		}
+	}
+	arrays, all := kinds['['], len(names)
+	records := func(c *node) bool { return c.kind == '{' && wordMember(c) != nil }
+	nested := func(c *node) bool {
+		return !slices.ContainsFunc(c.children, func(v *node) bool { return v.kind != '[' && v.kind != '{' })
+	}
+	var members []*node
+	switch word := wordMember(n); {
+	case all == 0:
+		return nil
+	case word != nil && (record || word.kind != '"' || len(arrays) == 0 && all < manyInOne):
+		members = []*node{word}
+	case record && len(kinds['"']) == 1 && len(arrays) == 0:
+		members = kinds['"']
+	case record:
+	case numbers == all && len(kinds[0]) == 0, len(kinds['{']) == all && slices.ContainsFunc(n.children, records):
+		members = n.children
+	case len(arrays) > 0 && (len(texts) == 0 || len(texts) >= len(arrays) && len(arrays) <= maxGroups):
+		members = arrays // words by language or category
+	case len(arrays) == 0 && !slices.ContainsFunc(kinds['{'], nested) && (len(kinds['"']) == 0 || len(texts) < len(kinds['"']) || masks == all):
+		w.from("the names of the members") // the values are severities, categories or replacements
+		for _, c := range n.children {
+			w.word(c.name, c.line)
+		}
+		return nil
+	}
+	if len(members) == 0 || slices.ContainsFunc(members, func(c *node) bool { return allowNames.MatchString(c.name) }) {
+		return fmt.Errorf(`line %d: the list is JSON, but it is not clear which member has the words: %q; name that member "word" or "words", or write one word per line`,
+			n.line+1, clip(strings.Join(names[:min(all, maxReported)], ", "), 200))
+	}
+	for _, c := range members {
+		if !isNumber(c.name) && c.kind != '{' {
+			w.from(fmt.Sprintf("%q", c.name))
+		}
+		if err := w.add(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxGroups is the number of arrays in an object up to which they are groups of words. With
+// more, the names may be the words.
+const maxGroups = 100
+
+// wordMember returns the member of an object that has one of wordNames, or nil.
+func wordMember(n *node) *node {
+	names := make([]string, len(n.children))
+	for i, c := range n.children {
+		if c.kind != 0 {
+			names[i] = c.name
+		}
+	}
+	if i := named(names, wordNames); i >= 0 {
+		return n.children[i]
+	}
+	return nil
+}

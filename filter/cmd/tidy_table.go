@@ -1,0 +1,208 @@
+package cmd
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// Limits of tables.
+const (
+	maxTitle    = 5  // lines at the start, in which a header is looked for
+	maxRowLines = 20 // of a row whose quoted cells have line breaks
+)
+
+// A row is on the lines with the indexes from first to last.
+type row struct {
+	first, last int
+	cells       []string
+}
+
+func (r row) cell(column int) string {
+	if column >= len(r.cells) {
+		return ""
+	}
+	return r.cells[column]
+}
+
+// ownOptions finds the options or the comment of an entry in this program's format.
+var ownOptions = regexp.MustCompile(`^[^\t]*\t\s*(#|[a-z]+=)`)
+
+// rowsOf reads the lines as a table. It returns nil if nearly none of them has the separator.
+func rowsOf(lines []string, separator rune) (rows []row) {
+	with := 0
+	for i := 0; i < len(lines); i++ {
+		line := strings.TrimSpace(lines[i])
+		switch {
+		case len(rows) == manyInOne && with < 2:
+			return nil
+		case line == "" || line[0] == '%' || line[0] == '#' && !strings.HasPrefix(line, "#"+string(separator)):
+			continue
+		case strings.Contains(line, "\t") && ownOptions.MatchString(line):
+			continue
+		}
+		r := row{i, i, cells(lines[i], separator)}
+		if strings.Count(line, `"`)%2 == 1 && strings.Contains(line, string(separator)+`"`) {
+			for last := i + 1; last < min(len(lines), i+maxRowLines); last++ {
+				if all := strings.Join(lines[i:last+1], "\n"); quotedCells(all, separator) != nil {
+					r, i = row{i, last, cells(all, separator)}, last
+					break
+				}
+			}
+		}
+		if strings.Contains(strings.Trim(line, "|"), string(separator)) { // | at the ends is a mark
+			with++
+		}
+		rows = append(rows, r)
+	}
+	if with < min(2, len(rows)) {
+		return nil
+	}
+	return rows
+}
+
+// framed reads a table that has a header, or numbers its rows. It keeps the column of the words.
+func framed(lines []string) string {
+	for _, separator := range "\t" + separators + "|" {
+		rows := rowsOf(lines, separator)
+		if rows == nil {
+			continue
+		}
+		var empty []row // and the rule of a Markdown table
+		rows = slices.DeleteFunc(rows, func(r row) bool {
+			blank := len(r.cells) > 1 && strings.Trim(strings.Join(r.cells, ""), "-: ") == ""
+			if blank {
+				empty = append(empty, r)
+			}
+			return blank
+		})
+		header, column := findHeader(rows)
+		if header < 0 {
+			column = afterNumbers(rows)
+		}
+		if column < 0 {
+			continue
+		}
+		note := fmt.Sprintf("read as a table: only column %d is used", column+1)
+		if header >= 0 && column == len(rows[header].cells) {
+			note = `read as a table, but no column has the words: name it "word"`
+		} else if header >= 0 {
+			note += fmt.Sprintf(" (%q), and the header on line %d is ignored", clip(rows[header].cell(column), 40), rows[header].first+1)
+		}
+		if header > 0 {
+			note += ", as is the title above it"
+		}
+		for _, r := range empty {
+			lines[r.first] = ""
+		}
+		for i, r := range rows {
+			if len(r.cells) == 1 && (i > header || strings.HasPrefix(r.cells[0], "!")) {
+				continue // an entry that was added to the table
+			}
+			if clear(lines[r.first : r.last+1]); i > header {
+				lines[r.first] = asEntry(r.cell(column))
+			}
+		}
+		return note + "; write severities and categories as options after a tab"
+	}
+	return ""
+}
+
+// findHeader returns the index of the header and of the column of the words, or -1 for both.
+func findHeader(rows []row) (header, column int) {
+	for i, r := range rows[:min(len(rows), maxTitle)] {
+		below, width := rows[i+1:], len(r.cells)
+		if width < 2 || width >= manyInOne || slices.ContainsFunc(r.cells, isNumber) {
+			continue
+		}
+		fits, repeated, overNumbers := 0, false, false
+		for _, b := range below {
+			if len(b.cells) > 1 && len(b.cells) <= width {
+				fits++
+			}
+		}
+		for c, name := range r.cells[1:] {
+			repeated = repeated || name != "" && slices.ContainsFunc(below, func(b row) bool { return b.cell(c+1) == name })
+		}
+		for c, name := range r.cells {
+			overNumbers = overNumbers || name != "" && len(below) > 1 && !slices.ContainsFunc(below, func(b row) bool { return !isNumber(b.cell(c)) })
+		}
+		column = named(r.cells, wordNames)
+		other := named(r.cells, otherNames) >= 0
+		switch {
+		case fits*3 < len(below)*2, len(below) == 0 && (i > 0 || column < 0 || !other):
+		case column >= 0 && (other || overNumbers || i == 0 && !repeated && strings.Join(r.cells, "") != r.cells[column]):
+			return i, column
+		case i == 0 && !repeated && (overNumbers || other):
+			return i, firstText(r, below)
+		}
+	}
+	return -1, -1
+}
+
+// firstText returns the first column that has no other name, and different texts in most rows.
+// Failing that, it returns the first one without another name, or else the number of columns.
+func firstText(header row, rows []row) int {
+	first := len(header.cells)
+	for column, name := range header.cells {
+		if named([]string{name}, otherNames) >= 0 {
+			continue
+		}
+		if distinctTexts(rows, column)*2 > len(rows) {
+			return column
+		}
+		first = min(first, column)
+	}
+	return first
+}
+
+func distinctTexts(rows []row, column int) int {
+	seen := map[string]bool{}
+	for _, r := range rows {
+		if cell := r.cell(column); strings.ContainsFunc(cell, unicode.IsLetter) {
+			seen[cell] = true
+		}
+	}
+	return len(seen)
+}
+
+// afterNumbers returns 1 if the first column has rising numbers and the second has words, or -1.
+// Listed numbers with a category are not such a table, because categories repeat.
+func afterNumbers(rows []row) int {
+	rising, before := 0, -1
+	for _, r := range rows {
+		if n, err := strconv.Atoi(r.cell(0)); err == nil && n > before {
+			rising, before = rising+1, n
+		}
+	}
+	if nearly(rising, len(rows)) && nearly(distinctTexts(rows, 1), len(rows)) {
+		return 1
+	}
+	return -1
+}
+
+// innerMarks finds escapes, and the marks that need one inside a word.
+var innerMarks = regexp.MustCompile(`\\[#%!*|=\\]|[*|\\]`)
+
+// asEntry writes a cell as an entry. Marks at its ends and escapes keep their meaning. Inside
+// it, and several in a row as in f***, they are ordinary characters.
+func asEntry(cell string) string {
+	cell, _ = unquote(strings.Join(strings.Fields(cell), " "))
+	var b strings.Builder
+	if strings.HasPrefix(cell, "#") || strings.HasPrefix(cell, "%") {
+		b.WriteByte('\\')
+	}
+	start, from := len(cell)-len(strings.TrimPrefix(cell, "!")), 0
+	for _, m := range innerMarks.FindAllStringIndex(cell, -1) {
+		i := m[0]
+		atEnd := i == start && !strings.HasPrefix(cell[i:], "**") || i == len(cell)-1 && (!strings.HasSuffix(cell, "**") || strings.HasSuffix(cell, `\**`))
+		if m[1] == i+1 && (!atEnd || cell[i] == '\\') {
+			b.WriteString(cell[from:i] + `\`)
+			from = i
+		}
+	}
+	return b.String() + cell[from:]
+}

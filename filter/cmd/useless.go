@@ -1,0 +1,49 @@
+package cmd
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/barrage-im/barrage/filter"
+)
+
+// leftovers finds what remains of a format that tidy does not know: separators, markup, a number
+// or a remark beside the word, or many words in one line.
+var leftovers = regexp.MustCompile(`[,;，；、：<>"={}(\[]|:[^/]|\s[-–]\s|\S\s+\d+$|^\d+[.)]\s|^/.+/[a-z]*$|(\S+\s+){5}`)
+
+// useless warns of a list that is valid, but would not find what its author means.
+func (s *set) useless(path string, l *filter.List) {
+	var odd []*filter.Entry
+	numbered := 0
+	for i := range l.Entries {
+		e := &l.Entries[i]
+		if !strings.ContainsFunc(e.Word, func(r rune) bool { return !unicode.IsLetter(r) }) || !strings.ContainsFunc(e.Word, unicode.IsLetter) {
+			continue
+		}
+		if leftovers.MatchString(strings.Trim(e.Word, plainEnds)) {
+			odd = append(odd, e)
+		}
+		if m := rowNumber.FindStringSubmatch(e.Word); m != nil && m[2] != "" && strings.Contains(m[0], m[2]+" ") {
+			if numbered++; numbered <= maxReported {
+				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is found only with its number; write only the word itself", clip(e.Word, 40))})
+			}
+		}
+	}
+	if len(odd)*2 > len(l.Entries) {
+		s.problem(path, filter.Problem{Line: odd[0].Line, Message: fmt.Sprintf("%d of %d entries look like rows or code, such as %q. Each is searched as one phrase, "+
+			"so the list may find nothing; write one word per line", len(odd), len(l.Entries), clip(odd[0].Word, 40))})
+	}
+	if len(l.Entries) > 1 && named([]string{l.Entries[0].Word}, wordNames) == 0 {
+		s.problem(path, filter.Problem{Line: l.Entries[0].Line, Message: fmt.Sprintf("%q is read as an entry; if it is a header, remove it", l.Entries[0].Word)})
+	}
+}
+
+// onlyExceptions warns of a set without a listed word.
+func (s *set) onlyExceptions() {
+	if len(s.entries) > 0 && !slices.ContainsFunc(s.entries, func(e filter.Entry) bool { return !e.Allow }) {
+		s.problems = append(s.problems, `warning: all entries are exceptions, so nothing would match; for a word that begins with !, write \!`)
+	}
+}
