@@ -115,7 +115,7 @@ func TestPlanMaxBoundsWhatIsPublished(t *testing.T) {
 }
 
 // The events of a server reach KEDA, the adapter and the metric, although no load is known. They
-// stay in force when the server fails, also after a restart.
+// stay in force when the server fails, also after a restart. Unreadable events do not affect the others.
 func TestEventsOfAServerOutliveIt(t *testing.T) {
 	var answer atomic.Value
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -128,7 +128,7 @@ func TestEventsOfAServerOutliveIt(t *testing.T) {
 	defer server.Close()
 	now := time.Now()
 	times := fmt.Sprintf(`"start": %q, "end": %q`, now.Add(time.Minute).Format(time.RFC3339), now.Add(time.Hour).Format(time.RFC3339))
-	answer.Store(`{"events": [{` + times + `, "size": 70000, "region": "local"}, {` + times + `, "size": 5, "region": "us"}]}`)
+	answer.Store(`{"events": [{"size": "many"}, {` + times + `, "size": 9, "repeat": "yearly"}, {` + times + `, "size": 70000, "region": "local"}, {` + times + `, "size": 5, "region": "us"}]}`)
 	cfg := testConfig()
 	announce(t, &cfg, times+", size: 2000")
 	cfg.Tick, cfg.Demand.Prometheus, cfg.EventsURL, cfg.State = time.Second, server.URL, server.URL+"/events", filepath.Join(t.TempDir(), "state")
@@ -143,13 +143,16 @@ func TestEventsOfAServerOutliveIt(t *testing.T) {
 	r := run(t, cfg)
 	until(t, "the events are read", func() bool { return !math.IsInf(r.metric(age), 1) && r.published() > 2000 })
 	told(r)
+	if n := r.metric(errorsOf(errorEvents)); n != 1 {
+		t.Errorf("%v errors are counted for an answer with unreadable events", n)
+	}
 	answer.Store("{}")
-	until(t, "an error is counted", func() bool { return r.metric(errorsOf(errorEvents)) > 0 })
+	until(t, "an error is counted", func() bool { return r.metric(errorsOf(errorEvents)) > 1 })
 	told(r)
 	r.stop()
 
 	r = run(t, cfg)
-	until(t, "an error is counted after the restart", func() bool { return r.metric(errorsOf(errorEvents)) > 0 })
+	until(t, "an error is counted after the restart", func() bool { return r.metric(errorsOf(errorEvents)) > 1 })
 	if told(r); !math.IsInf(r.metric(age), 1) {
 		t.Errorf("the stored events have the age %v", r.metric(age))
 	}

@@ -120,9 +120,13 @@ func (f *feed) use(text []byte, from string) error {
 	if f.inForce != nil && bytes.Equal(text, f.inForce) {
 		return nil
 	}
-	rules, err := schedule.ParseJSON(text)
+	rules, skipped, err := schedule.ParseJSON(text)
 	if err != nil {
 		return err
+	}
+	if len(skipped) > 0 {
+		f.m.errors.WithLabelValues(errorEvents).Inc()
+		f.log.Warn("events of the admin API cannot be read and are left out; see barrage event list, or upgrade the predictor", "events", len(skipped), "first", skipped[0])
 	}
 	f.inForce = text
 	here := f.calendar.replace(&f.calendar.fromAPI, rules)

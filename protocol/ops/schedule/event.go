@@ -83,6 +83,8 @@ func (e Details) Rule() (Rule, error) {
 		return Rule{}, fmt.Errorf("end %q has a date, but start has none: write only the time of day, and the last date in until", e.End)
 	case !start.dated && start.zone != nil && e.Timezone != "", !end.dated && end.zone != nil && end.zone.String() != cmp.Or(start.zone, zone).String():
 		return Rule{}, errors.New("a time without a date has a second time zone: keep only timezone")
+	case repeats && start.endOfDay:
+		return Rule{}, fmt.Errorf("start %q is on the next day: write 00:00, and that day in start, days, until and except", e.Start)
 	case !repeats && (e.Every != 0 || e.Until != "" || len(e.Except) > 0):
 		return Rule{}, errors.New("every, until and except need repeat: set it to daily, weekly or monthly")
 	}

@@ -33,34 +33,20 @@ func ReadFile(path string) ([]Rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	return list.rules(path, lines)
-}
-
-// ParseJSON reads a list that a server has sent. It ignores unknown members, because the server
-// may run a newer version.
-func ParseJSON(text []byte) ([]Rule, error) {
-	var list List
-	if err := json.Unmarshal(text, &list); err != nil || list.Events == nil {
-		return nil, errors.New(`it is not a schedule: want JSON such as {"events": []}`)
+	if len(list.Events) > MaxEvents {
+		return nil, fmt.Errorf("%s: %d events are too many; keep at most %d, and remove those that are over", path, len(list.Events), MaxEvents)
 	}
-	return list.rules("the schedule", nil)
-}
-
-func (l List) rules(name string, lines config.Lines) (rules []Rule, err error) {
-	if len(l.Events) > MaxEvents {
-		return nil, fmt.Errorf("%s: %d events are too many; keep at most %d, and remove those that are over", name, len(l.Events), MaxEvents)
-	}
+	var rules []Rule
 	var errs []error
-	for i := 0; i < len(l.Events) && len(errs) < maxProblems; i++ {
-		e, key, where := l.Events[i], fmt.Sprintf("events[%d]", i), name
-		e.Timezone = cmp.Or(e.Timezone, l.Timezone)
-		r, err := e.Rule()
+	for i := 0; i < len(list.Events) && len(errs) < maxProblems; i++ {
+		e, key, where := list.Events[i], fmt.Sprintf("events[%d]", i), path
+		r, err := e.inZone(list.Timezone).Rule()
 		if err == nil {
 			rules = append(rules, r)
 			continue
 		}
 		if line := lines[key]; line > 0 {
-			where = fmt.Sprintf("%s:%d", name, line)
+			where = fmt.Sprintf("%s:%d", path, line)
 		}
 		errs = append(errs, fmt.Errorf("%s: %s %.60q: %w", where, key, e.Name, err))
 	}
@@ -68,4 +54,43 @@ func (l List) rules(name string, lines config.Lines) (rules []Rule, err error) {
 		return nil, errors.Join(errs...)
 	}
 	return rules, nil
+}
+
+// ParseJSON reads a list that a server has sent. The server may run a newer version, so unknown
+// members are ignored, and an event that cannot be read is left out. skipped has an error for each.
+func ParseJSON(text []byte) (rules []Rule, skipped []error, err error) {
+	var list struct {
+		Timezone string
+		Events   []json.RawMessage
+	}
+	switch err := json.Unmarshal(text, &list); {
+	case err != nil || list.Events == nil:
+		return nil, nil, errors.New(`it is not a schedule: want JSON such as {"events": []}`)
+	case len(list.Events) > MaxEvents:
+		return nil, nil, fmt.Errorf("%d events are too many; the limit is %d", len(list.Events), MaxEvents)
+	}
+	for i, raw := range list.Events {
+		var e Details
+		var r Rule
+		err := json.Unmarshal(raw, &e)
+		if err == nil {
+			r, err = e.inZone(list.Timezone).Rule()
+		}
+		if err != nil {
+			skipped = append(skipped, fmt.Errorf("events[%d] with start %.60q: %w", i, e.Start, err))
+			continue
+		}
+		rules = append(rules, r)
+	}
+	return rules, skipped, nil
+}
+
+// inZone gives an event the time zone of its list, unless it has its own. An offset after a date
+// only fixes the first start, so such an event still follows the list's summer time.
+func (e Details) inZone(name string) Details {
+	start, _ := parseTime("start", e.Start) // Rule reports the error
+	if own := start.named || start.zone != nil && !start.dated; !own {
+		e.Timezone = cmp.Or(e.Timezone, name)
+	}
+	return e
 }

@@ -83,6 +83,22 @@ func TestOccurrences(t *testing.T) {
 	}
 }
 
+func TestAListsTimeZoneIsForEventsThatHaveNone(t *testing.T) {
+	for event, want := range map[string]string{ // on 8 March, only New York has summer time
+		"start: 20:00, end: 21:00, days: [sat]":                             "2026-03-14 19:00",
+		"start: 20:00Z, end: 21:00, days: [sat]":                            "2026-03-14 20:00",
+		"start: 2026-01-03 20:00 America/New_York, end: 21:00, days: [sat]": "2026-03-15 00:00",
+		"start: 2025-07-05T20:00+02:00, end: 21:00, days: [sat]":            "2026-03-14 19:00",
+	} {
+		rules, err := read(t, "timezone: Europe/Berlin\nevents: [{size: 7, "+event+"}]")
+		if err != nil {
+			t.Errorf("%s: %v", event, err)
+		} else if s, _ := rules[0].Next(utc("2026-03-10 00:00")); !s.Start.Equal(utc(want)) {
+			t.Errorf("%s starts at %v, want %s", event, s.Start.UTC(), want)
+		}
+	}
+}
+
 func TestEventsAddUpOnlyWhileTheyOverlap(t *testing.T) {
 	rules, err := read(t, `
 timezone: UTC
@@ -120,6 +136,10 @@ func TestErrorsSayWhatToWrite(t *testing.T) {
 		"start: 20:00Z, end: 21:00":                            "or set repeat",
 		"start: 20:00Z, end: 21:00, size: 1, repeat: weekly":   "on which days",
 		"start: 2026-03-04 20:00Z, end: 21:00":                 "above 0",
+		"start: 2026-12 20:00Z, end: 21:00":                    "write the year first",
+		"start: 2026111 20:00Z, end: 21:00":                    "no such date",
+		"start: 24:00Z, end: 02:00, days: [fri]":               "write 00:00",
+		evening + "end: 21:00, days: [fri], until: 2027-12":    "is not a date",
 		evening + "end: 20:00":                                 "after the start",
 		evening + "end: 2026-03-05":                            "time of day",
 		evening + "end: 21:00+02:00":                           "second time zone",

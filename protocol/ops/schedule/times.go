@@ -21,10 +21,12 @@ type moment struct {
 	wall         time.Time
 	zone         *time.Location // nil: none was written
 	dated, timed bool           // whether a date, and a time of day, were written
+	named        bool           // whether the zone is a name, and not only an offset
+	endOfDay     bool           // 24:00
 }
 
 // spelling matches a date, a time of day, an offset and the name of a zone. Each may be missing.
-var spelling = regexp.MustCompile(`^(?:(\d{4})[-/.]?(\d\d?)[-/.]?(\d\d?))??` +
+var spelling = regexp.MustCompile(`^(?:(\d{4})([-/.]\d\d?[-/.]|\d\d)(\d\d?))??` +
 	`(?:(?:^|[Tt]|,? +)(\d\d?(?::\d\d(?::\d\d(?:[.,]\d+)?)?)?(?: ?[AaPp][Mm]\b)?|\d{6}))?` +
 	` *(?:([Zz])|(?:UTC|GMT)?([-+]\d\d?(?::?\d\d)?))? *(?:\[?([A-Za-z][-+\w/]+)\]?)?$`)
 
@@ -46,7 +48,11 @@ func parseTime(key, text string) (m moment, err error) {
 	}
 	m = moment{wall: firstDate, dated: part[1] != "", timed: part[4] != ""}
 	if m.dated {
-		if m.wall, err = time.Parse("2006-1-2", strings.Join(part[1:4], "-")); err != nil {
+		layout := "20060102"
+		if month := strings.Trim(part[2], "-/."); month != part[2] {
+			layout, part[2] = "2006-1-2", "-"+month+"-"
+		}
+		if m.wall, err = time.Parse(layout, strings.Join(part[1:4], "")); err != nil {
 			return m, fmt.Errorf("%s %q: there is no such date; write the year, the month, then the day", key, text)
 		}
 	}
@@ -55,7 +61,7 @@ func parseTime(key, text string) (m moment, err error) {
 		if !ok {
 			return m, bad
 		}
-		m.wall = m.wall.Add(since)
+		m.wall, m.endOfDay = m.wall.Add(since), since == day
 	}
 	switch {
 	case part[5] != "":
@@ -70,7 +76,7 @@ func parseTime(key, text string) (m moment, err error) {
 		if err != nil {
 			return m, fmt.Errorf("%s: time zone %w", key, err)
 		}
-		m.wall, m.zone = m.wallIn(named), named
+		m.wall, m.zone, m.named = m.wallIn(named), named, true
 	}
 	return m, nil
 }
