@@ -61,6 +61,8 @@ type API struct {
 	document []byte
 	rates    *rates
 
+	events eventsPage
+
 	requests *prometheus.CounterVec
 	refused  *prometheus.CounterVec
 }
@@ -69,7 +71,7 @@ type API struct {
 func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, error) {
 	a := &API{
 		cluster: o.Cluster, core: o.Core, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, proxied: o.Proxied,
-		log: log, mux: http.NewServeMux(), rates: newRates(),
+		log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{turn: make(chan struct{}, 1)},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_requests_total", Help: "Requests to the admin API, by operation and HTTP status.",
 		}, []string{"operation", "status"}),

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -24,35 +24,31 @@ const keepEnded = time.Hour
 var eventName = regexp.MustCompile(`^\w[-\w.:@]{0,127}$`)
 
 // announced returns the events that core has, by name.
-func (a *API) announced(ctx context.Context) ([]schedule.Event, error) {
+func (a *API) announced(ctx context.Context) ([]*rpc.Announcement, error) {
 	res, err := a.core.GetAnnouncements(ctx, &rpc.StatusRequest{})
-	if err != nil && status.Code(err) != codes.Unimplemented { // a cluster with an older node has no events
-		return nil, err
+	if status.Code(err) == codes.Unimplemented { // a cluster with an older node has no events
+		return nil, nil
 	}
-	events := make([]schedule.Event, len(res.GetAnnouncements()))
-	for i, stored := range res.GetAnnouncements() {
-		if err := json.Unmarshal([]byte(stored.GetDefinition()), &events[i]); err != nil {
-			return nil, conflict("unreadable", "replace or remove it", "the stored event %s cannot be read: %v", stored.GetName(), err)
-		}
-		events[i].Name = stored.GetName()
-	}
-	return events, nil
+	return res.GetAnnouncements(), err
 }
 
-// ServeEvents serves the events to predictors, on the ops listener. It asks for no token, so it
-// leaves out the names.
-func (a *API) ServeEvents(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
-	defer cancel()
-	events, err := a.announced(ctx)
+// detailsOf decodes a stored event. The result is empty if there is an error.
+func detailsOf(stored *rpc.Announcement) (schedule.Details, error) {
+	var d schedule.Details
+	if err := json.Unmarshal([]byte(stored.GetDefinition()), &d); err != nil {
+		return schedule.Details{}, err
+	}
+	return d, nil
+}
+
+// viewOf describes a stored event, also one that cannot be read.
+func viewOf(stored *rpc.Announcement, now time.Time) view.AnnouncedEvent {
+	d, err := detailsOf(stored)
+	e := schedule.Event{Name: stored.GetName(), Details: d}
 	if err != nil {
-		problemOf(err).Write(w)
-		return
+		return view.AnnouncedEvent{Event: e, Problem: err.Error()}
 	}
-	for i := range events {
-		events[i].Name = ""
-	}
-	rest.Answer(w, http.StatusOK, schedule.List{Events: events})
+	return view.OfEvent(e, now)
 }
 
 type listEventsIn struct {
@@ -66,9 +62,9 @@ type eventList struct {
 func (a *API) listEvents(ctx context.Context, in *listEventsIn) (*eventList, error) {
 	events, err := a.announced(ctx)
 	out, now := &eventList{Events: []view.AnnouncedEvent{}}, time.Now()
-	for _, e := range events {
-		if in.Region == "" || e.Region == "" || e.Region == in.Region {
-			out.Events = append(out.Events, view.OfEvent(e, now))
+	for _, stored := range events {
+		if e := viewOf(stored, now); in.Region == "" || e.Region == "" || e.Region == in.Region {
+			out.Events = append(out.Events, e)
 		}
 	}
 	return out, err
@@ -83,11 +79,11 @@ func (a *API) showEvent(ctx context.Context, in *eventIn) (*view.AnnouncedEvent,
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(events, func(e schedule.Event) bool { return e.Name == in.Event })
+	i := slices.IndexFunc(events, func(e *rpc.Announcement) bool { return e.GetName() == in.Event })
 	if i < 0 {
 		return nil, notFound("unknown event %.80q; events are removed when they are over", in.Event)
 	}
-	return new(view.OfEvent(events[i], time.Now())), nil
+	return new(viewOf(events[i], time.Now())), nil
 }
 
 type putEventIn struct {
@@ -134,7 +130,7 @@ type removedEvent struct {
 }
 
 func (a *API) removeEvent(ctx context.Context, in *eventIn) (*removedEvent, error) {
-	if !eventName.MatchString(in.Event) {
+	if !utf8.ValidString(in.Event) { // core may have a name that putEvent refuses
 		return nil, notFound("unknown event %.80q", in.Event)
 	}
 	return &removedEvent{in.Event}, eventChanged(a.core.DropAnnouncement(ctx, &rpc.RemoveAnnouncement{Name: in.Event}))

@@ -10,7 +10,8 @@ import (
 type AnnouncedEvent struct {
 	schedule.Event
 
-	Next *Occurrence `json:"next,omitempty"`
+	Next    *Occurrence `json:"next,omitempty"`
+	Problem string      `json:"problem,omitempty" doc:"why the stored event cannot be read; replace or remove it"`
 }
 
 // An Occurrence is the current or next occurrence of an event.
@@ -21,11 +22,13 @@ type Occurrence struct {
 
 // OfEvent describes an event at a time.
 func OfEvent(e schedule.Event, now time.Time) AnnouncedEvent {
+	rule, err := e.Rule()
+	if err != nil { // another version has stored it
+		return AnnouncedEvent{Event: e, Problem: err.Error()}
+	}
 	out := AnnouncedEvent{Event: e}
-	if rule, err := e.Rule(); err == nil { // otherwise a newer version has stored it
-		if next, ok := rule.Next(now); ok {
-			out.Next = new(Occurrence(next))
-		}
+	if next, ok := rule.Next(now); ok {
+		out.Next = new(Occurrence(next))
 	}
 	return out
 }

@@ -62,6 +62,7 @@ func list(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
 	if err := request(ctx, c, o, http.MethodGet, nil, &all); err != nil {
 		return err
 	}
+	warn(c, all.Events...)
 	return c.Print(all.Events, func(w io.Writer) error { return table(w, all.Events...) })
 }
 
@@ -81,6 +82,7 @@ func printAnswer(ctx context.Context, c *cli.Call, o *adminapi.Options, method s
 	if err := request(ctx, c, o, method, in, &e); err != nil {
 		return err
 	}
+	warn(c, e)
 	return c.Print(e, func(w io.Writer) error { return table(w, e) })
 }
 
@@ -92,12 +94,25 @@ func remove(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
 	return c.Printf(answer, "removed the event %s", c.Args[0])
 }
 
+// warn names the events that cannot be read.
+func warn(c *cli.Call, events ...view.AnnouncedEvent) {
+	for _, e := range events {
+		if e.Problem != "" {
+			c.Warnf("the event %s cannot be read; set it again, or remove it: %s", operator.Printable(e.Name), operator.Printable(e.Problem))
+		}
+	}
+}
+
 func table(out io.Writer, events ...view.AnnouncedEvent) error {
 	const layout = "2006-01-02 15:04 Z07:00"
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tREGION\tSIZE\tNEXT START\tEND\tREPEATS")
 	for _, e := range events {
 		start, end := "over", "-"
+		if e.Problem != "" {
+			fmt.Fprintf(w, "%s\t-\t-\tunreadable\t-\t-\n", operator.Printable(e.Name))
+			continue
+		}
 		if e.Next != nil {
 			start, end = e.Next.Start.Format(layout), e.Next.End.Format(layout)
 		}

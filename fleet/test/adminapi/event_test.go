@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -15,9 +16,12 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/cmd/event"
 	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -79,6 +83,29 @@ func (o *office) command(t *testing.T, args ...string) string {
 	return out.String()
 }
 
+// store gives events to core, without the checks of the admin API.
+func store(t *testing.T, dir string, definitions map[string]string) {
+	t.Helper()
+	address, err := os.ReadFile(filepath.Join(dir, "eu", "address"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	secure, err := pki.Load(certificate(t, dir, pki.Federation), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes, err := cluster.Dial([]string{strings.TrimSpace(string(address))}, secure)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = nodes.Close() }()
+	for name, text := range definitions {
+		if res, err := rpc.NewOperatorClient(nodes).SetAnnouncement(t.Context(), &rpc.Announce{Name: name, Definition: text}); err != nil || res.GetCode() != 0 {
+			t.Fatal(res, err)
+		}
+	}
+}
+
 func TestAnnouncedEventsReachThePredictors(t *testing.T) {
 	dir := t.TempDir()
 	stopRegions := startRegions(t, dir)
@@ -121,8 +148,19 @@ func TestAnnouncedEventsReachThePredictors(t *testing.T) {
 		}
 	}
 
+	// Events that another version has stored do not affect the others.
+	unreadable := map[string]string{"no json": "{", "yearly": `{` + soon + `, "size": 7, "repeat": "yearly"}`}
+	store(t, dir, unreadable)
 	o.ask(t, "site", "moderator", "PUT /v1/events/stream:7", `{`+soon+`, "size": 90000}`)
 	us(90500)
+	eu(90500)
+	o.ask(t, "vic", "viewer", "GET /v1/events", "")
+	for name := range unreadable {
+		if out := o.command(t, "list"); !strings.Contains(out, "the event "+name+" cannot be read") || !strings.Contains(out, "90000") {
+			t.Errorf("the list with %s is:\n%s", name, out)
+		}
+		o.command(t, "remove", name)
+	}
 	other.command(t, "remove", "always")
 	eu(90000)
 

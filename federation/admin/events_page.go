@@ -1,0 +1,67 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
+)
+
+// eventsCacheTime is how long all requests for /events get the same answer, also if it is an error.
+// It is the shortest tick of a predictor.
+const eventsCacheTime = time.Second
+
+// An eventsPage is the last answer for /events. That page needs no token, so the number of its
+// requests must not decide how often core is asked.
+type eventsPage struct {
+	turn chan struct{} // a lock that a request can stop waiting for; guards the fields below
+	at   time.Time     // when core answered
+	body []byte        // never changed, only replaced
+	err  error
+}
+
+// ServeEvents serves the events to predictors, on the ops listener. It asks for no token, so it
+// leaves out the names.
+func (a *API) ServeEvents(w http.ResponseWriter, r *http.Request) {
+	body, err := a.cachedEvents(r.Context())
+	if err != nil {
+		problemOf(err).Write(w)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(body) // the client may have disconnected
+}
+
+func (a *API) cachedEvents(ctx context.Context) ([]byte, error) {
+	p := &a.events
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if time.Since(p.at) >= eventsCacheTime {
+		// Other requests share the answer, so it must not depend on whether this client stays.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+		defer cancel()
+		p.body, p.err = a.encodeEvents(ctx)
+		p.at = time.Now()
+	}
+	return p.body, p.err
+}
+
+// encodeEvents does not check the events, because a predictor may be of a newer version. An event
+// that cannot be decoded is sent empty, so that predictors report it.
+func (a *API) encodeEvents(ctx context.Context) ([]byte, error) {
+	stored, err := a.announced(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list := schedule.List{Events: make([]schedule.Event, len(stored))}
+	for i := range stored {
+		list.Events[i].Details, _ = detailsOf(stored[i])
+	}
+	return json.Marshal(list)
+}
