@@ -178,6 +178,9 @@ func (c *cluster) scaler() object {
 	behaviour := &autoscalingv2.HorizontalPodAutoscalerBehavior{
 		ScaleUp: rules(0, 100, 4, 30, autoscalingv2.MaxChangePolicySelect), ScaleDown: rules(300, 10, 5, 60, autoscalingv2.MinChangePolicySelect),
 	}
+	if c.f.Predictor.Mode == "publish" { // the lead has time for one start of pods, not for several doublings
+		behaviour.ScaleUp = rules(0, 100, int32(c.c.Max), 15, autoscalingv2.MaxChangePolicySelect)
+	}
 	if c.f.Predictor.Mode != spec.Off && c.f.Predictor.Autoscaler == spec.KEDA {
 		target := fmt.Sprint(c.f.Edge.PerPod)
 		triggers := list{object{"type": "cpu", "metricType": "Utilization", "metadata": object{"value": "70"}}}

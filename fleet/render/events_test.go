@@ -1,15 +1,19 @@
 package render
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/predictor"
 	opsconfig "github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/schedule"
@@ -54,5 +58,34 @@ func TestPredictorsGetEventsAndALimit(t *testing.T) {
 	files = render(t, fleet(t, "core:\n", "federation: {replicas: 0}\npredictor: {max: 50000}\ncore:\n"))
 	if cfg, _ := predictorOf(t, files, "eu-1"); cfg.EventsURL != "" || cfg.Plan.Max != 50000 {
 		t.Errorf("without federation: %q, at most %v", cfg.EventsURL, cfg.Plan.Max)
+	}
+}
+
+// The predictor publishes an event one lead before its start, so all its pods must be created then.
+func TestTheAutoscalerReachesAnAnnouncedSizeInOneStep(t *testing.T) {
+	const least, most = 3, 60
+	for _, autoscaler := range []string{spec.Adapter, spec.KEDA} {
+		var scaler struct {
+			Spec struct {
+				Behavior *autoscalingv2.HorizontalPodAutoscalerBehavior
+				Advanced struct {
+					HorizontalPodAutoscalerConfig autoscalingv2.HorizontalPodAutoscalerSpec
+				}
+			}
+		}
+		objects(t, render(t, fleet(t, "core:\n", "predictor: {mode: publish, autoscaler: "+autoscaler+"}\ncore:\n")), func(name, kind string, raw []byte) {
+			if (kind == "HorizontalPodAutoscaler" || kind == "ScaledObject") && strings.Contains(name, "/eu-1/") {
+				if err := yaml.Unmarshal(raw, &scaler); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		up := cmp.Or(scaler.Spec.Behavior, scaler.Spec.Advanced.HorizontalPodAutoscalerConfig.Behavior).ScaleUp
+		enough := func(p autoscalingv2.HPAScalingPolicy) bool {
+			return p.Type == autoscalingv2.PodsScalingPolicy && least+p.Value >= most
+		}
+		if *up.StabilizationWindowSeconds != 0 || *up.SelectPolicy != autoscalingv2.MaxChangePolicySelect || !slices.ContainsFunc(up.Policies, enough) {
+			t.Errorf("%s: %d pods cannot become %d in one step: %v", autoscaler, least, most, up)
+		}
 	}
 }

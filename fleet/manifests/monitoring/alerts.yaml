@@ -235,6 +235,23 @@ groups:
           summary: Edges are no longer added before users arrive
           description: 'The predictor of region {{ $labels.region }} has no samples of the load; the autoscaler only uses the current load.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-blind.md
+      # In mode forecast-only nothing is published, so the limit has no effect.
+      - alert: BarragePredictorLoadCut
+        expr: max by (region) (barrage_predictor_cut_load > 0 and barrage_predictor_published_load > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Fewer edges are started than the expected load needs
+          description: 'Region {{ $labels.region }}: the forecast or announced load is {{ $value | humanize }} above plan.max.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-load-cut.md
+      - alert: BarragePredictorEventsOld
+        expr: max by (region) (barrage_predictor_events_age_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Edges are not added for newly announced events
+          description: 'A predictor of region {{ $labels.region }} cannot read the events of the admin API.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-events-old.md
       - alert: BarrageRegionOutOfService
         expr: min by (region) (barrage_edge_region_left) == 1
         for: 1d

@@ -31,6 +31,11 @@ tests:
       - {series: 'barrage_admission_open{region="eu"}', values: '0x20 1 0x38'}
       - {series: 'barrage_webhook_behind_seconds{region="eu", webhook="shop"}', values: '0x10 0+60x13 0x36'} # a receiver was away for 13 minutes
       - {series: 'barrage_predictor_fresh_ratio{region="eu"}', values: '1x20 0.9x3 1x36'}
+      - {series: 'barrage_predictor_cut_load{region="eu", pod="a"}', values: '0x17 9000x3 0x38'} # one absurd sample
+      - {series: 'barrage_predictor_published_load{region="eu", pod="a"}', values: '20000x60'}
+      - {series: 'barrage_predictor_cut_load{region="us", pod="b"}', values: '9000x60'}
+      - {series: 'barrage_predictor_published_load{region="us", pod="b"}', values: '0x60'} # forecast-only
+      - {series: 'barrage_predictor_events_age_seconds{region="eu", pod="a"}', values: '10x12 60+60x8 10x38'} # federation was away for 9 minutes
       - {series: 'barrage_certificate_expires_timestamp_seconds{region="eu"}', values: '700000x60'} # eight days
       - {series: 'barrage_edge_region_left{region="eu", pod="edge-1"}', values: '0x20 1x30 0x9'} # drained for half an hour
       - {series: 'kube_horizontalpodautoscaler_status_desired_replicas{namespace="barrage", horizontalpodautoscaler="edge"}', values: '19x60'}
@@ -222,6 +227,30 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{alertname="BarragePredictorBlind"}', value: 1}]
+
+  - name: an event is larger than plan.max
+    interval: 1m
+    input_series:
+      - {series: 'barrage_predictor_cut_load{region="eu", pod="a"}', values: '0x2 32000x20'}
+      - {series: 'barrage_predictor_published_load{region="eu", pod="a"}', values: '8000x2 40000x20'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="BarragePredictorLoadCut"}', value: 1}]
+
+  - name: one predictor no longer reads the events, one never has, and one has no events_url
+    interval: 1m
+    input_series:
+      - {series: 'barrage_predictor_events_age_seconds{region="eu", pod="a"}', values: '0+60x20'}
+      - {series: 'barrage_predictor_events_age_seconds{region="eu", pod="b"}', values: '10x20'}
+      - {series: 'barrage_predictor_events_age_seconds{region="us", pod="c"}', values: 'Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf'}
+      - {series: 'barrage_predictor_events_age_seconds{region="ap", pod="d"}', values: '0x20'}
+    promql_expr_test:
+      - expr: count by (alertname, region) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="BarragePredictorEventsOld", region="eu"}', value: 1}
+          - {labels: '{alertname="BarragePredictorEventsOld", region="us"}', value: 1}
 
   - name: a region was drained and forgotten, another is now
     interval: 4m

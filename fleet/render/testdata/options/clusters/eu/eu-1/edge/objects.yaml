@@ -452,12 +452,12 @@ spec:
           stabilizationWindowSeconds: 300
         scaleUp:
           policies:
-          - periodSeconds: 30
+          - periodSeconds: 15
             type: Percent
             value: 100
-          - periodSeconds: 30
+          - periodSeconds: 15
             type: Pods
-            value: 4
+            value: 60
           selectPolicy: Max
           stabilizationWindowSeconds: 0
   maxReplicaCount: 60

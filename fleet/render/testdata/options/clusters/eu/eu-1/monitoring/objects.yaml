@@ -473,6 +473,27 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: BarragePredictorLoadCut
+      annotations:
+        description: 'Region {{ $labels.region }}: the forecast or announced load
+          is {{ $value | humanize }} above plan.max.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-load-cut.md
+        summary: Fewer edges are started than the expected load needs
+      expr: max by (region) (barrage_predictor_cut_load > 0 and barrage_predictor_published_load
+        > 0)
+      for: 5m
+      labels:
+        severity: warning
+    - alert: BarragePredictorEventsOld
+      annotations:
+        description: A predictor of region {{ $labels.region }} cannot read the events
+          of the admin API.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-events-old.md
+        summary: Edges are not added for newly announced events
+      expr: max by (region) (barrage_predictor_events_age_seconds) > 300
+      for: 5m
+      labels:
+        severity: warning
     - alert: BarrageRegionOutOfService
       annotations:
         description: Clients of region {{ $labels.region }} are redirected, and the
