@@ -196,6 +196,30 @@ func lineAnswers(t *testing.T, in string) []map[string]any {
 	return answers
 }
 
+// A nightly show starts an hour earlier once Europe has summer time. Only start tells that it has begun.
+func TestStartDatesTheHistoryOfLines(t *testing.T) {
+	const perHour = 12
+	history := make([]int, (8*24+18)*perHour-1) // until 17:55 on the ninth day
+	for i := range history {
+		if history[i] = 1000; i/perHour%24 == 19 {
+			history[i] = 8000
+		}
+	}
+	loads, _ := json.Marshal(history)
+	opening := func(start string) string {
+		return fmt.Sprintf(`{"trace":"x","tick_s":15,"step_s":300,"capacity":100,"startup_s":300,"drain_s":120,"min":2,%s"history":%s}`+"\n", start, loads)
+	}
+	for start, show := range map[string]bool{`"start":"2026-03-21T00:00:00Z",`: true, `"start":"2026-06-21T00:00:00Z",`: false, "": false} {
+		a := lineAnswers(t, opening(start)+`{"t":0,"metric":1000,"replicas":12,"ready":12}`)
+		if desired, ok := a[1]["desired"].(float64); !ok || (desired >= 80) != show {
+			t.Errorf("with %s: %v", start, a)
+		}
+	}
+	if a := lineAnswers(t, opening(`"start":"March",`)); a[0]["error"] == nil {
+		t.Errorf("a start that is no time: %v", a)
+	}
+}
+
 func TestAnInvalidOpeningChangesNothing(t *testing.T) {
 	a := lineAnswers(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.5]}
 {"trace":"x","capacity":-1}
