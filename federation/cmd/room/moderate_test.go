@@ -102,6 +102,17 @@ func TestModeratingAsOperator(t *testing.T) {
 	}
 }
 
+func TestLiftingWhatDoesNotExistWarns(t *testing.T) {
+	for line, warns := range map[string]bool{"unban lobby eve": false, "unmute lobby ann": false, "unban lobby ann": true, "unmute lobby an": true, "unban hall eve": true} {
+		w := &warden{}
+		var out, diagnostics bytes.Buffer
+		err := room.Command().Run(t.Context(), append(strings.Fields(line), operatortest.Serve(t, w)...), &out, &diagnostics)
+		if err != nil || len(w.asked) != 1 || strings.Contains(diagnostics.String(), "found no") != warns {
+			t.Errorf("%s: %v, %d requests: %s", line, err, len(w.asked), &diagnostics)
+		}
+	}
+}
+
 func TestReleasedFlagsThatDoNotApplyWarn(t *testing.T) {
 	flags := operatortest.Serve(t, &warden{})
 	for _, args := range [][]string{{"slow", "lobby", "5s", "--for", "10m"}, {"unban", "lobby", "eve", "--reason", ""}, {"mute", "lobby", "ann", "-n", "3"}} {
