@@ -19,7 +19,7 @@ import (
 func Command() *cli.Command {
 	mode := func(name string, load func(*run, context.Context) error, summary, example string, without ...string) *cli.Command {
 		return &cli.Command{
-			Name: name, Summary: summary, Examples: "barrage bench " + name + " " + example, Without: without,
+			Name: name, Summary: summary, Examples: "barrage bench " + name + " " + example, Without: without, OnlyJSON: true,
 			Action: cli.Do(func() options { return defaults(name) }, func(ctx context.Context, c *cli.Call, o *options) error {
 				return runMode(ctx, load, *o, c.Out, c.Err)
 			}).Lenient(),

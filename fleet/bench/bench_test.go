@@ -348,6 +348,14 @@ func TestUsage(t *testing.T) {
 	}
 }
 
+func TestAskingForATableGivesAWarning(t *testing.T) {
+	for _, mode := range []string{"fanout", "publish", "idle", "storm", "soak"} {
+		if err := Command().Check([]string{mode, "-o", "table"}); err == nil || !strings.Contains(err.Error(), "warning: --output table has no effect") {
+			t.Errorf("%s: %v", mode, err)
+		}
+	}
+}
+
 func TestFlagsMayBeWrittenAsForPackageFlag(t *testing.T) {
 	if opt := mustParse(t, "publish --rooms 2 -rooms 1_000 --read-back=1"); opt.Rooms != 1000 || !opt.ReadBack {
 		t.Errorf("%+v; want 1000 rooms that are read back", opt)

@@ -35,7 +35,7 @@ load. With --prometheus and --query, the series comes from Prometheus instead.`
 				Action:   cli.Do(defaultSimulate, simulateTool),
 			},
 			{
-				Name: "serve-lines", Group: research, Summary: "Answer requests for forecasts and replicas, as JSON lines",
+				Name: "serve-lines", Group: research, Summary: "Answer requests for forecasts and replicas, as JSON lines", OnlyJSON: true,
 				About:    "It reads standard input. docs/guide/predictor.md describes the lines.",
 				Examples: "barrage predictor serve-lines < requests.jsonl",
 				Action:   cli.Do(nil, linesTool),

@@ -46,7 +46,7 @@ func Command() *cli.Command {
 		return options{Clients: 6, Rooms: 1, Rate: 10, Size: 64, Duration: time.Minute, Patience: defaultPatience, JSON: "-"}
 	}
 	return &cli.Command{
-		Name: "soak", Summary: "Run a long load test with SDK clients while you make servers fail",
+		Name: "soak", Summary: "Run a long load test with SDK clients while you make servers fail", OnlyJSON: true,
 		About: `
 The clients send messages for --duration, or until the first SIGINT or SIGTERM. Then every
 message is checked. Each --server is a region: a client connects to one of its URLs first,

@@ -116,6 +116,14 @@ Flags:
 		"oven --help", "  break ", "oven help", "Flags of the section log:", "help kitchen cock", "did you mean cook?")
 }
 
+func TestHelpSaysThatItIsNotJSON(t *testing.T) {
+	const warning = "warning: --output json has no effect on the help"
+	expect(t, "help -o json", "0|A house.", "help -o json", warning, "help kitchen --output=json", warning, "kitchen cook -o json --help", warning)
+	if got := run(t, "help -o table"); strings.Contains(got, "warning") {
+		t.Error(got)
+	}
+}
+
 func TestMistakesHaveOneForm(t *testing.T) {
 	isolate(t)
 	expect(t,

@@ -47,6 +47,8 @@ type Command struct {
 	// Without names flags of the action that do not apply to this command, if several commands share
 	// one struct. They are treated like Former.
 	Without []string
+	// OnlyJSON is set if the result is always JSON. The command accepts -o table, and warns that it has no effect.
+	OnlyJSON bool
 }
 
 // An Action is what a command does. Make one with Do or Serve.
@@ -156,7 +158,7 @@ func (p Path) Flags() []config.Flag {
 	if slices.ContainsFunc(flags, func(f config.Flag) bool { return f.Tag.Get("context") != "" }) {
 		flags = append(flags, contextFlag)
 	}
-	if !has(flags, outputFlag.Name) {
+	if !has(flags, outputFlag.Name) && !p.Command().OnlyJSON {
 		output := outputFlag
 		if has(flags, output.Short) {
 			output.Short = ""
@@ -168,10 +170,10 @@ func (p Path) Flags() []config.Flag {
 
 // Accepted returns Flags, and those that the command accepts without showing them.
 func (p Path) Accepted() []config.Flag {
-	flags := p.Flags()
-	if flags == nil {
+	if p.Command().Action.run == nil {
 		return nil
 	}
+	flags := p.Flags()
 	for _, f := range slices.Concat(config.Flags(p.Command().Action.options()), []config.Flag{outputFlag, jsonFlag}, p.former()) {
 		if !has(flags, f.Name) {
 			flags = append(flags, f)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,9 @@ var (
 	outputFlag = config.Flag{Name: "output", Short: "o", Value: "FORMAT", Help: "table or json", Default: "table"}
 	jsonFlag   = config.Flag{Name: "json"} // the older spelling of -o json
 )
+
+// asksForJSON finds -o json in a command line that is not parsed, because it asks for help.
+var asksForJSON = regexp.MustCompile(`(^| )--?(o|output)[ =]json( |$)`)
 
 // Run runs the command that args name, below c. It returns the command's error unchanged.
 func (c *Command) Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -35,13 +39,15 @@ func (c *Command) run(ctx context.Context, args []string, stdin io.Reader, stdou
 	if len(args) > 0 && args[0] == completeWord {
 		return Path{c}, c.complete(args[1:], stdout)
 	}
-	p, args, err := c.find(args)
-	var call *Call
+	p, rest, err := c.find(args)
+	call := &Call{In: stdin, Out: stdout, Err: stderr, path: p}
 	if err == nil {
-		call = &Call{In: stdin, Out: stdout, Err: stderr, path: p}
-		err = p.start(ctx, call, args)
+		err = p.start(ctx, call, rest)
 	}
 	if errors.Is(err, config.ErrHelp) {
+		if asksForJSON.MatchString(strings.Join(args, " ")) {
+			call.Warnf("--output json has no effect on the help, which is always text")
+		}
 		_, err = io.WriteString(stdout, p.Help())
 	}
 	return p, err
@@ -274,6 +280,8 @@ func (p Path) chooseFormat(call *Call, own []config.Flag, given config.Given) er
 		given[outputFlag.Name] = formats
 	case !call.JSON && formats[0] != "table" && formats[0] != "text":
 		return fmt.Errorf("--output %.80q: use table or json", formats[0])
+	case !call.JSON && p.Command().OnlyJSON:
+		call.Warnf("--output %s has no effect on this command, which always prints JSON", formats[0])
 	case p.Command().Action.server:
 		given["log-format"] = append(given["log-format"], cmp.Or(map[string]string{"table": "text"}[formats[0]], formats[0]))
 	}

@@ -59,7 +59,7 @@ barrage token sign --key admin.pem --user olga --admin operator`,
 				Name: "show", Args: "TOKEN", Summary: "Print the header and claims of a token, without verifying it",
 				About:    "If TOKEN is -, the token is read from standard input. The output is always JSON.",
 				Examples: "barrage token show -",
-				Action:   cli.Do(nil, show),
+				Action:   cli.Do(nil, show), OnlyJSON: true,
 			},
 		},
 	}

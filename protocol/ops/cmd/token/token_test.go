@@ -91,8 +91,11 @@ func TestResultsAsJSON(t *testing.T) {
 	if err != nil || json.Unmarshal([]byte(out), &result) != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if out, _, err = run(t, "show", result["token"], "-o", "json"); err != nil || !json.Valid([]byte(out)) {
-		t.Errorf("%v: %s", err, out)
+	for _, format := range []string{"json", "table"} {
+		out, notes, err := run(t, "show", result["token"], "-o", format)
+		if err != nil || !json.Valid([]byte(out)) || strings.Contains(notes, "always prints JSON") != (format == "table") {
+			t.Errorf("%s: %v: %s%s", format, err, out, notes)
+		}
 	}
 }
 
