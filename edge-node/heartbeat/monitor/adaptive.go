@@ -124,6 +124,7 @@ func (c *Conn) await(now time.Time) time.Time {
 	}
 	if c.seen.Load() >= c.asked { // the client has sent another frame since, so it is alive
 		c.asked = 0
+		c.retract(now)
 		return time.Time{}
 	}
 	if a.first == 0 {
@@ -160,15 +161,29 @@ func (c *Conn) Answered(ack *wire.HeartbeatAck, now time.Time) {
 	first := c.firstAsked()
 	c.asked = 0
 	if c.before >= steady.Nano(first) {
-		// The client sent a frame before it answered. That frame may have opened a path
-		// for the heartbeat, so the answer does not prove that the connection survived
-		// the silence.
-		a.tracker.Sent(0)
+		c.retract(now)
 	}
 	c.mon.observe(a, a.tracker.Answered(*a.rules, fromMS(ack.GetLateMs()), now), now)
 	// Over UDP the client's port may have changed. And a heartbeat that was sent before
 	// an alarm was planned from an estimate that is no longer valid.
 	a.rests = a.measures && !c.udp && c.mon.alarmed.Load() < steady.Nano(first)
+}
+
+// retract handles a frame that the client has sent before it answered a heartbeat. That frame may
+// have opened a path for the heartbeat, so nothing is proven. But the heartbeat has told the client
+// that it survived the silence, and has given it an interval to match.
+func (c *Conn) retract(now time.Time) {
+	if a := c.adaptive; a.measures {
+		a.measures = false
+		a.tracker.Sent(0)
+		c.pushPolicy(now)
+	}
+}
+
+// pushPolicy plans the next interval again, and sends it to the client.
+func (c *Conn) pushPolicy(now time.Time) {
+	c.plan(c.estimate(now), now)
+	c.owner.Push(&wire.ServerFrame{Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: c.Policy(now)}})
 }
 
 // Pinged handles a ping. It may mean that the client has missed a heartbeat: the network
@@ -183,8 +198,7 @@ func (c *Conn) Pinged(now time.Time) {
 	}
 	c.asked, a.wake = 0, 0
 	c.failed(heartbeat.Failure{Silence: a.silence, Ping: heartbeat.Answered}, now)
-	c.plan(c.estimate(now), now)
-	c.owner.Push(&wire.ServerFrame{Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: c.Policy(now)}})
+	c.pushPolicy(now)
 }
 
 // failed records a lost heartbeat or connection.
