@@ -1,6 +1,7 @@
 package heartbeat
 
 import (
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/peer/idle"
@@ -33,6 +34,10 @@ const (
 	probers    = 0.05             // share of new members that become probers
 	electEvery = 10 * time.Minute // a search takes up to eight probes, so this is less than one a minute
 	sureEnough = 2.5              // observations; a class with fewer chooses any member
+	// outvoting is the number of observations that outvote one prober behind a second NAT. A class with
+	// fewer also chooses any member, if another prober has survived disputeAbove times its estimate.
+	outvoting    = 4.5
+	disputeAbove = 1.25
 )
 
 // elect decides whether the member that asks becomes a prober. A class with enough
@@ -41,7 +46,7 @@ func (k *class) elect(now time.Time, drawn bool) bool {
 	if k.alarmed(now) || now.Unix()-int64(k.elected) < int64(electEvery/time.Second) {
 		return false
 	}
-	if !drawn && k.sure() && !k.outdated {
+	if !drawn && k.sure() && !k.outdated && !k.disputed() {
 		return false
 	}
 	k.elected = unix(now)
@@ -51,6 +56,14 @@ func (k *class) elect(now time.Time, drawn bool) bool {
 func (k *class) sure() bool {
 	alive, _ := k.sum.Total()
 	return alive >= sureEnough
+}
+
+// disputed reports whether the estimate may come from one prober whose network is an exception.
+func (k *class) disputed() bool {
+	alive, _ := k.sum.Total()
+	return alive < outvoting && slices.ContainsFunc(k.sum.Bins, func(b idle.Bin) bool {
+		return b.Alive > 0 && float64(idle.Silence(b.At)) > disputeAbove*float64(k.interval)
+	})
 }
 
 // vote adds the bracket that a prober has closed.

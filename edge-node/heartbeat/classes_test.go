@@ -32,6 +32,26 @@ func known(classes ...idle.Class) *heartbeat.Classes {
 
 func near(got, want time.Duration) bool { return got <= want && got >= want*95/100 }
 
+// One of three is more than a quarter, so a prober behind a second NAT sets the estimate at first.
+func TestAnExceptionAmongTheFirstProbersIsOutvoted(t *testing.T) {
+	for first, want := range map[heartbeat.Observation]int{bracket: 3, {Survived: time.Minute, Dead: 64 * time.Second}: 4} {
+		classes, at, probers := heartbeat.NewClasses(0), start, 0
+		for user := range uint64(10) {
+			at = at.Add(11 * time.Minute)
+			if _, prober := classes.Join(here, true, at, 0.5); prober {
+				found := bracket
+				if probers++; probers == 1 {
+					found = first
+				}
+				classes.Observe(here, user, found, at)
+			}
+		}
+		if e := classes.Estimate(here, false, at); probers != want || !near(e.Interval, bracket.Survived) {
+			t.Errorf("the first prober has survived %v: the estimate is %v after %d probers", first.Survived, e.Interval, probers)
+		}
+	}
+}
+
 func TestMembersBeginWhereOthersAre(t *testing.T) {
 	classes := known(here)
 	e, _ := classes.Join(here, true, start, 0.5)
