@@ -86,7 +86,8 @@ type Server struct {
 	done   sync.WaitGroup
 
 	// now reads the clock. The time of the wheel's last tick would be cheaper, but it is old after a
-	// stall of the process: a silence would seem to begin earlier, and prove more than it does.
+	// stall of the process: a silence would seem to begin earlier, and prove more than it does. It is
+	// read for a client's frames and their replies. The hub does not read it when it fans out.
 	now func() time.Time
 }
 
