@@ -14,15 +14,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// hiddenPage uses the SDK in the background. It logs each heartbeat with its interval, and
-// each connection that ends.
+// hiddenPage uses the SDK in the background. It logs each heartbeat with its interval, each
+// message, and each connection that ends.
 const hiddenPage = `<script type="module">
 const [edge, token] = [%q, %q];
-const { createClient } = await import(new URL("/sdk/barrage.js", edge.replace("ws", "http")));
+const { createClient } = await import(new URL("/sdk/barrage.js", edge.replace("ws", "http"))).catch(() => location.reload());
 class Socket extends WebSocket {
   constructor(...args) {
     super(...args);
@@ -34,12 +36,18 @@ class Socket extends WebSocket {
 }
 const client = createClient({ endpoints: edge, token, WebSocket: Socket });
 client.background(true);
-client.room("lobby");
+client.room("lobby").on("message", () => console.log("event:message"));
 </script>`
 
+// A pageEvent is what hiddenPage has logged. The zero value is the end of its connection.
+type pageEvent struct {
+	interval time.Duration // of a heartbeat
+	message  bool
+}
+
 // browse opens hiddenPage in Chromium behind the NAT. The returned function waits for the page's next
-// heartbeat, and returns its interval. After the first one, it returns 0 if the connection ends.
-func (n *nat) browse(t *testing.T, edge, token string) (next func() time.Duration) {
+// event. The first one is a heartbeat.
+func (n *nat) browse(t *testing.T, edge, token string) (next func() pageEvent) {
 	t.Helper()
 	chromium := need.Program(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"), "chromium-browser", "google-chrome")
 	page := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintf(w, hiddenPage, edge, token) })
@@ -53,9 +61,15 @@ func (n *nat) browse(t *testing.T, edge, token string) (next func() time.Duratio
 	go func() { _ = site.Serve(ln) }()
 	t.Cleanup(func() { _ = site.Close() })
 
+	// The cleanup of t.TempDir would fail the test if a process of Chromium still writes while it ends.
+	profile, err := os.MkdirTemp("", "barrage-chromium-") //nolint:usetesting // see above
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(profile) })
 	cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", n.client, chromium, "--headless=new", "--no-sandbox", "--disable-gpu",
 		"--no-first-run", "--no-proxy-server", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-		"--enable-logging=stderr", "--remote-debugging-port=0", "--user-data-dir="+t.TempDir(), "http://"+ln.Addr().String())
+		"--enable-logging=stderr", "--remote-debugging-port=0", "--user-data-dir="+profile, "http://"+ln.Addr().String())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	log, err := cmd.StderrPipe()
@@ -77,7 +91,7 @@ func (n *nat) browse(t *testing.T, edge, token string) (next func() time.Duratio
 	t.Cleanup(func() { _ = cmd.Wait() })
 
 	began, started := time.Now(), false
-	return func() time.Duration {
+	return func() pageEvent {
 		t.Helper()
 		for {
 			select {
@@ -85,10 +99,10 @@ func (n *nat) browse(t *testing.T, edge, token string) (next func() time.Duratio
 				t.Logf("after %v: %s", time.Since(began).Round(time.Second), event)
 				if ms, err := strconv.Atoi(event); err == nil {
 					started = true
-					return time.Duration(ms) * time.Millisecond
+					return pageEvent{interval: time.Duration(ms) * time.Millisecond}
 				}
 				if started {
-					return 0
+					return pageEvent{message: event == "message"}
 				}
 			case <-time.After(2 * time.Minute):
 				t.Fatal("the page gets no heartbeat")
@@ -118,16 +132,18 @@ func TestLongChromiumTeachesAPhoneNothing(t *testing.T) {
 	url, token := edgeForPages(t, n, floor)
 	next := n.browse(t, url, token)
 	for silent := floor; silent < forgets; {
-		interval := next()
+		interval := next().interval
 		if interval == 0 {
 			t.Fatal("the page has lost its connection")
 		}
 		silent += interval
 	}
 	port := strings.TrimSuffix(url[strings.LastIndex(url, ":")+1:], "/v1/ws")
-	if out, err := command("ip", "netns", "exec", n.client, "ss", "-tnoH", "state", "established", "dport", "= :"+port); !strings.Contains(out, "keepalive") {
-		t.Errorf("this Chromium sends no keep-alives, so it could probe: %v: %s", err, out)
-	}
+	// While the answer to a heartbeat is not acknowledged, ss shows another timer.
+	await.True(t, "Chromium sends keep-alives, without which it could probe", func() bool {
+		out, _ := command("ip", "netns", "exec", n.client, "ss", "-tnoH", "state", "established", "dport", "= :"+port)
+		return strings.Contains(out, "keepalive")
+	})
 	n.nap(t, nap{URLs: []string{url}, Token: token, Plain: true}, func(s napper) bool {
 		if s.Err != "" || s.Known.Proven > floor {
 			t.Errorf("the phone begins with %+v %s", s.Known, s.Err)
@@ -136,29 +152,57 @@ func TestLongChromiumTeachesAPhoneNothing(t *testing.T) {
 	})
 }
 
+// A page that does not probe keeps its connection at the interval that a phone has found. A message at the
+// end of a silence arrives on that connection, so it has not waited for the page to notice a loss.
 func TestLongChromiumFollowsWhatAPhoneHasLearnt(t *testing.T) {
 	t.Parallel()
 	const floor, forgets = 2 * time.Second, 6 * time.Second
+	const tick = 100 * time.Millisecond // a heartbeat is up to this late on an idle machine
 	n := newNAT(t, "reset", forgets)
 	url, token := edgeForPages(t, n, floor)
-	var known client.IdleLimits
-	var closed time.Time
 	began := time.Now()
 	n.nap(t, nap{URLs: []string{url}, Token: token, Plain: true}, func(s napper) bool {
-		if known = s.Known; known.Dead == 0 || known.Dead > known.Proven*107/100 {
-			closed = time.Now()
-		}
-		return time.Since(closed) > forgets+floor || time.Since(began) > 3*time.Minute // it reports with its next heartbeat
+		return s.Known.Dead > 0 && s.Known.Dead < s.Known.Proven*5/4 && n.estimate(t, url, token) > floor || time.Since(began) > 3*time.Minute
 	})
+	var publisher *peer
+	n.atServer(t, func() { publisher = dialURL(t, url, transport.DialOptions{}) })
+	publisher.call(connect(token))
+
 	next, stall := n.browse(t, url, token), watchStalls(t.Context())
-	var last time.Duration
-	for range 4 {
-		interval := next()
-		if interval == 0 && last+2*stall() >= forgets {
-			return // the edge has stalled, so its heartbeat was late
-		}
-		if last = interval; interval <= floor || interval >= forgets {
-			t.Fatalf("the page has the interval %v (0: it has lost its connection); the phone has found %+v", interval, known)
+	var interval time.Duration
+	var published time.Time
+	for beats, messages := 0, 0; beats < 4 || messages == 0; {
+		switch event := next(); {
+		case event.message:
+			messages++
+			t.Logf("the message took %v", time.Since(published).Round(time.Millisecond))
+		case event.interval == 0 && interval+tick+2*stall() >= forgets:
+			t.Logf("the edge has stalled for %v, so its heartbeat was late", stall())
+			return
+		case event.interval == 0:
+			t.Fatalf("the page has lost its connection at the interval %v", interval)
+		case event.interval <= floor || event.interval >= forgets:
+			t.Fatalf("the page has the interval %v", event.interval)
+		default:
+			interval = event.interval
+			if beats++; beats == 3 {
+				time.Sleep(interval * 9 / 10) // the silence is what is tested
+				published = time.Now()
+				if f := publisher.call(publish("lobby", "key", "hello")); f.GetPublished() == nil {
+					t.Fatalf("the message is refused: %v", f)
+				}
+			}
 		}
 	}
+}
+
+// estimate returns what a new client behind the NAT is told about its network.
+func (n *nat) estimate(t *testing.T, url, token string) time.Duration {
+	t.Helper()
+	var c *peer
+	inNamespace(t, n.client, func() { c = dialURL(t, url, transport.DialOptions{}) })
+	defer c.conn.Close()
+	hello := connect(token)
+	hello.GetConnect().Heartbeat = &wire.HeartbeatHello{} // in the foreground, so that it is not elected
+	return time.Duration(c.call(hello).GetConnected().GetHeartbeat().GetIntervalMs()) * time.Millisecond
 }

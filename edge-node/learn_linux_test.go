@@ -229,13 +229,9 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 				if k := s.Known; !learnt[who] && k.Dead > 0 && k.Proven >= forgets*13/16 && k.Dead < k.Proven*5/4 {
 					learnt[who] = true
 					t.Logf("%s: %v after %v, with %d connections", who, k.Proven, time.Since(began).Round(time.Second), s.Sessions)
-					// QUIC's acknowledgements come from the process. One that stalls sends them late, so the NAT sees a
-					// shorter silence than the edge. The allowance is bounded, or a long stall would excuse any result.
-					var late time.Duration
-					if strings.HasPrefix(s.URL, "quic") {
-						late = min(stall()+s.Stall, forgets/2)
-					}
-					if k.Proven > forgets+acknowledged+late {
+					// A process that stalls sends its last packet late, so the NAT sees a shorter silence than the edge.
+					// The allowance is bounded, or a long stall would excuse any result.
+					if late := min(stall()+s.Stall, forgets/2); k.Proven > forgets+acknowledged+late {
 						t.Errorf("%s: %v is considered safe, but the NAT drops connections after %v; the processes stalled for %v", who, k.Proven, forgets, late)
 					}
 					// A probe connection of another client has keepalives until its handshake ends.

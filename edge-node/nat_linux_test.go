@@ -68,6 +68,8 @@ func newNAT(t *testing.T, kind string, forgets time.Duration) *nat {
 	k, seconds := natKinds[kind], int(forgets.Seconds())
 	script := fmt.Sprintf(`set -e
 for n in %[1]s %[2]s %[3]s; do ip -n $n link set lo up; done
+# Chromium aborts its requests when an address is added, as a link-local one would be a moment later.
+ip netns exec %[1]s sysctl -eqw net.ipv6.conf.default.disable_ipv6=1
 ip link add c0 netns %[1]s type veth peer name n0 netns %[2]s
 ip link add s0 netns %[3]s type veth peer name n1 netns %[2]s
 ip -n %[1]s addr add %[4]s/24 dev c0; ip -n %[1]s link set c0 up
@@ -115,6 +117,12 @@ func command(name string, args ...string) (string, error) {
 // atServer runs f in the server's network. Sockets that f opens stay in it.
 func (n *nat) atServer(t *testing.T, f func()) {
 	t.Helper()
+	inNamespace(t, n.server, f)
+}
+
+// inNamespace runs f in a network namespace.
+func inNamespace(t *testing.T, space string, f func()) {
+	t.Helper()
 	enter := func(path string) (leave func()) {
 		fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 		if err != nil {
@@ -129,7 +137,7 @@ func (n *nat) atServer(t *testing.T, f func()) {
 	}
 	runtime.LockOSThread()
 	back := enter("/proc/thread-self/ns/net")
-	enter("/run/netns/" + n.server)()
+	enter("/run/netns/" + space)()
 	f()
 	back()
 	runtime.UnlockOSThread()

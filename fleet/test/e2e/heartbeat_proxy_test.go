@@ -30,7 +30,7 @@ listen edges
 }
 
 // Hidden pages learn the limit of a real proxy, and again when it has fallen to less than half. Pages
-// that do not report an early cut, as those of 0.2.0, learn it too.
+// with the SDK of 0.2.0, which does not report an early cut, learn it too.
 func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -39,6 +39,11 @@ func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 	const floor, high, low = 2 * time.Second, 11 * time.Second, 4 * time.Second
 	node := need.Program(t, "node")
 	installed(t, webDir)
+	old := releases[slices.IndexFunc(releases, func(r release) bool { return r.name == "0.2.0" })]
+	bundles := map[string]string{
+		"current": "../" + sdkDir + "/barrage.js", // the script runs in webDir
+		old.name:  file(t, "barrage.js", old.source(t, "protocol/js/barrage.js")),
+	}
 	var all sync.WaitGroup // the pages only wait, so they run at once whatever -parallel is
 	defer all.Wait()
 	for name, start := range map[string]func(*testing.T, string, time.Duration) string{
@@ -48,13 +53,13 @@ func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 			return startNginx(t, to, fmt.Sprintf("proxy_read_timeout %dms;", limit.Milliseconds()))
 		},
 	} {
-		for _, sdk := range []string{"current", "0.2.0"} {
+		for sdk, bundle := range bundles {
 			all.Go(func() {
 				t.Run(name+"/"+sdk, func(t *testing.T) {
 					c, _ := twoRegions(t, "--heartbeat-floor", floor.String(), "--heartbeat-cap", "1m")
 					launch(t, c.edges[0])
 					edge := c.edges[0].args[slices.Index(c.edges[0].args, "--listen-http")+1]
-					args := []string{"heartbeat-proxy.mjs", sdk, edge}
+					args := []string{"heartbeat-proxy.mjs", bundle}
 					for _, user := range []string{"ann", "ben"} {
 						token, err := c.token(user)
 						if err != nil {
@@ -65,7 +70,7 @@ func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 					for _, limit := range []time.Duration{high, low} {
 						args = append(args, start(t, edge, limit), strconv.FormatInt(limit.Milliseconds(), 10))
 					}
-					script(t, node, args...)
+					scriptWithin(t, 10*time.Minute, node, args...) // each heartbeat that a busy machine delays costs a silence
 				})
 			})
 		}

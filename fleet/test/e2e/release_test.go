@@ -63,9 +63,8 @@ func (r release) build() (string, error) {
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
-	if out, err := r.git("", "cat-file", "-e", r.commit+"^{commit}"); err != nil {
-		return "", fmt.Errorf("its commit %s is not in this copy of the repository, from whose history it is built: %w\n%s"+
-			"Bring the whole history with: git fetch --unshallow", r.commit, err, out)
+	if err := r.inHistory(); err != nil {
+		return "", err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
@@ -99,6 +98,27 @@ func (r release) build() (string, error) {
 		return "", fmt.Errorf("build it: %w\n%s", err, out)
 	}
 	return path, os.Rename(built, path)
+}
+
+// source returns the text of one of the release's files.
+func (r release) source(t *testing.T, path string) string {
+	t.Helper()
+	if err := r.inHistory(); err != nil {
+		t.Fatalf("release %q: %v", r.name, err)
+	}
+	text, err := r.git("", "show", r.commit+":"+path)
+	if err != nil {
+		t.Fatalf("release %q: %v\n%s", r.name, err, text)
+	}
+	return text
+}
+
+func (r release) inHistory() error {
+	if out, err := r.git("", "cat-file", "-e", r.commit+"^{commit}"); err != nil {
+		return fmt.Errorf("its commit %s is not in this copy of the repository, from whose history it is built: %w\n%s"+
+			"Bring the whole history with: git fetch --unshallow", r.commit, err, out)
+	}
+	return nil
 }
 
 // git runs git at the root of the repository.

@@ -22,7 +22,13 @@ const (
 // script runs one of the scripts and expects it to pass all of its steps.
 func script(t *testing.T, command string, args ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), scriptTime)
+	scriptWithin(t, scriptTime, command, args...)
+}
+
+// scriptWithin is script with another time limit.
+func scriptWithin(t *testing.T, limit time.Duration, command string, args ...string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, args...)
 	cmd.Dir = webDir

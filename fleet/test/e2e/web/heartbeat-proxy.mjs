@@ -1,14 +1,14 @@
-// Hidden pages with the SDK that the edge serves are behind a proxy that closes silent connections. Then they are moved to one with a
-// lower limit.
+// Hidden pages with a bundle of the SDK are behind a proxy that closes silent connections. Then they are moved to one with a lower limit.
 //
-//   node heartbeat-proxy.mjs current|0.2.0 EDGE TOKEN TOKEN PROXY LIMIT_MS PROXY LIMIT_MS
+//   node heartbeat-proxy.mjs BUNDLE TOKEN TOKEN PROXY LIMIT_MS PROXY LIMIT_MS
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import WebSocket from "ws";
 import { passed, step } from "./harness.mjs";
 
-const [release, edge, ann, ben, high, highLimit, low, lowLimit] = process.argv.slice(2);
-const source = await (await fetch(`http://${edge}/sdk/barrage.js`)).text();
+const [bundle, ann, ben, high, highLimit, low, lowLimit] = process.argv.slice(2);
+const source = await readFile(bundle, "utf8");
 const { createClient } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
 let [proxy, limit] = [high, +highLimit];
 
@@ -34,9 +34,8 @@ function open(token) {
       for (const { connected, heartbeat } of frames) {
         if (heartbeat) page.beats++;
         page.interval = (connected?.heartbeat ?? heartbeat)?.interval_ms ?? page.interval;
-        if (release !== "current") delete connected?.heartbeat.cut_ms; // without it, the SDK follows the rule of that release
       }
-      return super.emit(event, Buffer.from(frames.map((frame) => JSON.stringify(frame)).join("\n")), ...rest);
+      return super.emit(event, data, ...rest);
     }
   }
   page.client = createClient({ endpoints: `ws://${high}/v1/ws`, token, WebSocket: Socket });
