@@ -255,6 +255,9 @@ func TestTextsAreTried(t *testing.T) {
 		got[0].Matches[0].Word != "zounds" || got[0].Matches[0].End != 6 || got[1].Action != "pass" || len(got[1].Matches) != 0 || got[2].Action != "pass" {
 		t.Errorf("got %+v", got)
 	}
+	if out, _, err = invoke(t, "hello\u009b\u202e\n", "test", list, "-o", "json"); err != nil || strings.ContainsAny(out, "\u009b\u202e") {
+		t.Errorf("JSON steers the terminal: %q, %v", out, err)
+	}
 	out, _, err = invoke(t, "hello\x1b[2J\u202e\n", "test", list)
 	if err != nil || strings.ContainsAny(out, "\x1b\u202e") {
 		t.Errorf("control characters of a user reach the terminal: %q %v", out, err)

@@ -3,13 +3,13 @@ package cmd
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
@@ -72,7 +72,7 @@ func test(ctx context.Context, c *cli.Call, o *testOptions) error {
 	try := func(text string) error {
 		v := all.judge(f, text, uint8(o.Severity))
 		if c.JSON {
-			return json.NewEncoder(c.Out).Encode(v)
+			return ops.WriteJSONLine(c.Out, v)
 		}
 		return v.write(c.Out)
 	}

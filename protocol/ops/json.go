@@ -17,10 +17,23 @@ func WriteJSON(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
+	return writeEscaped(w, text)
+}
+
+// WriteJSONLine is WriteJSON on one line.
+func WriteJSONLine(w io.Writer, v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return writeEscaped(w, text)
+}
+
+func writeEscaped(w io.Writer, text []byte) error {
 	for {
 		i := bytes.IndexFunc(text, func(r rune) bool { return r >= 0x7f && (r <= 0x9f || unicode.Is(unicode.Bidi_Control, r)) })
 		if i < 0 {
-			_, err = w.Write(append(text, '\n'))
+			_, err := w.Write(append(text, '\n'))
 			return err
 		}
 		r, size := utf8.DecodeRune(text[i:])
