@@ -61,9 +61,11 @@ func (c *Conn) Broke(user, session string, now time.Time) {
 	if c.probe == 0 {
 		one.session = c.mon.hash(session)
 	}
-	if one.silence >= c.mon.rules[0].CutAfter() {
-		c.mon.cuts.put(one)
+	if one.silence < c.mon.rules[0].CutAfter() {
+		c.mon.endedEarly(one.silence, now)
+		return
 	}
+	c.mon.cuts.put(one)
 }
 
 // seenCut returns the cut that this edge has seen of a client that connects again. resumes is the

@@ -2,6 +2,7 @@ package monitor_test
 
 import (
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,4 +79,34 @@ func TestTheEdgeSeesWhenAProbeConnectionIsCut(t *testing.T) {
 		}
 		z.h.OnClose(nil)
 	})
+}
+
+func TestATimeoutBelowTheFloorIsReported(t *testing.T) {
+	for name, test := range map[string]struct {
+		silences []time.Duration // in seconds
+		together int             // clients
+		warnings int
+	}{
+		"a proxy":            {[]time.Duration{20, 20, 20, 20, 20, 20, 20}, 1, 1},
+		"clients that leave": {[]time.Duration{20, 5, 12, 20, 9, 20, 16, 20, 7, 20}, 1, 0},
+		"a proxy's restart":  {[]time.Duration{20}, 8, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, defaults(), func(t *testing.T, s *edge) {
+				for _, silence := range test.silences {
+					var all []*sleeper
+					for range test.together {
+						all = append(all, sleep(t, s, "ann", background, patient))
+					}
+					time.Sleep(silence * time.Second)
+					for _, z := range all {
+						z.h.OnClose(io.EOF)
+					}
+				}
+				if n := strings.Count(s.log.String(), `lower heartbeat.floor" after=20s`); n != test.warnings {
+					t.Errorf("%d warnings, want %d: %s", n, test.warnings, &s.log)
+				}
+			})
+		})
+	}
 }

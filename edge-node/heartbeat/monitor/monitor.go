@@ -60,7 +60,8 @@ type Monitor struct {
 	alarmed      atomic.Int64 // steady.Nano: when a class last discarded its estimate
 	alarmPending atomic.Bool  // TakeAlarm has not reported the last alarm yet
 
-	cuts cuts
+	cuts  cuts
+	early earlyCuts
 
 	mu   sync.Mutex // guards the field below
 	rush heartbeat.Rush

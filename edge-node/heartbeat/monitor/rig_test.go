@@ -1,6 +1,7 @@
 package monitor_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -33,6 +34,7 @@ func defaults() config { return config{session.Default(), monitor.Default()} }
 
 // An edge has sessions and their heartbeats, and no connection to core.
 type edge struct {
+	log bytes.Buffer
 	*session.Server
 	cfg  config
 	core *quietCore
@@ -48,7 +50,7 @@ func bubble(t *testing.T, cfg config, body func(t *testing.T, s *edge)) {
 			}
 		}
 		s, link := &edge{cfg: cfg, core: &quietCore{}}, &upstream.Client{}
-		o := session.Options{Core: link, Verifier: anybody{}, Revoked: &auth.Revocations{}, Log: slog.New(slog.DiscardHandler)}
+		o := session.Options{Core: link, Verifier: anybody{}, Revoked: &auth.Revocations{}, Log: slog.New(slog.NewTextHandler(&s.log, nil))}
 		var err error
 		o.Hub, err = hub.New(hub.Config{JoinTimeout: 24 * time.Hour}, s.core, o.Log, nil)
 		must(err)

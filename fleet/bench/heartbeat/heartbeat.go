@@ -103,6 +103,9 @@ func show(c *cli.Call, list []class, limit int) error {
 	if c.JSON {
 		return ops.WriteJSON(c.Out, list)
 	}
+	if all == 0 {
+		c.Warnf("no network is listed; edges report one after its clients have tried a longer silence")
+	}
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CLASS\tSURVIVES\tOUTLIVED\tBROKEN")
 	for _, c := range list {
