@@ -41,7 +41,8 @@ func codePage(raw []byte) (text []byte, page encoding.Encoding, name string) {
 		return true
 	}
 	switch {
-	case p.all+p.single < evidence:
+	case p.all+p.single < evidence && (p.single < 2 || 2*p.all+p.single < evidence || !wordsBeyondASCII(raw)):
+		// Bytes without a partner show that each byte is a letter.
 		return nil, nil, ""
 	case p.all >= evidence && p.single*20 < p.all:
 		switch {
