@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,9 @@ import (
 
 // progressEvery is the number of messages between two updates of the progress line.
 const progressEvery = 100_000
+
+// maxDamaged is the share of messages, in percent, that may be in an unknown encoding.
+const maxDamaged = 1
 
 // againstView is what a set finds in a site's own chat.
 type againstView struct {
@@ -50,18 +54,24 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 		defer func() { _ = file.Close() }()
 		name, in = o.Against, file
 	}
-	tally, damaged := corpus.NewTally(f), 0
-	chat := chatReader{field: o.Field, each: func(message []byte) error {
-		if !utf8.Valid(message) {
+	tally, damaged, sound := corpus.NewTally(f), 0, 0 // sound: valid, and not only ASCII
+	chat := chatReader{field: o.Field}
+	chat.each = func(message []byte) error {
+		if !utf8.Valid(message) || chat.invalid && bytes.ContainsRune(message, utf8.RuneError) { // JSON replaces invalid bytes
 			damaged++
+		} else if utf8.RuneCount(message) < len(message) {
+			sound++
 		}
 		if tally.Add(message); tally.Messages%progressEvery == 0 {
 			c.Progressf("%d messages", tally.Messages)
 		}
 		return ctx.Err()
-	}}
+	}
 	err := chat.read(in)
 	c.Progressf("")
+	if damaged > sound && damaged*100 > tally.Messages*maxDamaged || chat.invalid && tally.Messages == 0 && err != nil {
+		err = errors.Join(errors.New("it is not UTF-8, and its encoding cannot be told; "+saveAsUTF8), err)
+	}
 	if err == nil && tally.Messages == 0 {
 		err = errors.New("it has no messages with text; if it is JSON or a table, name the member or column of the text with --field")
 	}

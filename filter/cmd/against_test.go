@@ -33,6 +33,8 @@ func TestChatAsSitesExportIt(t *testing.T) {
 		"JSON lines": "{\"message\":{\"body\":\"hello\"}}\n{\"message\":{\"body\":\"zounds\"}}\n{\"message\":{\"body\":\"bye\"}}\n",
 		"strings":    `["hello","zounds","bye"]`,
 		"CSV":        "user,Text,n\ngadzooks,hello,1\nb,\"oh,\nzounds\",2\nc,bye,3\n",
+		"Japanese":   "名前,コメント\ngadzooks,hello\nb,zounds\nc,bye\n",
+		"Russian":    "Ник;Сообщение\ngadzooks;hello\nb;zounds\nc;bye\n",
 		"TSV":        "message\tuser\n\"hello\tgadzooks\nzounds\tb\nbye\tc\n",
 	} {
 		v, err := tryChat(t, chat)
@@ -58,8 +60,11 @@ func TestChatThatCannotBeReadIsTold(t *testing.T) {
 		`["` + long:                          "more than 1 MiB",
 		"id,text\n1,a\n2,\"" + long:          "more than 1 MiB",
 		"id,text\n1,a\n2,a\n3\n4,\"a\n5,b\n": "skipped 3 rows",
+		"n,text\n1,\x83o\x83J\n2,hello\n":    "encoding cannot be told",
+		"[{\"text\":\"\x83o\x83J\"}]":        "encoding cannot be told",
+		"who,said\na,b\nc,d\n":               `add a header if "who,said" is none`,
 		"a\t1\nb\t2\nc\t3\n":                 "looks like a table",
-		"hello\n\xff\n":                      "invalid UTF-8 in 1 message",
+		"h\u00e9llo\n\xff\n":                 "invalid UTF-8 in 1 message",
 	} {
 		v, err := tryChat(t, chat)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
@@ -21,7 +22,11 @@ import (
 const chatSample = 64 << 10
 
 // textNames are the usual names of the column or member with a message's text, the likeliest first.
-var textNames = []string{"text", "message", "content", "body", "msg", "utterance", "comment", "tweet"}
+var textNames = []string{
+	"text", "message", "content", "body", "msg", "utterance", "comment", "tweet",
+	"nachricht", "kommentar", "mensaje", "mensagem", "texte", "texto", "commentaire", "comentario", "сообщение", "текст", "комментарий",
+	"メッセージ", "コメント", "本文", "テキスト", "消息", "内容", "弹幕", "评论", "訊息", "內容", "留言", "메시지", "댓글", "내용", "الرسالة", "رسالة", "النص",
+}
 
 // historyTable is the header of what "barrage room history" prints for people.
 var historyTable = regexp.MustCompile(`^SEQ +TIME +SENDER +KIND +TEXT\s`)
@@ -35,6 +40,7 @@ type chatReader struct {
 
 	format   string
 	warnings []string
+	invalid  bool // the sample is not UTF-8
 	source   io.Reader
 	pending  int // bytes that were read since the last record
 }
@@ -72,6 +78,11 @@ func (c *chatReader) read(r io.Reader) error {
 		return err
 	}
 	c.source = buffered
+	cut := 0
+	if len(sample) == chatSample {
+		cut = utf8.UTFMax - 1 // it may end inside a character
+	}
+	c.invalid = len(sample)-len(bytes.ToValidUTF8(sample, nil)) > cut
 	err = c.parse(string(sample))
 	if encoding != string(textfile.UTF8) {
 		c.format += ", " + encoding
@@ -106,7 +117,7 @@ func (c *chatReader) parse(sample string) error {
 		return fmt.Errorf("it has no column %q: its first line is %q; leave out --field to read whole lines", c.field, clip(lines[0], 80))
 	}
 	if len(lines) > 3 && slices.ContainsFunc([]rune("\t,;"), func(separator rune) bool { return sameWidth(lines, separator) }) {
-		c.warnf("it looks like a table, but whole lines were tried; give it a header, and name the column of the text with --field")
+		c.warnf("it looks like a table, but whole lines were tried; name the column of the text with --field, and add a header if %q is none", clip(strings.TrimSpace(lines[0]), 80))
 	}
 	c.format = "one message per line"
 	return c.lines(c.record)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/barrage-im/barrage/filter"
@@ -58,6 +59,11 @@ func (o testOptions) Validate() error {
 
 func test(ctx context.Context, c *cli.Call, o *testOptions) error {
 	rest := c.Args
+	for _, text := range rest[1:] {
+		if info, err := os.Stat(text); err == nil && info.Mode().IsRegular() {
+			c.Warnf("%q is tried as a message, not read as a file; to try several lists, compile them into a bundle; to try the lines of a file, pass it on standard input", text)
+		}
+	}
 	all, err := load(rest[:1], o.Pub)
 	if err != nil {
 		return err

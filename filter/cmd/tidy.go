@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -35,7 +36,9 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 		if decoded, name := textfile.CodePage(text); name != "" {
 			text = decoded
 			notes = append(notes, "read as "+name)
-		} // otherwise the parser reports the invalid byte
+		} else { // the parser reports the lines
+			notes = append(notes, "its encoding cannot be told; "+saveAsUTF8)
+		}
 	default:
 		notes = append(notes, "read as "+string(encoding))
 	}
@@ -50,21 +53,23 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 	if note != "" {
 		notes = append(notes, note)
 	}
-	if note := framed(lines); note != "" {
+	s := newDraft(lines)
+	if note := s.framed(); note != "" {
 		notes = append(notes, note)
 	} else {
-		steps := []func([]string, []int) string{allInOne, bulleted, numbered, separated, quoted, columned}
+		steps := []func([]int) string{s.allInOne, s.bulleted, s.numbered, s.separated, s.quoted, s.columned}
 		if ext := strings.ToLower(filepath.Ext(path)); ext == ".csv" || ext == ".tsv" {
-			steps = append(steps, headed)
+			steps = append(steps, s.headed)
 		}
-		words := entryLines(lines)
+		words := s.entries()
 		for _, step := range steps {
-			if note := step(lines, words); note != "" {
+			if note := step(words); note != "" {
 				notes = append(notes, note)
-				words = entryLines(lines)
+				words = s.entries()
 			}
 		}
 	}
+	s.restoreOptions()
 	for i, words := range inJSON {
 		lines[i] = strings.Join(words, "\n")
 	}
@@ -74,16 +79,8 @@ func tidy(path string, data []byte) (source []byte, notes []string, err error) {
 // fence finds the lines around a block of code in Markdown.
 var fence = regexp.MustCompile("(?m)^```[a-z]*\r?$")
 
-// entryLines returns the indexes of the lines that hold words. It leaves out lines with a
-// tab: they have options after it, so they are in this program's format already.
-func entryLines(lines []string) (places []int) {
-	for i, line := range lines {
-		if trimmed := strings.TrimSpace(line); trimmed != "" && trimmed[0] != '#' && trimmed[0] != '%' && !strings.Contains(trimmed, "\t") {
-			places = append(places, i)
-		}
-	}
-	return places
-}
+// saveAsUTF8 is the remedy for a file in an unknown encoding.
+const saveAsUTF8 = `save it as UTF-8 (in a spreadsheet: "CSV UTF-8")`
 
 // nearly says whether n is almost all of the lines, and at least two.
 func nearly(n, all int) bool { return n >= 2 && n*10 >= all*9 }
@@ -96,9 +93,13 @@ const separators = ",;、，；،"
 const manyInOne = 20
 
 // allInOne splits lines that hold many words.
-func allInOne(lines []string, words []int) string {
-	least := 3 // parts in a line; if there are several lines, they may be the rows of a table
-	if len(words) > 1 {
+func (s *draft) allInOne(words []int) string {
+	lines := s.lines
+	words = slices.DeleteFunc(slices.Clone(words), func(i int) bool {
+		return s.exception(i) || s.own(i) && !strings.ContainsAny(lines[i], separators)
+	})
+	least := 3 // parts in a line; several lines may be the rows of a table, and one with options a phrase
+	if len(words) > 1 || len(words) == 1 && s.own(words[0]) {
 		least = manyInOne
 	}
 	parted := 0
@@ -120,14 +121,12 @@ func allInOne(lines []string, words []int) string {
 // marked puts a backslash before characters that have a meaning in a list.
 var marked = strings.NewReplacer(`\`, `\\`, "#", `\#`, "%", `\%`, "!", `\!`, "*", `\*`, "|", `\|`, "=", `\=`)
 
-func bulleted(lines []string, words []int) string {
-	n := 0
-	for _, i := range words {
-		if after, _, ok := bullet(lines[i]); ok && after != "" {
-			n++
-		}
-	}
-	if !nearly(n, len(words)) {
+func (s *draft) bulleted(words []int) string {
+	lines := s.lines
+	if !nearly(s.share(words, func(i int) bool {
+		after, _, ok := bullet(lines[i])
+		return ok && after != ""
+	})) {
 		return ""
 	}
 	var mark string
@@ -154,28 +153,29 @@ var rowNumber = regexp.MustCompile(`^\s*[(（]?(\d+)(?:\s*([.):．）、：]|-\s
 
 // numbered removes the numbers of a numbered list. Without a mark and a space after them
 // they could be parts of words, so they must count up.
-func numbered(lines []string, words []int) string {
-	n, before := 0, 0
-	for k, i := range words {
-		if (k-n)*10 > len(words) {
-			return ""
-		}
+func (s *draft) numbered(words []int) string {
+	lines, before, mark, spacedOut := s.lines, 0, "", 0
+	n, all := s.share(words, func(i int) bool {
 		m := rowNumber.FindStringSubmatch(lines[i])
 		if m == nil {
-			continue
+			return false
 		}
 		number, _ := strconv.Atoi(m[1]) // too large: it does not count up
-		spaced := m[2] != "" && strings.Contains(m[0], m[2]+" ")
-		if spaced || number == before+1 && len(words) > 2 && strings.ContainsFunc(m[3], unicode.IsLetter) {
-			n++
+		fits := number == before+1 && strings.ContainsFunc(m[3], unicode.IsLetter)
+		if m[2] != "" && strings.Contains(m[0], m[2]+" ") {
+			fits = true
+			spacedOut++
 		}
-		before = number
-	}
-	if !nearly(n, len(words)) {
+		if before = number; fits {
+			mark = m[2]
+		}
+		return fits
+	})
+	if !nearly(n, all) || n == 2 && spacedOut < 2 {
 		return ""
 	}
 	for _, i := range words {
-		if m := rowNumber.FindStringSubmatch(lines[i]); m != nil {
+		if m := rowNumber.FindStringSubmatch(lines[i]); m != nil && (!s.own(i) || m[2] == mark) {
 			lines[i] = strings.TrimSpace(m[3])
 		}
 	}
@@ -183,8 +183,9 @@ func numbered(lines []string, words []int) string {
 }
 
 // headed removes the header of a table that has one column.
-func headed(lines []string, words []int) string {
-	if len(words) < 2 || named([]string{strings.TrimSpace(lines[words[0]])}, wordNames) < 0 {
+func (s *draft) headed(words []int) string {
+	lines := s.lines
+	if len(words) < 2 || s.own(words[0]) || named([]string{strings.TrimSpace(lines[words[0]])}, wordNames) < 0 {
 		return ""
 	}
 	lines[words[0]] = ""
@@ -192,14 +193,17 @@ func headed(lines []string, words []int) string {
 }
 
 // separated removes separators at the ends of lines.
-func separated(lines []string, words []int) string {
-	n, mark := 0, rune(0)
-	for _, i := range words {
-		if r, _ := utf8.DecodeLastRuneInString(strings.TrimSpace(lines[i])); strings.ContainsRune(separators, r) {
-			n, mark = n+1, r
+func (s *draft) separated(words []int) string {
+	lines, mark := s.lines, rune(0)
+	n, all := s.share(words, func(i int) bool {
+		r, _ := utf8.DecodeLastRuneInString(strings.TrimSpace(lines[i]))
+		if !strings.ContainsRune(separators, r) {
+			return false
 		}
-	}
-	if n < 2 || !nearly(n+1, len(words)) { // the last word often has none
+		mark = r
+		return true
+	})
+	if n < 2 || !nearly(n+1, all) { // the last word often has none
 		return ""
 	}
 	for _, i := range words {
@@ -222,14 +226,12 @@ func unquote(cell string) (string, bool) {
 	return cell[size : len(cell)-end], true
 }
 
-func quoted(lines []string, words []int) string {
-	n := 0
-	for _, i := range words {
-		if word, ok := unquote(lines[i]); ok && !strings.ContainsAny(word, `"`) {
-			n++
-		}
-	}
-	if !nearly(n, len(words)) {
+func (s *draft) quoted(words []int) string {
+	lines := s.lines
+	if !nearly(s.share(words, func(i int) bool {
+		word, ok := unquote(lines[i])
+		return ok && !strings.Contains(word, `"`)
+	})) {
 		return ""
 	}
 	for _, i := range words {
@@ -239,23 +241,34 @@ func quoted(lines []string, words []int) string {
 }
 
 // columned keeps the first column of a table without a header.
-func columned(lines []string, words []int) string {
+func (s *draft) columned(words []int) string {
+	lines := s.lines
 	for _, separator := range separators + "|" {
-		counts := map[int]int{}
+		var rows []int
+		counts, model := map[int]int{}, map[int]string{} // by the number of cells
 		for _, i := range words {
-			if strings.Contains(strings.Trim(lines[i], "| \r"), string(separator)) { // | at the ends is a mark
-				counts[len(cells(lines[i], separator))-1]++
+			parted := strings.Contains(strings.Trim(lines[i], "| \r"), string(separator)) // | at the ends is a mark
+			if s.exception(i) || s.own(i) && !parted {
+				continue
+			}
+			if rows = append(rows, i); parted {
+				width := len(cells(lines[i], separator))
+				if counts[width]++; !s.own(i) { // lines that all have options are phrases
+					model[width] = lines[i]
+				}
 			}
 		}
-		delete(counts, 0)
-		for marks, n := range counts {
-			if !nearly(n, len(words)) || !lastColumnRepeats(lines, words, separator) {
+		delete(model, 1)
+		for width, row := range model {
+			if !nearly(counts[width], len(rows)) || !lastColumnRepeats(lines, rows, separator) {
 				continue
 			}
 			for _, i := range words {
-				lines[i] = asEntry(cells(lines[i], separator)[0])
+				if !s.phrase(i, separator, row) {
+					lines[i] = asEntry(cells(lines[i], separator)[0])
+				}
 			}
-			return fmt.Sprintf("only the first of %d columns is used; write severities and categories as options after a tab", marks+1)
+			return fmt.Sprintf("only the first of %d columns is used; write severities and categories as options after a tab", width)
 		}
 	}
 	return ""

@@ -28,12 +28,9 @@ func (r row) cell(column int) string {
 	return r.cells[column]
 }
 
-// ownOptions finds the options or the comment of an entry in this program's format.
-var ownOptions = regexp.MustCompile(`^[^\t]*\t\s*(#|[a-z]+=)`)
-
 // rowsOf reads the lines as a table. It returns nil if nearly none of them has the separator.
-func rowsOf(lines []string, separator rune) (rows []row) {
-	with := 0
+func (s *draft) rowsOf(separator rune) (rows []row) {
+	lines, with := s.lines, 0
 	for i := 0; i < len(lines); i++ {
 		line := strings.TrimSpace(lines[i])
 		switch {
@@ -41,7 +38,7 @@ func rowsOf(lines []string, separator rune) (rows []row) {
 			return nil
 		case line == "" || line[0] == '%' || line[0] == '#' && !strings.HasPrefix(line, "#"+string(separator)):
 			continue
-		case strings.Contains(line, "\t") && ownOptions.MatchString(line):
+		case s.exception(i), s.own(i) && !strings.Contains(strings.Trim(line, "|"), string(separator)):
 			continue
 		}
 		r := row{i, i, cells(lines[i], separator)}
@@ -65,9 +62,10 @@ func rowsOf(lines []string, separator rune) (rows []row) {
 }
 
 // framed reads a table that has a header, or numbers its rows. It keeps the column of the words.
-func framed(lines []string) string {
+func (s *draft) framed() string {
+	lines := s.lines
 	for _, separator := range "\t" + separators + "|" {
-		rows := rowsOf(lines, separator)
+		rows := s.rowsOf(separator)
 		if rows == nil {
 			continue
 		}
@@ -95,15 +93,25 @@ func framed(lines []string) string {
 		if header > 0 {
 			note += ", as is the title above it"
 		}
+		model := lines[rows[max(header, 0)].first]
+		for i := range lines {
+			if s.exception(i) && !s.phrase(i, separator, model) {
+				lines[i] = asEntry(row{cells: cells(lines[i], separator)}.cell(column))
+			}
+		}
 		for _, r := range empty {
 			lines[r.first] = ""
 		}
 		for i, r := range rows {
-			if len(r.cells) == 1 && (i > header || strings.HasPrefix(r.cells[0], "!")) {
+			if len(r.cells) == 1 && i > header {
 				continue // an entry that was added to the table
 			}
 			if clear(lines[r.first : r.last+1]); i > header {
 				lines[r.first] = asEntry(r.cell(column))
+			}
+			if options, ok := s.options[r.last]; ok {
+				delete(s.options, r.last)
+				s.options[r.first] = options
 			}
 		}
 		return note + "; write severities and categories as options after a tab"

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/filter/fold"
 )
 
 // leftovers finds what remains of a format that tidy does not know: separators, markup, a number
@@ -16,6 +18,7 @@ var leftovers = regexp.MustCompile(`[,;，；、：<>"={}(\[]|:[^/]|\s[-–]\s|\
 
 // useless warns of a list that is valid, but would not find what its author means.
 func (s *set) useless(path string, l *filter.List) {
+	s.idleMarks(path, l)
 	var odd []*filter.Entry
 	numbered := 0
 	for i := range l.Entries {
@@ -38,6 +41,32 @@ func (s *set) useless(path string, l *filter.List) {
 	}
 	if len(l.Entries) > 1 && named([]string{l.Entries[0].Word}, wordNames) == 0 {
 		s.problem(path, filter.Problem{Line: l.Entries[0].Line, Message: fmt.Sprintf("%q is read as an entry; if it is a header, remove it", l.Entries[0].Word)})
+	}
+}
+
+// idleMarks warns of marks that do not do what their author expects.
+func (s *set) idleMarks(path string, l *filter.List) {
+	bars, wide := 0, 0
+	for i := range l.Entries {
+		e := &l.Entries[i]
+		first, _ := utf8.DecodeRuneInString(e.Word)
+		last, _ := utf8.DecodeLastRuneInString(e.Word)
+		if e.Left && fold.KindOf(first) == fold.Ideograph || e.Right && fold.KindOf(last) == fold.Ideograph {
+			if bars++; bars == 1 { // one is enough: they are harmless, and may be meant
+				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("| does not keep %q from matching inside a longer word of its script; "+
+					"list the longer words as exceptions (!word)", clip(e.Word, 40))})
+			}
+		}
+		mark := first
+		if !strings.ContainsRune("！＊｜＃％", mark) {
+			mark = last
+		}
+		if (mark == first && strings.ContainsRune("！＃％", mark) || mark == '＊' || mark == '｜') && strings.ContainsFunc(e.Word, unicode.IsLetter) {
+			if wide++; wide <= maxReported {
+				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the full-width %c is searched as a part of %q; if it is meant as a mark, write %c",
+					mark, clip(e.Word, 40), mark-'！'+'!')})
+			}
+		}
 	}
 }
 

@@ -1,0 +1,89 @@
+package cmd
+
+import (
+	"regexp"
+	"strings"
+)
+
+// A draft is a list whose frame is being removed. What its author has added in this program's
+// format (options, exceptions, comments and directives) does not change how the frame is read.
+type draft struct {
+	lines   []string       // without options
+	options map[int]string // by the index of the line; with their tab, and a comment
+}
+
+// ownOptions splits a line before its options or its comment. In a row with tabs between
+// its cells, only the name of an option tells them from a cell.
+var ownOptions = regexp.MustCompile(`^([^\t]*)(\t\s*(?:#|[a-z]+=).*)|^(.*?)(\t *(?:severity|action|category|strict|match|language)=.*)`)
+
+// savedDirective finds a directive that a spreadsheet has saved as a row.
+var savedDirective = regexp.MustCompile(`^(?:"(%(?:list|name|language|license|match|default) [^"]*)"[,;\t]*|(%.*?)[,;]+)\r?$`)
+
+func newDraft(lines []string) *draft {
+	s := &draft{lines, map[int]string{}}
+	for i, line := range lines {
+		line = strings.TrimPrefix(line, "\ufeff") // of a file that was appended to another
+		lines[i] = line
+		if strings.HasPrefix(line, "%") || strings.HasPrefix(line, `"%`) {
+			lines[i] = savedDirective.ReplaceAllString(line, "$1$2")
+		}
+		if !strings.Contains(line, "\t") || !isEntry(lines[i]) {
+			continue
+		}
+		if m := ownOptions.FindStringSubmatch(line); m != nil {
+			lines[i], s.options[i] = m[1]+m[3], m[2]+m[4]
+		}
+	}
+	return s
+}
+
+// restoreOptions puts the options back, after each word that a line has become.
+func (s *draft) restoreOptions() {
+	for i, options := range s.options {
+		s.lines[i] = strings.ReplaceAll(strings.TrimRight(s.lines[i], "\n"), "\n", options+"\n") + options
+	}
+}
+
+func isEntry(line string) bool {
+	line = strings.TrimSpace(line)
+	return line != "" && line[0] != '#' && line[0] != '%'
+}
+
+// entries returns the indexes of the lines that hold words, and no tab.
+func (s *draft) entries() (places []int) {
+	for i, line := range s.lines {
+		if isEntry(line) && !strings.Contains(strings.TrimSpace(line), "\t") {
+			places = append(places, i)
+		}
+	}
+	return places
+}
+
+func (s *draft) exception(i int) bool { return strings.HasPrefix(strings.TrimSpace(s.lines[i]), "!") }
+
+// own says whether a line is in this program's format, so that it may lack the frame.
+func (s *draft) own(i int) bool { return s.options[i] != "" || s.exception(i) }
+
+// share returns how many lines have a frame, and how many should have it. Own lines without
+// it are not counted, unless only own lines have it.
+func (s *draft) share(words []int, has func(i int) bool) (n, all int) {
+	added, plain := 0, false
+	for _, i := range words {
+		if has(i) {
+			n, plain = n+1, plain || !s.own(i)
+		} else if s.own(i) {
+			added++
+		}
+	}
+	if !plain {
+		return n, len(words)
+	}
+	return n, len(words) - added
+}
+
+// phrase says whether a line is an exception with a separator in its text, and no row like the model.
+func (s *draft) phrase(i int, separator rune, model string) bool {
+	spaced := string(separator) + " "
+	return s.exception(i) && (len(cells(s.lines[i], separator)) != len(cells(model, separator)) ||
+		strings.Contains(s.lines[i], spaced) && !strings.Contains(model, spaced))
+}
