@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
+	"math"
 	"os"
 	"slices"
 	"sync"
@@ -24,6 +26,8 @@ type calendar struct {
 	mu                sync.Mutex // guards the fields below
 	fromFile, fromAPI []schedule.Rule
 	both              *schedule.Schedule
+	fileRead          bool      // whether the file has been read since the start
+	brokenSince       time.Time // zero: the file can be read
 }
 
 type fileMark struct {
@@ -48,6 +52,44 @@ func (c *calendar) replace(source *[]schedule.Rule, rules []schedule.Rule) (here
 	return schedule.New(rules, c.region, c.share).Len()
 }
 
+// warn logs what is probably a mistake, such as a show that is in both sources.
+func (c *calendar) warn(log *slog.Logger) {
+	c.mu.Lock()
+	rules := slices.Concat(c.fromFile, c.fromAPI)
+	c.mu.Unlock()
+	for _, text := range schedule.Warnings(rules, time.Now()) {
+		log.Warn("check the announced events", "problem", text)
+	}
+}
+
+// noteFile records whether the file could be read, and reports whether it ever could.
+func (c *calendar) noteFile(ok bool) (ever bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ok {
+		c.fileRead, c.brokenSince = true, time.Time{}
+	} else if c.brokenSince.IsZero() {
+		c.brokenSince = time.Now()
+	}
+	return c.fileRead
+}
+
+// fileAge returns for how many seconds the file has been unreadable; +Inf if it was never read.
+func (c *calendar) fileAge() float64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.brokenSince.IsZero():
+		return 0
+	case !c.fileRead:
+		return math.Inf(1)
+	}
+	return time.Since(c.brokenSince).Seconds()
+}
+
+// eventsAge returns the age of the source of events that is most out of date.
+func (s *service) eventsAge() float64 { return max(s.feed.age(), s.calendar.fileAge()) }
+
 // look reads the file again if it has changed, so an error in it is reported once.
 func (c *calendar) look() (rules []schedule.Rule, changed bool, err error) {
 	if c.path == "" {
@@ -58,6 +100,7 @@ func (c *calendar) look() (rules []schedule.Rule, changed bool, err error) {
 	case errors.Is(err, fs.ErrNotExist):
 		mark.missing = true
 	case err != nil:
+		c.seen = fileMark{} // read it again when it is back
 		return nil, false, err
 	default:
 		mark.at, mark.size = st.ModTime(), st.Size()
@@ -78,19 +121,31 @@ func (s *service) readEvents() {
 	rules, changed, err := s.calendar.look()
 	if err != nil {
 		s.m.errors.WithLabelValues(errorEvents).Inc()
-		s.log.Warn("could not read the schedule; the previous one stays in force", "error", err)
+		if s.calendar.noteFile(false) {
+			s.log.Warn("could not read the schedule; the previous one stays in force", "error", err)
+		} else {
+			s.log.Warn("could not read the schedule; none of its events are in force", "error", err)
+		}
 	}
 	if changed {
 		here := s.calendar.replace(&s.calendar.fromFile, rules)
 		s.log.Info("schedule", "path", s.cfg.Events, "events", here, "of_other_regions", len(rules)-here)
+		s.calendar.noteFile(true)
+		s.calendar.warn(s.log)
 	}
 }
 
 // CheckFiles reads the file of events. A predictor starts without it, but "barrage config check"
 // reports it.
-func (c Config) CheckFiles() error {
-	if _, _, err := (&calendar{path: c.Events}).look(); err != nil {
-		return fmt.Errorf("events: %w", err)
+func (c Config) CheckFiles() (warnings []string, err error) {
+	rules, _, err := (&calendar{path: c.Events}).look()
+	if err != nil {
+		return nil, fmt.Errorf("events: %w", err)
 	}
-	return nil
+	now := time.Now()
+	warnings = schedule.Warnings(rules, now)
+	if ended := schedule.Ended(rules, now); len(ended) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s is over (%d of %d events are); check its dates, unless you keep it for the forecast to learn from", ended[0], len(ended), len(rules)))
+	}
+	return warnings, nil
 }

@@ -162,12 +162,45 @@ func TestEventsOfAServerOutliveIt(t *testing.T) {
 
 func TestAFileOfEventsIsChecked(t *testing.T) {
 	cfg := testConfig()
-	if announce(t, &cfg, nightly); cfg.CheckFiles() != nil || testConfig().CheckFiles() != nil {
-		t.Error(cfg.CheckFiles())
+	if warnings, err := cfg.CheckFiles(); warnings != nil || err != nil {
+		t.Error(warnings, err)
 	}
-	if announce(t, &cfg, "start: tomorrow"); cfg.CheckFiles() == nil || cfg.Validate() != nil {
-		t.Errorf("a bad file must be reported, but must not stop a predictor: %v, %v", cfg.CheckFiles(), cfg.Validate())
+	for event, want := range map[string]int{nightly: 0, nightly + "}, {" + nightly: 1, "start: 2020-01-01 20:00Z, end: 21:00, size: 5": 1} {
+		announce(t, &cfg, event)
+		if warnings, err := cfg.CheckFiles(); len(warnings) != want || err != nil {
+			t.Error(event, warnings, err)
+		}
 	}
+	announce(t, &cfg, "start: tomorrow")
+	if _, err := cfg.CheckFiles(); err == nil || cfg.Validate() != nil {
+		t.Errorf("a bad file must be reported, but must not stop a predictor: %v, %v", err, cfg.Validate())
+	}
+}
+
+func TestTheLogAndTheAgeShowProblemsOfEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		announce(t, &cfg, "start: tomorrow")
+		s := serviceOf(t, cfg, &fake{load: flat})
+		var log bytes.Buffer
+		s.log = slog.New(slog.NewTextHandler(&log, nil))
+		s.feed.log = s.log
+		change := func(text, says string, age float64) {
+			t.Helper()
+			log.Reset()
+			writeFile(t, cfg.Events, text)
+			s.readEvents()
+			if pass(time.Minute); !strings.Contains(log.String(), says) || s.eventsAge() != age {
+				t.Errorf("%s: the age is %v, and the log has %s", text, s.eventsAge(), &log)
+			}
+		}
+		change("events: 1", "none of its events", math.Inf(1))
+		if err := s.feed.use([]byte(`{"events": [{"start": "00:10Z", "end": "00:40", "repeat": "daily", "size": 72000}]}`), "test"); err != nil {
+			t.Fatal(err)
+		}
+		change("events: [{"+nightly+"}]", "same times and size", 0)
+		change("events: 1", "the previous one stays", 60)
+	})
 }
 
 // trustingClient accepts the certificate that an adapter has made for itself.

@@ -131,12 +131,17 @@ func (f *feed) use(text []byte, from string) error {
 	f.inForce = text
 	here := f.calendar.replace(&f.calendar.fromAPI, rules)
 	f.log.Info("events of the admin API", "from", from, "events", here, "of_other_regions", len(rules)-here)
+	f.calendar.warn(f.log)
 	return nil
 }
 
 func (f *feed) failed(err error) {
 	f.m.errors.WithLabelValues(errorEvents).Inc()
 	if f.failures++; f.failures&(f.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+		if f.inForce == nil {
+			f.log.Warn("could not read the events of the admin API; none of them are in force", "failures", f.failures, "error", err)
+			return
+		}
 		f.log.Warn("could not read the events of the admin API; the previous ones stay in force", "failures", f.failures, "error", err)
 	}
 }

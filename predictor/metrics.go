@@ -95,7 +95,7 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 		live("announced_load", "Floor that announced events put under the wanted load, from one lead before their start.", func() float64 { return s.answer().announced }),
 		live("cut_load", "Load that is not published because it is above plan.max.", func() float64 { return s.answer().cut }),
 		live("fresh_ratio", "Share of the forecast that still counts at its age, from 1 to 0.", func() float64 { return s.answer().fresh }),
-		live("events_age_seconds", "Time since events_url was last read; +Inf: not since the start; 0: it is not set.", s.feed.age),
+		live("events_age_seconds", "Time since events_url was last read, or since the file of events became unreadable; +Inf: one of them was not read since the start.", s.eventsAge),
 		live("leader", "1: this predictor leads, or there is no election.", func() float64 {
 			if leads() {
 				return 1

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/plot"
@@ -81,7 +82,7 @@ func backtestTool(ctx context.Context, c *cli.Call, o *backtestOptions) error {
 }
 
 func (o *backtestOptions) judge(ctx context.Context, c *cli.Call, name string) (report backtestReport, err error) {
-	y, err := o.Source.read(ctx, c, name)
+	y, err := o.Source.read(ctx, c, name, &o.Events)
 	if err != nil {
 		return report, err
 	}
@@ -136,7 +137,7 @@ func (o *backtestOptions) methods(t backtest.Options, known []float64) (list []b
 		return all, nil
 	}
 	var offered []string
-	byName := map[string]backtest.Method{}
+	byName := map[string]backtest.Method{predictor.Ensemble: own} // its name in the configuration
 	for _, m := range all {
 		offered = append(offered, m.Name())
 		byName[m.Name()] = m

@@ -29,6 +29,9 @@ func (o *eventOptions) read(c *cli.Call) error {
 	if err != nil {
 		return ops.Usagef("--events: %w", err)
 	}
+	for _, text := range schedule.Warnings(rules, time.Unix(0, 0)) { // also of past events
+		c.Warnf("%s", text)
+	}
 	o.schedule = schedule.New(rules, o.Region, 1)
 	if n := len(rules) - o.schedule.Len(); n > 0 {
 		c.Warnf("%s: %d of %d events are for other regions, and do not count; --region chooses one", o.File, n, len(rules))

@@ -68,3 +68,19 @@ func TestSimulateReplaysTheFloor(t *testing.T) {
 		t.Errorf("minutes with too few pods for the HPA, the policy, and the HPA with a forecast: %v with events, %v without", with, without)
 	}
 }
+
+func TestEventsWithATableWithoutZones(t *testing.T) {
+	load, events := shows(t)
+	text, err := os.ReadFile(load)
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"backtest", "-", "--methods", "ensemble", "--horizon", "2", "--season", "none", "--events", events, "--region", "eu"}
+	local := strings.ReplaceAll(string(text), "Z,", ",")
+	if _, remarks, err := call(t, local, args...); err != nil || !strings.Contains(remarks, "set --timezone") {
+		t.Error(remarks, err)
+	}
+	if out, remarks, err := call(t, local, append(args, "--timezone", "Asia/Tokyo")...); err != nil || remarks != "" || !strings.Contains(out, "2026-02-28") {
+		t.Error(out, remarks, err)
+	}
+}

@@ -109,7 +109,7 @@ func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
 
 // simulate replays one series with each of the start-up times.
 func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string) (list []*simulation, err error) {
-	y, err := o.Source.read(ctx, c, name)
+	y, err := o.Source.read(ctx, c, name, &o.Events)
 	if err != nil {
 		return nil, err
 	}

@@ -77,9 +77,9 @@ func (o *sourceOptions) names(c *cli.Call) ([]string, error) {
 }
 
 // read reads one of the names. It reports repairs on standard error.
-func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string) (y series.Series, err error) {
+func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string, events *eventOptions) (y series.Series, err error) {
 	var repairs series.Repairs
-	var notes string
+	var notes table.Notes
 	if made, is := strings.CutPrefix(name, madePrefix); is && o.Prometheus == "" {
 		return makeLoad(made)
 	}
@@ -91,8 +91,11 @@ func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string) (y s
 	if err != nil {
 		return y, of(name, err)
 	}
-	if notes != "" {
-		_, _ = fmt.Fprintf(c.Err, "%s: %s\n", name, notes)
+	if notes.AssumedUTC && events.File != "" {
+		c.Warnf("%s: the times have no zone, and are read as UTC; if they are local times, they do not match the events: set --timezone", name)
+	}
+	if notes.Format != "" {
+		_, _ = fmt.Fprintf(c.Err, "%s: %s\n", name, notes.Format)
 	}
 	if repairs.Any() {
 		_, _ = fmt.Fprintf(c.Err, "%s: repaired: %s\n", name, repairs)
@@ -100,13 +103,13 @@ func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string) (y s
 	return y, nil
 }
 
-func (o *sourceOptions) readFile(c *cli.Call, name string) (series.Series, series.Repairs, string, error) {
+func (o *sourceOptions) readFile(c *cli.Call, name string) (series.Series, series.Repairs, table.Notes, error) {
 	if name == "-" {
 		return table.Read(c.In, o.Table)
 	}
 	f, err := os.Open(name)
 	if err != nil {
-		return series.Series{}, series.Repairs{}, "", errors.Unwrap(err)
+		return series.Series{}, series.Repairs{}, table.Notes{}, errors.Unwrap(err)
 	}
 	defer f.Close()
 	return table.Read(f, o.Table)

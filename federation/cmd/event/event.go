@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/barrage-im/barrage/federation/cmd/adminapi"
 	"github.com/barrage-im/barrage/federation/view"
@@ -71,6 +72,11 @@ func show(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
 }
 
 func set(ctx context.Context, c *cli.Call, o *setOptions) error {
+	for _, text := range c.Typed("size") {
+		if err := schedule.CheckSize(text); err != nil {
+			return ops.Usagef("%w", err)
+		}
+	}
 	if _, err := o.Event.Rule(); err != nil {
 		return ops.Usagef("%w", err)
 	}
@@ -94,12 +100,18 @@ func remove(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
 	return c.Printf(answer, "removed the event %s", c.Args[0])
 }
 
-// warn names the events that cannot be read.
+// warn names the events that cannot be read, and those that seem to be announced twice.
 func warn(c *cli.Call, events ...view.AnnouncedEvent) {
+	var rules []schedule.Rule
 	for _, e := range events {
 		if e.Problem != "" {
 			c.Warnf("the event %s cannot be read; set it again, or remove it: %s", operator.Printable(e.Name), operator.Printable(e.Problem))
+		} else if r, err := e.Rule(); err == nil {
+			rules = append(rules, r.Named("the event "+operator.Printable(e.Name)))
 		}
+	}
+	for _, text := range schedule.Warnings(rules, time.Now()) {
+		c.Warnf("%s", text)
 	}
 }
 

@@ -250,7 +250,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Edges are not added for newly announced events
-          description: 'A predictor of region {{ $labels.region }} cannot read the events of the admin API.'
+          description: 'A predictor of region {{ $labels.region }} cannot read its file of events, or the events of the admin API.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-events-old.md
       - alert: BarrageRegionOutOfService
         expr: min by (region) (barrage_edge_region_left) == 1

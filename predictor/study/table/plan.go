@@ -19,6 +19,8 @@ type plan struct {
 	last    int
 	read    int // number of rows with a readable time
 	notes   []string
+	zone    *time.Location // of times that have none; nil: UTC
+	noZone  bool           // whether some time has none
 }
 
 // A column with times.
@@ -30,14 +32,21 @@ type column struct {
 }
 
 func (c column) time(s *sheet, row int) (time.Time, bool) {
+	t, _, ok := c.zonedTime(s, row)
+	return t, ok
+}
+
+// zonedTime also reports whether the time says which zone it is in. If not, it is in UTC.
+func (c column) zonedTime(s *sheet, row int) (t time.Time, zoned, ok bool) {
 	cell := s.cell(row, c.index)
 	if c.unit != nil {
 		n, _ := notationOf(cell)
 		x, ok := readNumber(cell, n)
 		if !ok {
-			return time.Time{}, false
+			return t, false, false
 		}
-		return c.unit.time(x)
+		t, ok = c.unit.time(x)
+		return t, c.unit.each != 0, ok // a spreadsheet counts days by the wall clock
 	}
 	if c.joined {
 		cell += " " + s.cell(row, c.index+1)

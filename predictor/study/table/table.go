@@ -15,6 +15,7 @@ import (
 	"golang.org/x/text/width"
 
 	"github.com/barrage-im/barrage/predictor/series"
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
@@ -24,6 +25,13 @@ type Options struct {
 	Value   string `yaml:"value_column" help:"for a table: name or number of the column with the load; empty: the first column with numbers"`
 	Dates   string `yaml:"dates" help:"for a table: day-first or month-first, if dates such as 03/04/2026 can mean both; empty: detected"`
 	Decimal string `yaml:"decimal" help:"for a table: point or comma, the decimal separator if numbers such as 1.234 can mean both; empty: detected"`
+	Zone    string `yaml:"timezone" help:"for a table: time zone of times that have none, such as Asia/Tokyo; empty: UTC"`
+}
+
+// Notes tell the user how a table was read.
+type Notes struct {
+	Format     string // empty for lines as simple as "2026-03-02T14:00:00Z,17"
+	AssumedUTC bool   // times have no zone, and Options gave none
 }
 
 // Validate checks the values of the options.
@@ -50,47 +58,54 @@ const (
 	shown       = 40 // letters of a cell in a message
 )
 
-// Read reads a table. notes describes the detected format for the user. It is empty for
-// lines as simple as "2026-03-02T14:00:00Z,17".
-func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, notes string, err error) {
+// Read reads a table.
+func Read(r io.Reader, o Options) (load series.Series, repairs series.Repairs, notes Notes, err error) {
 	if err := o.Validate(); err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
 	}
 	raw, err := textfile.ReadAll(r, maxBytes)
 	if err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
 	}
 	if advice := textfile.Foreign(raw); advice != "" {
-		return load, repairs, "", errors.New(advice)
+		return load, repairs, notes, errors.New(advice)
 	}
 	text, encoding, err := textfile.Decode(raw)
 	if err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
 	}
 	if bytes.Contains(text, []byte{0xEF, 0xBC}) { // full-width digits and signs
 		text = width.Fold.Bytes(text)
 	}
 	s, err := open(text)
 	if err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
 	}
 	p, err := s.understand(o)
 	if err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
+	}
+	if o.Zone != "" {
+		if p.zone, err = schedule.LoadZone(o.Zone); err != nil {
+			return load, repairs, notes, fmt.Errorf("timezone %w", err)
+		}
 	}
 	points, err := s.points(&p)
 	if err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
 	}
 	load, repairs, err = series.FromPoints(points)
 	if err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
 	}
 	if err := s.stacked(&p, repairs); err != nil {
-		return load, repairs, "", err
+		return load, repairs, notes, err
 	}
 	if encoding != textfile.UTF8 && encoding != textfile.Unknown { // code pages differ only in letters, which occur only in names
 		p.notes = append([]string{"saved as " + string(encoding)}, p.notes...)
 	}
-	return load, repairs, strings.Join(p.notes, "; "), nil
+	if p.zone != nil && !p.noZone {
+		p.notes = append(p.notes, "--timezone is not used, because the times have their own zone")
+	}
+	return load, repairs, Notes{strings.Join(p.notes, "; "), p.noZone && p.zone == nil}, nil
 }

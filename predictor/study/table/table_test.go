@@ -105,7 +105,8 @@ func TestOrdinaryExportsGiveTheSameLoad(t *testing.T) {
 			return fmt.Sprintf(",,0,2026-03-01T00:00:00Z,2026-04-01T00:00:00Z,%s,%g,conn", t.Format(time.RFC3339), v)
 		}), `the load is in "_value", not in "table"`},
 	} {
-		s, repairs, notes, err := table.Read(strings.NewReader(c.text), table.Options{})
+		s, repairs, how, err := table.Read(strings.NewReader(c.text), table.Options{})
+		notes := how.Format
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -221,4 +222,20 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestTimesWithoutAZoneAreInTheGivenOne(t *testing.T) {
+	const autumn = "2026-10-25 01:30,1\n2026-10-25 02:00,2\n2026-10-25 02:30,3\n2026-10-25 02:00,4\n2026-10-25 02:30,5\n2026-10-25 03:00,6\n"
+	s, repairs, notes, err := table.Read(strings.NewReader(autumn), table.Options{Zone: "Europe/Berlin"})
+	if err != nil || repairs.Any() || notes.AssumedUTC || len(s.Values) != 6 || s.Start.Format("15:04Z07") != "23:30Z" {
+		t.Error(s, repairs, notes, err)
+	}
+	for text, want := range map[string]bool{
+		"2026-03-02 01:00,1\n2026-03-02 02:00,2\n": true, "46000.25,1\n46000.5,2\n": true,
+		"2026-03-02 01:00Z,1\n2026-03-02 03:00+01,2\n": false, "1772400000,1\n1772400060,2\n": false,
+	} {
+		if _, _, notes, err := table.Read(strings.NewReader(text), table.Options{}); err != nil || notes.AssumedUTC != want {
+			t.Errorf("%q: %+v, %v", text, notes, err)
+		}
+	}
 }

@@ -92,30 +92,31 @@ type moment struct {
 	year, month, day     int
 	hour, minute, second int
 	nanosecond, offset   int // offset in minutes
+	zoned                bool
 }
 
 // readTime reads a date, and optionally a time of day and a zone. Without a zone, the
 // time is in UTC.
-func readTime(text string, order dateOrder) (time.Time, bool) {
+func readTime(text string, order dateOrder) (t time.Time, zoned, ok bool) {
 	c := cursor{strings.TrimFunc(text, unicode.IsSpace)}
 	if c.rest == "" || c.rest[0] < '0' && c.rest[0] != '(' {
-		return time.Time{}, false
+		return t, false, false
 	}
 	var m moment
 	if !m.date(&c, order) {
-		return time.Time{}, false
+		return t, false, false
 	}
 	if c.rest != "" && !m.clock(&c) {
-		return time.Time{}, false
+		return t, false, false
 	}
 	if m.month < 1 || m.month > 12 || m.day < 1 || m.day > 31 || m.hour > 24 || m.minute > 59 || m.second > 60 {
-		return time.Time{}, false
+		return t, false, false
 	}
-	t := time.Date(m.year, time.Month(m.month), m.day, m.hour, m.minute, m.second, m.nanosecond, time.UTC)
+	t = time.Date(m.year, time.Month(m.month), m.day, m.hour, m.minute, m.second, m.nanosecond, time.UTC)
 	if m.day > 28 && time.Date(m.year, time.Month(m.month), m.day, 0, 0, 0, 0, time.UTC).Day() != m.day {
-		return time.Time{}, false // the 30th of February
+		return t, false, false // the 30th of February
 	}
-	return t.Add(-time.Duration(m.offset) * time.Minute), true
+	return t.Add(-time.Duration(m.offset) * time.Minute), m.zoned, true
 }
 
 func (m *moment) date(c *cursor, order dateOrder) bool {
@@ -295,7 +296,7 @@ func (m *moment) zone(c *cursor) bool {
 		if !known {
 			return false
 		}
-		m.offset = offset
+		m.offset, m.zoned = offset, true
 	}
 	if sign := c.one("+-\u2212"); sign != 0 {
 		hours, width := c.digits()
@@ -313,7 +314,7 @@ func (m *moment) zone(c *cursor) bool {
 		if hours > 14 || minutes > 59 {
 			return false
 		}
-		if m.offset = hours*60 + minutes; sign != '+' {
+		if m.offset, m.zoned = hours*60+minutes, true; sign != '+' {
 			m.offset = -m.offset
 		}
 	}

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/predictor/series"
+	"github.com/barrage-im/barrage/protocol/ops/schedule"
 )
 
 // values chooses the column with the load: the first one with numbers after the times, or
@@ -127,7 +129,7 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 		if s.blank(row) {
 			continue
 		}
-		at, ok := p.when.time(s, row)
+		at, zoned, ok := p.when.zonedTime(s, row)
 		if !ok {
 			if cell := s.cell(row, p.when.index); len(s.rows[row]) < 2 {
 				bad(row, "%s: a time and a value are needed", s.quote(row))
@@ -135,6 +137,9 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 				bad(row, "%.40q cannot be read as a time; the lines around it can", cell)
 			}
 			continue
+		}
+		if !zoned {
+			p.noZone, at = true, p.inZone(at, points)
 		}
 		cell := s.cell(row, p.value)
 		if isMissing(cell) {
@@ -151,6 +156,19 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 		}
 	}
 	return points, errors.Join(problems...)
+}
+
+// inZone returns the instant of a time without a zone. When the clocks go back, an hour occurs
+// twice, and the order of the rows tells which one is meant.
+func (p *plan) inZone(wall time.Time, before []series.Point) time.Time {
+	if p.zone == nil {
+		return wall
+	}
+	at := schedule.Instant(wall, p.zone)
+	if again := at.Add(time.Hour); len(before) > 0 && !at.After(before[len(before)-1].At) && again.Hour() == at.Hour() {
+		at = again
+	}
+	return at.UTC()
 }
 
 // noTimes returns an error that explains why no times were found.

@@ -41,6 +41,9 @@ func (c *Call) Arg(i int) string {
 // Given reports whether a flag is on the command line.
 func (c *Call) Given(flag string) bool { return c.given[flag] != nil }
 
+// Typed returns the values of a flag as they were written.
+func (c *Call) Typed(flag string) []string { return c.given[flag] }
+
 // Print prints a result: v as JSON, or what text writes.
 func (c *Call) Print(v any, text func(io.Writer) error) error {
 	c.endProgress()

@@ -47,6 +47,8 @@ type Rule struct {
 	size    float64
 	once    Span    // if it does not repeat
 	repeats *repeat // nil: it does not
+	label   string  // names it in warnings
+	doubt   error   // why its size may be a mistake
 }
 
 // A Span is one occurrence of an event. It does not include End.
@@ -67,7 +69,7 @@ func (e Details) Rule() (Rule, error) {
 	}
 	zone := start.zone
 	if e.Timezone != "" {
-		if zone, err = loadZone(e.Timezone); err != nil {
+		if zone, err = LoadZone(e.Timezone); err != nil {
 			return Rule{}, fmt.Errorf("timezone %w", err)
 		}
 	}
@@ -89,8 +91,13 @@ func (e Details) Rule() (Rule, error) {
 		return Rule{}, errors.New("every, until and except need repeat: set it to daily, weekly or monthly")
 	}
 	if !end.dated {
-		end.zone = start.zone
-		if end.wall = start.wall.Truncate(day).Add(end.wall.Sub(firstDate)); end.wall.Before(start.wall) {
+		if start.zone == nil {
+			end.zone = nil
+		} else if end.zone == nil {
+			end.zone = zone
+		}
+		from := start.wallIn(cmp.Or(end.zone, zone))
+		if end.wall = from.Truncate(day).Add(end.wall.Sub(firstDate)); end.wall.Before(from) {
 			end.wall = end.wall.Add(day)
 		}
 	}

@@ -1,10 +1,13 @@
 package schedule
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
@@ -22,13 +25,39 @@ type List struct {
 	Events   []Event `yaml:"events" json:"events"`
 }
 
-// ReadFile reads a list in YAML or JSON. Errors name the file and the line.
+// An entry is an event in a file.
+type entry struct {
+	Event `yaml:",inline"`
+
+	SizeText string            `yaml:"size"` // takes the place of Size, to tell 72.000 from 72
+	Next     map[string]string `yaml:"next"` // of "barrage event list -o json"; not used
+	Problem  string            `yaml:"problem"`
+}
+
+func (e entry) rule(zone string) (r Rule, err error) {
+	doubt := CheckSize(e.SizeText)
+	if e.Size, err = strconv.ParseFloat(cmp.Or(e.SizeText, "0"), 64); err != nil {
+		return r, cmp.Or(doubt, fmt.Errorf("size %.40q is not a number", e.SizeText))
+	}
+	r, err = e.inZone(zone).Rule()
+	r.doubt = doubt // not an error, because release 0.2.0 accepts it
+	return r, err
+}
+
+// ReadFile reads a list in YAML or JSON, or the output of "barrage event list -o json". Errors
+// name the file and the line.
 func ReadFile(path string) ([]Rule, error) {
 	text, err := textfile.ReadFile(path, MaxBytes)
 	if err != nil {
 		return nil, err
 	}
-	var list List
+	if plain, _, err := textfile.Decode(text); err == nil && bytes.HasPrefix(bytes.TrimSpace(plain), []byte("[")) {
+		text = slices.Concat([]byte(`{"events": `), plain, []byte("\n}"))
+	}
+	var list struct {
+		Timezone string  `yaml:"timezone"`
+		Events   []entry `yaml:"events"`
+	}
 	lines, err := config.ParseYAML(path, text, &list)
 	if err != nil {
 		return nil, err
@@ -40,15 +69,15 @@ func ReadFile(path string) ([]Rule, error) {
 	var errs []error
 	for i := 0; i < len(list.Events) && len(errs) < maxProblems; i++ {
 		e, key, where := list.Events[i], fmt.Sprintf("events[%d]", i), path
-		r, err := e.inZone(list.Timezone).Rule()
-		if err == nil {
-			rules = append(rules, r)
-			continue
-		}
 		if line := lines[key]; line > 0 {
 			where = fmt.Sprintf("%s:%d", path, line)
 		}
-		errs = append(errs, fmt.Errorf("%s: %s %.60q: %w", where, key, e.Name, err))
+		label := fmt.Sprintf("%s: %s %.60q", where, key, e.Name)
+		if r, err := e.rule(list.Timezone); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", label, err))
+		} else {
+			rules = append(rules, r.Named(label))
+		}
 	}
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
@@ -80,7 +109,7 @@ func ParseJSON(text []byte) (rules []Rule, skipped []error, err error) {
 			skipped = append(skipped, fmt.Errorf("events[%d] with start %.60q: %w", i, e.Start, err))
 			continue
 		}
-		rules = append(rules, r)
+		rules = append(rules, r.Named(fmt.Sprintf("the admin API's event with start %.60q", e.Start)))
 	}
 	return rules, skipped, nil
 }

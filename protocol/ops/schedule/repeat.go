@@ -71,14 +71,26 @@ func newRepeat(e Details, start, end time.Time, dated bool, zone *time.Location)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
+	if dated && !r.startsOn(r.first) {
+		return nil, fmt.Errorf("start is on %s, which is not one of its days: write the date of the first occurrence, or add that day to days", r.describe(r.first))
+	}
+	var except []time.Time
 	for _, text := range e.Except {
 		date, err := r.parseDate("except", text)
 		if err != nil {
 			return nil, err
 		}
-		r.except = append(r.except, date)
+		if date.Before(r.first) || date.After(r.until) || !r.startsOn(date) {
+			return nil, fmt.Errorf("except: the event does not start on %s: write a date on which it starts, or remove this one", r.describe(date))
+		}
+		except = append(except, date)
 	}
+	r.except = except
 	return r, nil
+}
+
+func (r *repeat) describe(date time.Time) string {
+	return fmt.Sprintf("%s (%s)", date.Format("Monday 2006-01-02"), r.zone)
 }
 
 // addDays reads "sat", "mon-fri" or "first sat".

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"sync"
 	"time"
-	_ "time/tzdata" // the image has no database of time zones
 )
 
 // Times on a wall clock and dates are time.Times in UTC, where every day has 24 hours.
@@ -72,7 +70,7 @@ func parseTime(key, text string) (m moment, err error) {
 		}
 	}
 	if part[7] != "" {
-		named, err := loadZone(part[7])
+		named, err := LoadZone(part[7])
 		if err != nil {
 			return m, fmt.Errorf("%s: time zone %w", key, err)
 		}
@@ -109,27 +107,8 @@ func parseOffset(text string) *time.Location {
 	return time.FixedZone(text, seconds)
 }
 
-// zones has the zones that were loaded, by name. There are about 600.
-var zones sync.Map
-
-var zoneName = regexp.MustCompile(`^(UTC|GMT|[A-Z][a-z]+|[A-Z][A-Za-z]+(/[A-Z][-+\w]+)+)$`)
-
-// loadZone refuses abbreviations: people mean different zones by them, and EST has no summer time.
-func loadZone(name string) (*time.Location, error) {
-	if zone, ok := zones.Load(name); ok {
-		return zone.(*time.Location), nil
-	}
-	if zoneName.MatchString(name) && name != "Local" {
-		if zone, err := time.LoadLocation(name); err == nil {
-			zones.Store(name, zone)
-			return zone, nil
-		}
-	}
-	return nil, fmt.Errorf("%.60q is not known: use a name such as Europe/Berlin, America/New_York or UTC", name)
-}
-
 // in returns the instant of a moment. zone applies if the moment has none.
-func (m moment) in(zone *time.Location) time.Time { return instant(m.wall, cmp.Or(m.zone, zone)) }
+func (m moment) in(zone *time.Location) time.Time { return Instant(m.wall, cmp.Or(m.zone, zone)) }
 
 // wallIn returns what the clocks of a zone show at a moment.
 func (m moment) wallIn(zone *time.Location) time.Time {
@@ -144,10 +123,11 @@ func wallAt(t time.Time, zone *time.Location) time.Time {
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
-// instant returns when the clocks of a zone show a time. As in calendars (RFC 5545, 3.3.5), a
+// Instant returns when the clocks of a zone show wall, which is given in UTC.
+// As in calendars (RFC 5545, 3.3.5), a
 // time that occurs twice is the first one, and a time that is skipped has the offset from before.
 // time.Date promises neither.
-func instant(wall time.Time, zone *time.Location) time.Time {
+func Instant(wall time.Time, zone *time.Location) time.Time {
 	withOffsetAt := func(t time.Time) time.Time { return wall.Add(t.Sub(wallAt(t, zone))) }
 	before, after := withOffsetAt(wall.Add(-day)), withOffsetAt(wall.Add(day))
 	if !wallAt(before, zone).Equal(wall) && wallAt(after, zone).Equal(wall) {
@@ -159,6 +139,6 @@ func instant(wall time.Time, zone *time.Location) time.Time {
 // span returns the occurrence that starts at a time and has a length, both by the wall clock. If
 // the clocks skip its start, it moves as a whole.
 func span(wall time.Time, length time.Duration, zone *time.Location) Span {
-	start := instant(wall, zone)
-	return Span{start, instant(wallAt(start, zone).Add(length), zone)}
+	start := Instant(wall, zone)
+	return Span{start, Instant(wallAt(start, zone).Add(length), zone)}
 }

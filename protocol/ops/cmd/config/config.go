@@ -23,6 +23,11 @@ type options struct {
 	File string `yaml:"file" short:"f" value:"FILE" help:"YAML file to read"`
 }
 
+// A fileChecker is a configuration with files that the server can start without.
+type fileChecker interface {
+	CheckFiles() (warnings []string, err error)
+}
+
 // Command returns the command for the servers directly below root.
 func Command(root *cli.Command) *cli.Command {
 	const about = "Put the server's own flags after --. BARRAGE_ variables count as they would for the server."
@@ -81,8 +86,12 @@ func (o *options) load(root *cli.Command, call *cli.Call) (settings []config.Set
 	if err != nil {
 		return settings, ops.Usagef("%s would not start: %w", o.For, err)
 	}
-	if c, ok := cfg.(interface{ CheckFiles() error }); ok { // files that a server can start without
-		switch err := c.CheckFiles(); {
+	if c, ok := cfg.(fileChecker); ok {
+		warnings, err := c.CheckFiles()
+		for _, text := range warnings {
+			call.Warnf("%s", text)
+		}
+		switch {
 		case errors.Is(err, fs.ErrNotExist): // it may exist only where the server runs
 			call.Warnf("a file was not checked: %v", err)
 		case err != nil:

@@ -486,8 +486,8 @@ spec:
         severity: warning
     - alert: BarragePredictorEventsOld
       annotations:
-        description: A predictor of region {{ $labels.region }} cannot read the events
-          of the admin API.
+        description: A predictor of region {{ $labels.region }} cannot read its file
+          of events, or the events of the admin API.
         runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-events-old.md
         summary: Edges are not added for newly announced events
       expr: max by (region) (barrage_predictor_events_age_seconds) > 300
