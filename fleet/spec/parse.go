@@ -47,7 +47,7 @@ var (
 // Parse reads a description. name is the file's name for errors. It reports all
 // mistakes at once, each with its line and what to do.
 func Parse(name string, text []byte) (*Fleet, error) {
-	f := defaults()
+	f := Defaults()
 	f.file = name
 	lines, err := config.ParseYAML(name, text, &f)
 	if err != nil {
@@ -69,6 +69,16 @@ func fill(f *Fleet) {
 		for j := range f.Regions[i].Clusters {
 			c := &f.Regions[i].Clusters[j]
 			c.Context = cmp.Or(c.Context, c.Name)
+			c.StorageClass = cmp.Or(c.StorageClass, f.Core.StorageClass)
+			c.Autoscaler = cmp.Or(c.Autoscaler, f.Predictor.Autoscaler)
+			if _, set := f.lines[fmt.Sprintf("regions[%d].clusters[%d].flux.existing", i, j)]; !set {
+				c.Flux.Existing = f.Flux.Existing
+			}
+			if c.Flux.Existing {
+				c.Flux.Namespace = cmp.Or(c.Flux.Namespace, f.Flux.Namespace)
+				c.Flux.ServiceAccount = cmp.Or(c.Flux.ServiceAccount, f.Flux.ServiceAccount)
+			}
+			c.Flux.Namespace = cmp.Or(c.Flux.Namespace, FluxSystem)
 			if c.Min == 0 && c.Max == 0 {
 				c.Min, c.Max = 2, 20
 			}

@@ -26,9 +26,13 @@ type Fleet struct {
 	Predictor  Predictor  `yaml:"predictor"`
 	Tracing    Tracing    `yaml:"tracing"`
 	Options    Options    `yaml:"options"`
+	Custom     `yaml:",inline"`
 
-	Regions []Region `yaml:"regions"`
-	Waves   []Wave   `yaml:"waves"`
+	Regions []Region `yaml:"regions" help:"where the fleet runs"`
+	Waves   []Wave   `yaml:"waves" help:"order in which regions get a new version"`
+
+	// Warnings name settings that are valid, but probably do not work.
+	Warnings []error
 
 	lines config.Lines
 	file  string
@@ -44,7 +48,7 @@ type Version struct {
 // Git is the repository with the rendered fleet.
 type Git struct {
 	URL      string        `yaml:"url" help:"https, http or ssh"`
-	Branch   string        `yaml:"branch"`
+	Branch   string        `yaml:"branch" help:"branch that Flux reads"`
 	Secret   string        `yaml:"secret" help:"name of the Secret in Flux's namespace with the credentials; empty: none are needed"`
 	Signers  string        `yaml:"signers" help:"name of the Secret in Flux's namespace with the public keys, one of which every commit must be signed by; empty: commits are not verified"`
 	Interval time.Duration `yaml:"interval" help:"how often Flux reads the repository"`
@@ -52,6 +56,9 @@ type Git struct {
 
 // Flux has the settings of Flux in every cluster.
 type Flux struct {
+	FluxInstall `yaml:",inline"`
+
+	Provider string        `yaml:"provider" help:"aws, gcp or azure: with images, Flux logs in to that cloud's registry with its workload identity"`
 	Registry string        `yaml:"registry" help:"where its images come from"`
 	Images   bool          `yaml:"images" help:"look for new images, and write their digests into this description"`
 	Policy   string        `yaml:"policy" help:"range of versions for new images, such as 1.x; with images"`
@@ -62,12 +69,27 @@ type Flux struct {
 	Timeout  time.Duration `yaml:"timeout" help:"how long a part may take to become ready before it has failed"`
 }
 
+// FluxInstall says whose Flux applies the fleet. Parse copies the fleet's into clusters.
+type FluxInstall struct {
+	Existing       bool   `yaml:"existing" help:"use the Flux that is already installed (2.5 or later), and leave its own objects alone"`
+	Namespace      string `yaml:"namespace" help:"namespace of the fleet's GitRepository and Kustomizations; with existing"`
+	ServiceAccount string `yaml:"service_account" help:"ServiceAccount in that namespace that applies the fleet, if the existing Flux restricts tenants"`
+}
+
+// Source is the name of the fleet's GitRepository, and of the Kustomization of a cluster's folder.
+func (x FluxInstall) Source() string {
+	if x.Existing {
+		return "barrage"
+	}
+	return FluxSystem
+}
+
 // Secrets says where keys and certificates come from.
 type Secrets struct {
 	Decryption   string `yaml:"decryption" help:"name of the Secret in Flux's namespace with which SOPS decrypts secrets/CLUSTER; empty: secrets are made by hand"`
 	Certificates string `yaml:"certificates" help:"secret: made by barrage cert; cert-manager: by the issuer"`
 	Issuer       string `yaml:"issuer" help:"ClusterIssuer of cert-manager, of the fleet's own authority"`
-	PublicIssuer string `yaml:"public_issuer" help:"ClusterIssuer of the edges' public certificates"`
+	PublicIssuer string `yaml:"public_issuer" help:"ClusterIssuer of the edges' public certificates; an ACME issuer must use DNS-01; empty: you create the Secret edge-public-tls"`
 }
 
 // Core has the settings of all core nodes.
@@ -80,6 +102,8 @@ type Core struct {
 	StorageClass string       `yaml:"storage_class" help:"empty: the cluster's default"`
 	CPU          string       `yaml:"cpu" help:"request of each node"`
 	Memory       config.Bytes `yaml:"memory" help:"of each node: request and limit"`
+
+	Process `yaml:",inline"`
 }
 
 // Edge has the settings of all edges.
@@ -90,11 +114,39 @@ type Edge struct {
 	Drain   time.Duration `yaml:"drain" help:"time over which clients are asked to move when an edge stops"`
 	TLS     bool          `yaml:"tls" help:"the edges have the public certificate; otherwise a load balancer in front of them has it"`
 	Origins []string      `yaml:"origins" help:"web pages that may connect"`
-	Keys    []Key         `yaml:"keys" help:"that verify clients' tokens"`
-	JWKS    string        `yaml:"jwks" help:"URL of such keys"`
-	Issuer  string        `yaml:"issuer" help:"the iss claim that tokens must have; empty: tokens without iss"`
 	Service string        `yaml:"service" help:"LoadBalancer, NodePort or ClusterIP"`
 	Port    int           `yaml:"node_port" help:"on every node, with NodePort"`
+
+	BeforeDrain time.Duration `yaml:"before_drain" help:"how long a stopping edge or federation process still accepts connections, so that load balancers can notice"`
+	API         bool          `yaml:"api" help:"serve the server API on the Service edge-api, port 8070: HTTP inside the cluster, or HTTPS if services gives it another type"`
+	FilterKeys  []string      `yaml:"filter_keys" help:"public keys (PEM) that may sign word lists, from barrage filter key"`
+	Admission   Admission     `yaml:"admission"`
+
+	Tokens  `yaml:",inline"`
+	Process `yaml:",inline"`
+}
+
+// Admission is the back end that decides who may connect and join.
+type Admission struct {
+	Address string `yaml:"address" help:"URL of the admission service; empty: tokens and policies alone decide"`
+	Secret  string `yaml:"secret" help:"name of the Secret whose entry \"secret\" signs the requests"`
+	Connect string `yaml:"connect" help:"check clients when they connect: off, open or closed; empty: closed"`
+}
+
+// Tokens says which tokens a process accepts.
+type Tokens struct {
+	Signer `yaml:",inline"`
+
+	JWKSAllow []string `yaml:"jwks_allow" help:"private networks (CIDR) that a jwks URL may be in"`
+	Issuers   []Signer `yaml:"issuers" help:"additional issuers of tokens"`
+}
+
+// A Signer is one issuer of tokens.
+type Signer struct {
+	Keys     []Key    `yaml:"keys" help:"public keys that verify tokens; use different ones for clients (edge) and operators (federation)"`
+	JWKS     string   `yaml:"jwks" help:"URL of such keys"`
+	Issuer   string   `yaml:"issuer" help:"the iss claim that tokens must have; empty: tokens without iss"`
+	Audience []string `yaml:"audience" help:"tokens must have one of these in their aud claim; empty: tokens without aud"`
 }
 
 // A Key verifies tokens.
@@ -107,21 +159,23 @@ type Key struct {
 // Federation is the admin API and the console, in every cluster.
 type Federation struct {
 	Replicas int    `yaml:"replicas" help:"of each cluster; 0: none"`
-	Keys     []Key  `yaml:"keys" help:"that verify operators' tokens; not the keys for clients' tokens, because their signer could then issue tokens for operators"`
-	JWKS     string `yaml:"jwks" help:"URL of such keys"`
-	Issuer   string `yaml:"issuer" help:"the iss claim that such tokens must have; empty: tokens without iss"`
 	Webhooks string `yaml:"webhooks" help:"where events of rooms are delivered: public, or private for private networks too; empty: nowhere"`
+
+	Tokens  `yaml:",inline"`
+	Process `yaml:",inline"`
 }
 
 // Predictor has the settings of each region's predictor.
 type Predictor struct {
 	Mode       string        `yaml:"mode" help:"off, forecast-only or publish"`
 	Prometheus string        `yaml:"prometheus" help:"URL in every cluster; empty: the predictor reads the edges"`
-	Autoscaler string        `yaml:"autoscaler" help:"adapter: the predictor serves external metrics; keda: ScaledObjects"`
+	Autoscaler string        `yaml:"autoscaler" help:"none: edges scale by CPU alone; adapter: the predictor is the cluster's only external metrics API; keda: a ScaledObject"`
 	Lead       time.Duration `yaml:"lead" help:"time until a new edge accepts connections"`
 	Max        int           `yaml:"max" help:"highest load that a cluster's predictor publishes; 0: the cluster's max times edge.per_pod"`
 
 	Events []schedule.Event `yaml:"events" help:"announced events, besides those of the admin API"`
+
+	Process `yaml:",inline"`
 }
 
 // Tracing says which messages are traced through the fleet, and where the traces are
@@ -134,37 +188,45 @@ type Tracing struct {
 	Protocol  string  `yaml:"protocol" help:"of the collector: http/protobuf, or grpc, mostly on port 4317"`
 }
 
-// Options are parts that need custom resource definitions, which not every cluster
-// has.
+// Options need features that not every cluster has.
 type Options struct {
 	ServiceMonitor bool `yaml:"service_monitor" help:"objects of the Prometheus operator"`
 	Istio          bool `yaml:"istio" help:"objects of Istio: strict mutual TLS, access rules, outlier detection"`
+	ExactScaling   bool `yaml:"exact_scaling" help:"the autoscaler also adds edges if less than 10 % more are needed; needs Kubernetes 1.35"`
 }
 
 // A Region has clusters.
 type Region struct {
-	Name      string    `yaml:"name"`
+	Name      string    `yaml:"name" help:"such as eu"`
 	Endpoints []string  `yaml:"endpoints" help:"URLs under which clients reach its edges; quic: and https: (WebTransport) make them serve UDP"`
-	Clusters  []Cluster `yaml:"clusters"`
+	Clusters  []Cluster `yaml:"clusters" help:"its Kubernetes clusters"`
 }
 
 // A Cluster is one Kubernetes cluster.
 type Cluster struct {
-	Name    string   `yaml:"name"`
+	Name    string   `yaml:"name" help:"such as eu-1; unique in the fleet"`
 	Context string   `yaml:"context" help:"in the kubeconfig of the user who runs barrage fleet; empty: the name"`
-	Domain  string   `yaml:"domain" help:"of its services, as every other cluster resolves it"`
+	Domain  string   `yaml:"domain" help:"only for clusters that share a pod network, instead of core: the domain of its Services, as the other clusters resolve it"`
 	Voters  int      `yaml:"voters" help:"core nodes that vote"`
 	Learner int      `yaml:"learners" help:"core nodes that replicate without a vote"`
-	Core    []string `yaml:"core" help:"host:port of each of its core nodes for other clusters; empty: derived from domain"`
+	Core    []string `yaml:"core" help:"host:port of each of its core nodes for other clusters, voters first; each gets a load balancer"`
 	Peers   []string `yaml:"peers" help:"networks (CIDR) from which this cluster's pods reach other clusters: their own, or those of their gateways; empty: any"`
 	Min     int      `yaml:"min" help:"edges at least"`
 	Max     int      `yaml:"max" help:"edges at most"`
+
+	// Parse fills these from the fleet's values.
+	StorageClass string      `yaml:"storage_class" help:"empty: core.storage_class"`
+	Autoscaler   string      `yaml:"autoscaler" help:"empty: predictor.autoscaler"`
+	Flux         FluxInstall `yaml:"flux"`
+
+	Processes Processes `yaml:"processes"`
+	Custom    `yaml:",inline"`
 }
 
 // A Wave is the regions that get a version at the same time, after all earlier waves
 // have it and are healthy.
 type Wave struct {
-	Regions []string      `yaml:"regions"`
+	Regions []string      `yaml:"regions" help:"regions that get a version together"`
 	Soak    time.Duration `yaml:"soak" help:"how long the regions must stay healthy before the next wave"`
 	Gate    Gate          `yaml:"gate"`
 }
@@ -183,8 +245,12 @@ const (
 	ByCertManager = "cert-manager"
 	Adapter       = "adapter"
 	KEDA          = "keda"
+	None          = "none"
 	Off           = "off"
 )
+
+// FluxSystem is the usual name of Flux's namespace and source.
+const FluxSystem = "flux-system"
 
 // Networks to which events of rooms may be delivered.
 const (
@@ -208,19 +274,21 @@ const (
 	TCPPort     = 8081
 	TCPSPort    = 8444
 	KEDAPort    = 8071
-	MetricsPort = 6443
+	MetricsPort = 6443  // of the Service
+	AdapterPort = 10250 // of the pod: clouds let the API server reach this port
+	APIPort     = 8070
 	AdminPort   = 8070
 )
 
-// defaults are the values of keys that are not set.
-func defaults() Fleet {
+// Defaults returns the values of keys that are not set.
+func Defaults() Fleet {
 	return Fleet{
 		Namespace:  "barrage",
 		Git:        Git{Branch: "main", Interval: time.Minute},
-		Flux:       Flux{Registry: "ghcr.io/fluxcd", Timeout: 5 * time.Minute},
+		Flux:       Flux{FluxInstall: FluxInstall{Namespace: FluxSystem}, Registry: "ghcr.io/fluxcd", Timeout: 5 * time.Minute},
 		Secrets:    Secrets{Certificates: BySecret},
 		Core:       Core{Shards: 1, Survive: "region", Storage: 20 << 30, CPU: "1", Memory: 2 << 30},
-		Edge:       Edge{PerPod: 20_000, CPU: "1", Memory: 2 << 30, Drain: 20 * time.Second, TLS: true, Service: "LoadBalancer"},
+		Edge:       Edge{PerPod: 20_000, CPU: "1", Memory: 2 << 30, Drain: 20 * time.Second, BeforeDrain: 25 * time.Second, TLS: true, Service: "LoadBalancer"},
 		Federation: Federation{Replicas: 1},
 		Predictor:  Predictor{Mode: "forecast-only", Autoscaler: Adapter, Lead: 90 * time.Second},
 		Tracing:    Tracing{Rate: 10, Protocol: OverHTTP},
