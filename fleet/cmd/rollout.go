@@ -155,7 +155,7 @@ func (o rolloutFlags) job(repo *rollout.Repo, e *observer, say func(string, ...a
 		return nil, err
 	}
 	j := &rollout.Job{
-		Repo: repo, Timeout: f.Settles(), Files: made, Version: sum(made), Title: f.Version.Tag,
+		Repo: repo, Timeout: settles(f), Files: made, Version: sum(made), Title: f.Version.Tag,
 		Holds: render.Holds(f, "the rollout of "+cmp.Or(f.Version.Tag, f.Version.Digest)+" is under way"),
 		Again: o.Again, Observe: e.look, Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, o.Kubeconfig) }, Logf: say, Every: o.Every, Now: time.Now,
 		Folders: func(cluster string) string {
@@ -163,8 +163,18 @@ func (o rolloutFlags) job(repo *rollout.Repo, e *observer, say func(string, ...a
 			return render.Dir(r.Name, c.Name)
 		},
 	}
-	if !o.Unchecked {
-		j.Ready = func(ctx context.Context) error { return pullable(ctx, f.Version, o.PlainHTTP) }
+	warned := map[string]bool{} // by cluster
+	j.Ready = func(ctx context.Context) error {
+		err := conflicts(ctx, f, o.Kubeconfig, func(cluster string, err error) {
+			if !warned[cluster] {
+				say("%s is not checked for conflicts: %v", cluster, err)
+			}
+			warned[cluster] = true
+		})
+		if err != nil || o.Unchecked {
+			return err
+		}
+		return pullable(ctx, f.Version, o.PlainHTTP)
 	}
 	if j.Title == "" {
 		j.Title = f.Version.Digest[:19]
@@ -179,6 +189,21 @@ func (o rolloutFlags) job(repo *rollout.Repo, e *observer, say func(string, ...a
 		j.Waves = append(j.Waves, next)
 	}
 	return j, nil
+}
+
+// dependencyWaits is what a Flux with default flags adds to a wave: each of up to four
+// parts in a row notices only after 30 seconds that the previous one is ready.
+const dependencyWaits = 4 * 30 * time.Second
+
+// settles returns how long a wave may take to be ready. An existing Flux needs longer, also
+// because it finishes the health check of an older revision first.
+func settles(f *spec.Fleet) time.Duration {
+	for _, r := range f.Regions {
+		if slices.ContainsFunc(r.Clusters, func(c spec.Cluster) bool { return c.Flux.Existing }) {
+			return f.Settles() + dependencyWaits + f.Flux.Timeout
+		}
+	}
+	return f.Settles()
 }
 
 // sum is a hash of the rendered files.

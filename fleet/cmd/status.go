@@ -26,6 +26,8 @@ type row struct {
 	Wave    int    `json:"wave"` // counts from 1
 	Desired string `json:"desired"`
 	observe.Status
+
+	Unreachable []string `json:"unreachable,omitempty"` // errors of the region's endpoints
 }
 
 // applied returns the revision that all parts have applied, or "several".
@@ -63,7 +65,7 @@ func (r *row) asDescribed() bool {
 
 // unsettled reports whether a cluster differs from its description or is not ready.
 func (r *row) unsettled() bool {
-	return !r.Known || r.Held != "" || len(r.Parts) == 0 || r.ready() < len(r.Parts) || !r.asDescribed()
+	return !r.Known || r.Held != "" || r.Conflict != "" || len(r.Unreachable) > 0 || len(r.Parts) == 0 || r.ready() < len(r.Parts) || !r.asDescribed()
 }
 
 func anyUnsettled(rows []row) bool {
@@ -76,6 +78,29 @@ const waitPause = 2 * time.Second
 type statusFlags struct {
 	Kubeconfig string        `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
 	Wait       time.Duration `yaml:"wait" help:"how long to wait until everything is ready and as described"`
+
+	SkipEndpoints bool `yaml:"skip_endpoints" help:"do not connect to the regions' endpoints, if this machine cannot reach them"`
+}
+
+// read reads the clusters, and tries the endpoints of those whose edges run behind a Service.
+func (o *statusFlags) read(ctx context.Context, f *spec.Fleet) []row {
+	rows := readClusters(ctx, f, o.Kubeconfig)
+	var group sync.WaitGroup
+	for i := range rows {
+		r := &rows[i]
+		if _, exists := r.Services["edge"]; o.SkipEndpoints || !exists || r.Replicas["edge"].Ready == 0 {
+			continue
+		}
+		group.Go(func() {
+			for _, endpoint := range f.Region(r.Region).Endpoints {
+				if err := observe.Answers(ctx, endpoint); err != nil {
+					r.Unreachable = append(r.Unreachable, err.Error())
+				}
+			}
+		})
+	}
+	group.Wait()
+	return rows
 }
 
 func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
@@ -83,14 +108,14 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 	if err != nil {
 		return err
 	}
-	rows := readClusters(ctx, f, o.Kubeconfig)
+	rows := o.read(ctx, f)
 	for end := time.Now().Add(o.Wait); o.Wait > 0 && anyUnsettled(rows) && time.Now().Before(end) && ctx.Err() == nil; {
 		c.Progressf("waiting for %s", rows[slices.IndexFunc(rows, func(r row) bool { return r.unsettled() })].Cluster)
 		select {
 		case <-ctx.Done():
 		case <-time.After(waitPause):
 		}
-		rows = readClusters(ctx, f, o.Kubeconfig)
+		rows = o.read(ctx, f)
 	}
 	if err := c.Print(rows, func(w io.Writer) error { return table(w, f, rows) }); err != nil {
 		return err
@@ -113,9 +138,8 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 	return nil
 }
 
-// readClusters reads all clusters at the same time.
-func readClusters(ctx context.Context, f *spec.Fleet, kubeconfig string) []row {
-	var rows []row
+// described returns a row for each cluster, without its status.
+func described(f *spec.Fleet) (rows []row) {
 	for i, w := range f.Waves {
 		for _, name := range w.Regions {
 			for _, c := range f.Region(name).Clusters {
@@ -123,6 +147,12 @@ func readClusters(ctx context.Context, f *spec.Fleet, kubeconfig string) []row {
 			}
 		}
 	}
+	return rows
+}
+
+// readClusters reads all clusters at the same time.
+func readClusters(ctx context.Context, f *spec.Fleet, kubeconfig string) []row {
+	rows := described(f)
 	var group sync.WaitGroup
 	for i := range rows {
 		r := &rows[i]
@@ -144,7 +174,10 @@ func readClusters(ctx context.Context, f *spec.Fleet, kubeconfig string) []row {
 // to another cluster.
 func open(f *spec.Fleet, kubeconfig, name string) (*observe.Cluster, error) {
 	region, c := f.Cluster(name)
-	return observe.Open(kubeconfig, c.Context, f.Namespace, render.Dir(region.Name, c.Name))
+	return observe.Open(kubeconfig, c.Context, observe.Place{
+		Namespace: f.Namespace, Folder: render.Dir(region.Name, c.Name), FluxNamespace: c.Flux.Namespace, Source: c.Flux.Source(),
+		Adapter: c.Autoscaler == spec.Adapter && f.Predictor.Mode != spec.Off,
+	})
 }
 
 // markDuplicates marks clusters as unknown if their contexts lead to the same
@@ -178,7 +211,7 @@ func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 			fmt.Fprintf(w, "%d\t%s\t%s\t?\t?\tunknown\t?\t?\t%s\n", r.Wave, r.Region, r.Cluster, r.Why)
 			continue
 		}
-		problem := r.Source
+		problem := cmp.Or(r.Source, r.Conflict)
 		for _, p := range r.Parts {
 			if !ready(p) && problem == "" {
 				problem = p.Name + ": " + p.Message
@@ -189,6 +222,12 @@ func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 		}
 		if r.Held != "" {
 			problem = r.Held
+		}
+		if problem == "" && len(r.Unreachable) > 0 {
+			problem = strings.Join(r.Unreachable, "; ") + "; check DNS and the load balancer, or use --skip-endpoints"
+		}
+		if r.Unchecked != "" {
+			notes = append(notes, "not checked in "+r.Cluster+": "+r.Unchecked+"\n")
 		}
 		core, learners := r.Replicas["core-"+r.Cluster], r.Replicas["learner-"+r.Cluster]
 		core.Ready, core.Wanted = core.Ready+learners.Ready, core.Wanted+learners.Wanted

@@ -195,6 +195,8 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 		answer = list("StatefulSet", "apps/v1", workload("core-"+cluster))
 	case strings.HasSuffix(path, "namespaces/flux-system"):
 		answer = object{"apiVersion": "v1", "kind": "Namespace", "metadata": object{"name": "flux-system", "uid": cluster}}
+	case strings.HasSuffix(path, "services"): // and apiservices
+		answer = list("Service", "v1")
 	case strings.HasSuffix(path, "events"):
 		answer = list("Event", "v1")
 	case strings.HasSuffix(path, "namespaces/barrage/pods"):

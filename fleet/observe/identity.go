@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -17,39 +18,52 @@ const partPrefix = "barrage-"
 
 var namespaces = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
 
-// wrongCluster is the error for a context that leads to the wrong cluster.
-type wrongCluster struct{ applied, meant string }
+// ownerLabel names the Kustomization that has applied an object.
+const ownerLabel = "kustomize.toolkit.fluxcd.io/name"
 
-func (e *wrongCluster) Error() string {
-	return fmt.Sprintf("this is another cluster: Flux applies %s there, not %s; correct the context in the kubeconfig", e.applied, e.meant)
+func isPartName(name string) bool { return strings.HasPrefix(name, partPrefix) }
+
+func folderOf(k *unstructured.Unstructured) string {
+	return strings.TrimPrefix(path.Clean("/"+Text(k, "spec", "path")), "/")
 }
 
-// applied returns Flux's Kustomizations. It returns an error if this is not the
-// expected cluster.
-func (c *Cluster) applied(ctx context.Context) ([]unstructured.Unstructured, error) {
-	list, err := c.client.Resource(kustomizations).Namespace(fluxNamespace).List(ctx, metav1.ListOptions{})
+func (c *Cluster) sourceOf(k *unstructured.Unstructured) string {
+	return cmp.Or(Text(k, "spec", "sourceRef", "name"), c.place.Source)
+}
+
+// Applied returns the fleet's Kustomizations: its parts, and that of the cluster's folder.
+// The error is a *Conflict if they apply another folder.
+func (c *Cluster) Applied(ctx context.Context) (ours []unstructured.Unstructured, err error) {
+	list, err := c.kustomizationsIn(ctx, c.place.FluxNamespace)
 	if err != nil {
 		return nil, err
 	}
-	for i := range list.Items {
-		k := &list.Items[i]
-		folder, _, _ := unstructured.NestedString(k.Object, "spec", "path")
-		if folder = strings.TrimPrefix(path.Clean("/"+folder), "/"); strings.HasPrefix(k.GetName(), partPrefix) {
+	for i := range list {
+		k := &list[i]
+		folder, remedy := folderOf(k), "correct the context in the kubeconfig"
+		switch name, source := k.GetName(), c.place.Source; {
+		case name == source && source == fluxSystem:
+			remedy += ", or set flux.existing if that Flux was there before the fleet"
+		case name == source:
+		case !isPartName(name) || c.sourceOf(k) != source || cmp.Or(k.GetLabels()[ownerLabel], source) != source:
+			continue // somebody else's
+		case name == partPrefix+"secrets":
+			folder = "" // it is not in the cluster's folder
+		default:
 			folder = path.Dir(folder)
-		} else if k.GetName() != "flux-system" {
-			continue
 		}
-		if c.folder != "" && folder != "" && folder != "." && folder != c.folder {
-			return nil, &wrongCluster{folder, c.folder}
+		if folder != "" && folder != "." && folder != c.place.Folder {
+			return nil, &Conflict{fmt.Sprintf("this is another cluster: Flux applies %s there, not %s", folder, c.place.Folder), remedy}
 		}
+		ours = append(ours, *k)
 	}
-	return list.Items, nil
+	return ours, nil
 }
 
 // uid identifies a cluster to which Flux has not applied anything yet. It is empty if
 // the user may not read it.
 func (c *Cluster) uid(ctx context.Context) (string, error) {
-	n, err := c.client.Resource(namespaces).Get(ctx, fluxNamespace, metav1.GetOptions{})
+	n, err := c.client.Resource(namespaces).Get(ctx, c.place.FluxNamespace, metav1.GetOptions{})
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
 		return "", nil
 	}

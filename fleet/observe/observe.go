@@ -6,12 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -27,8 +27,11 @@ import (
 // Timeout limits one reading of a cluster.
 const Timeout = 10 * time.Second
 
-// fluxNamespace is where Flux runs.
-const fluxNamespace = "flux-system"
+// requestsPerSecond limits the requests to one API server.
+const requestsPerSecond = 50
+
+// fluxSystem is the namespace and the source of a Flux that the fleet has installed.
+const fluxSystem = "flux-system"
 
 var (
 	kustomizations = schema.GroupVersionResource{Group: "kustomize.toolkit.fluxcd.io", Version: "v1", Resource: "kustomizations"}
@@ -36,6 +39,7 @@ var (
 	deployments    = schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "deployments"}
 	statefulSets   = schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "statefulsets"}
 	podResource    = schema.GroupVersionResource{Version: "v1", Resource: "pods"}
+	services       = schema.GroupVersionResource{Version: "v1", Resource: "services"}
 	events         = schema.GroupVersionResource{Version: "v1", Resource: "events"}
 )
 
@@ -46,10 +50,14 @@ type Status struct {
 	Fetched  string          `json:"fetched,omitempty"`  // revision of the repository that Flux has fetched
 	Source   string          `json:"source,omitempty"`   // Flux's problem with the repository; empty: none
 	Held     string          `json:"held,omitempty"`     // why the cluster does not follow the repository; empty: it does
-	UID      string          `json:"uid,omitempty"`      // of the namespace flux-system; it is unique to the cluster
+	UID      string          `json:"uid,omitempty"`      // of Flux's namespace; it is unique to the cluster
 	Parts    []rollout.Part  `json:"parts,omitempty"`    // Barrage's parts, by name
 	Replicas map[string]Pods `json:"replicas,omitempty"` // by name of the Deployment or StatefulSet
 	Event    string          `json:"event,omitempty"`    // Flux's newest event
+
+	Services  map[string]Service `json:"services,omitempty"`
+	Conflict  string             `json:"conflict,omitempty"`  // another Service has the external metrics API
+	Unchecked string             `json:"unchecked,omitempty"` // why it is not known whether there is such a conflict
 }
 
 // Pods of a Deployment or StatefulSet.
@@ -61,50 +69,72 @@ type Pods struct {
 
 // A Cluster reads the state of one Kubernetes cluster.
 type Cluster struct {
-	cfg       *rest.Config
-	client    dynamic.Interface
-	namespace string
-	folder    string // folder of the repository that Flux applies there; empty: any
+	cfg    *rest.Config
+	client dynamic.Interface
+	place  Place
+}
+
+// A Place says where a fleet is in a cluster.
+type Place struct {
+	Namespace     string // of the fleet's processes
+	Folder        string // that Flux applies; it reveals a context that leads to another cluster
+	FluxNamespace string // of the source and the Kustomizations
+	Source        string // name of the GitRepository, and of the Kustomization of Folder
+	Adapter       bool   // the predictor serves the external metrics API
 }
 
 // Open uses a context of a kubeconfig; if the path is empty, it looks in the default
-// places. namespace is where the fleet runs. folder is what Flux applies in the
-// expected cluster. It reveals a context that leads to another cluster.
-func Open(kubeconfig, kubeContext, namespace, folder string) (*Cluster, error) {
+// places.
+func Open(kubeconfig, kubeContext string, place Place) (*Cluster, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = kubeconfig
 	cfg, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: kubeContext}).ClientConfig()
 	if err != nil {
 		return nil, fmt.Errorf("context %s of the kubeconfig: %w", kubeContext, err)
 	}
-	return New(cfg, namespace, folder)
+	return New(cfg, place)
 }
 
 // New uses a configuration; see Open.
-func New(cfg *rest.Config, namespace, folder string) (*Cluster, error) {
+func New(cfg *rest.Config, place Place) (*Cluster, error) {
 	cfg = rest.CopyConfig(cfg)
-	cfg.Timeout = Timeout
+	cfg.Timeout, cfg.QPS, cfg.Burst = Timeout, requestsPerSecond, requestsPerSecond
 	client, err := dynamic.NewForConfig(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Cluster{cfg, client, namespace, folder}, nil
+	return &Cluster{cfg, client, place}, nil
 }
+
+// Config returns the configuration for further clients of the cluster.
+func (c *Cluster) Config() *rest.Config { return rest.CopyConfig(c.cfg) }
 
 // Status reads the cluster. If any part cannot be read, the whole status is unknown.
 func (c *Cluster) Status(ctx context.Context) Status {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	s := Status{Replicas: map[string]Pods{}}
-	if err := c.read(ctx, &s); err != nil {
-		return Status{Why: explain(err)}
+	err := c.read(ctx, &s)
+	if len(s.Parts) == 0 { // they may be elsewhere
+		if conflict := c.FluxConflict(ctx); errors.As(conflict, new(*Conflict)) {
+			err = conflict
+		}
+	}
+	if err != nil {
+		return Status{Why: c.explain(err)}
+	}
+	// The role view cannot read APIServices, and is enough for everything else.
+	if err := c.MetricsConflict(ctx); errors.As(err, new(*Conflict)) {
+		s.Conflict = err.Error()
+	} else if err != nil {
+		s.Unchecked = oneLine(err.Error())
 	}
 	s.Known = true
 	return s
 }
 
 func (c *Cluster) read(ctx context.Context, s *Status) error {
-	source, err := c.client.Resource(repositories).Namespace(fluxNamespace).Get(ctx, "flux-system", metav1.GetOptions{})
+	source, err := c.client.Resource(repositories).Namespace(c.place.FluxNamespace).Get(ctx, c.place.Source, metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
@@ -113,28 +143,34 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 		s.Source = message
 	}
 	if suspended(source) {
-		s.Held = "the source flux-system is suspended by hand; flux resume source git flux-system"
+		s.Held = "the source " + rollout.SuspendedText("source git", c.place.FluxNamespace, c.place.Source)
 	}
-	list, err := c.applied(ctx)
+	list, err := c.Applied(ctx)
 	if err != nil {
+		return err
+	}
+	if s.Services, err = c.Services(ctx); err != nil {
 		return err
 	}
 	for i := range list {
 		switch k := &list[i]; {
-		case strings.HasPrefix(k.GetName(), partPrefix):
-			s.Parts = append(s.Parts, part(k))
-		case k.GetName() == "flux-system" && suspended(k) && s.Held == "":
-			s.Held = "flux-system is suspended by hand; flux resume kustomization flux-system"
+		case isPartName(k.GetName()):
+			s.Parts = append(s.Parts, part(k, s.Services))
+		case suspended(k) && s.Held == "":
+			s.Held = rollout.SuspendedText("kustomization", c.place.FluxNamespace, c.place.Source)
 		}
 	}
 	slices.SortFunc(s.Parts, func(a, b rollout.Part) int { return strings.Compare(a.Name, b.Name) })
 	for _, resource := range []schema.GroupVersionResource{deployments, statefulSets} {
-		list, err := c.client.Resource(resource).Namespace(c.namespace).List(ctx, metav1.ListOptions{})
+		list, err := c.client.Resource(resource).Namespace(c.place.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
 		for i := range list.Items {
 			o := &list.Items[i]
+			if o.GetLabels()[ownerLabel] == partPrefix+"extra" {
+				continue // the user's own objects run other images
+			}
 			s.Replicas[o.GetName()] = pods(o)
 			if s.Held == "" {
 				s.Held = whyIgnored(o)
@@ -144,7 +180,11 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 	if s.UID, err = c.uid(ctx); err != nil {
 		return err
 	}
-	s.Event, err = c.lastEvent(ctx)
+	last, err := c.newestEvent(ctx, c.place.FluxNamespace, "", func(object string) bool {
+		shared := c.place.Source != fluxSystem
+		return !shared || object == c.place.Source || slices.ContainsFunc(s.Parts, func(p rollout.Part) bool { return p.Name == object })
+	})
+	s.Event = last.String()
 	return err
 }
 
@@ -153,8 +193,12 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 // Flux's source controller moves to another node.
 var transient = []string{"ArtifactFailed", "Progressing", "ProgressingWithRetry", "DependencyNotReady", "HealthCheckCanceled", "Suspended", ""}
 
-func part(k *unstructured.Unstructured) rollout.Part {
-	p := rollout.Part{Name: k.GetName(), Generation: k.GetGeneration()}
+// retried are the reasons that Flux also gives when one request fails, for example to a
+// webhook or a key service.
+var retried = []string{"ReconciliationFailed", "PruneFailed", "BuildFailed"}
+
+func part(k *unstructured.Unstructured, services map[string]Service) rollout.Part {
+	p := rollout.Part{Name: k.GetName(), Namespace: k.GetNamespace(), Generation: k.GetGeneration()}
 	p.Applied, _, _ = unstructured.NestedString(k.Object, "status", "lastAppliedRevision")
 	p.Attempted, _, _ = unstructured.NestedString(k.Object, "status", "lastAttemptedRevision")
 	p.Observed, _, _ = unstructured.NestedInt64(k.Object, "status", "observedGeneration")
@@ -162,6 +206,17 @@ func part(k *unstructured.Unstructured) rollout.Part {
 	var reason string
 	p.Ready, reason, p.Message = condition(k)
 	p.Failed = !p.Ready && !slices.Contains(transient, reason)
+	p.MayPass = p.Failed && slices.Contains(retried, reason)
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		// Flux calls a Service ready even if its load balancer does not exist.
+		if s := services[name]; s.Part == p.Name && s.Problem != "" {
+			if p.Failed {
+				s.Problem += "; " + p.Message
+			}
+			p.Ready, p.NoAddress, p.Message = false, true, s.Problem
+			break
+		}
+	}
 	return p
 }
 
@@ -189,36 +244,13 @@ func condition(o *unstructured.Unstructured) (ready bool, reason, message string
 func pods(o *unstructured.Unstructured) (p Pods) {
 	p.Wanted, _, _ = unstructured.NestedInt64(o.Object, "spec", "replicas")
 	p.Ready, _, _ = unstructured.NestedInt64(o.Object, "status", "readyReplicas")
-	containers, _, _ := unstructured.NestedSlice(o.Object, "spec", "template", "spec", "containers")
-	if len(containers) > 0 {
-		if m, is := containers[0].(map[string]any); is {
-			p.Image, _ = m["image"].(string)
+	for i, container := range Objects(o, "spec", "template", "spec", "containers") {
+		// A patch may have put a sidecar first.
+		if i == 0 || slices.Contains([]string{"core", "edge", "federation", "predictor"}, Text(container, "name")) {
+			p.Image = Text(container, "image")
 		}
 	}
 	return p
-}
-
-// lastEvent returns the newest event in Flux's namespace, as one line.
-func (c *Cluster) lastEvent(ctx context.Context) (string, error) {
-	list, err := c.client.Resource(events).Namespace(fluxNamespace).List(ctx, metav1.ListOptions{Limit: 500})
-	if err != nil {
-		return "", err
-	}
-	var newest, text string
-	for i := range list.Items {
-		e := &list.Items[i]
-		at, _, _ := unstructured.NestedString(e.Object, "lastTimestamp") // RFC 3339 sorts as text
-		kind, _, _ := unstructured.NestedString(e.Object, "type")
-		message, _, _ := unstructured.NestedString(e.Object, "message")
-		name, _, _ := unstructured.NestedString(e.Object, "involvedObject", "name")
-		if at > newest {
-			newest, text = at, at+" "+name+": "+oneLine(message)
-			if kind == corev1.EventTypeWarning {
-				text = at + " warning: " + name + ": " + oneLine(message)
-			}
-		}
-	}
-	return text, nil
 }
 
 // maxLine limits a text from a cluster, in characters.
@@ -233,18 +265,17 @@ func oneLine(s string) string {
 }
 
 // explain returns the error of a cluster that cannot be read, with advice.
-func explain(err error) string {
+func (c *Cluster) explain(err error) string {
 	var dial *net.OpError
-	var other *wrongCluster
 	switch {
-	case errors.As(err, &other):
+	case errors.As(err, new(*Conflict)):
 		return err.Error()
 	case apierrors.IsUnauthorized(err):
 		return "the API server rejected the credentials of the kubeconfig; renew them if they have expired: " + oneLine(err.Error())
 	case apierrors.IsForbidden(err):
-		return "access denied; give this user the role view in flux-system and in the fleet's namespace: " + oneLine(err.Error())
+		return "access denied; give this user the role view in " + c.place.FluxNamespace + " and in the fleet's namespace: " + oneLine(err.Error())
 	case meta.IsNoMatchError(err) || apierrors.IsNotFound(err):
-		return "Flux is not set up there: kubectl apply -k clusters/REGION/CLUSTER/flux-system: " + oneLine(err.Error())
+		return "Flux is not set up there: kubectl apply -k " + c.place.Folder + "/flux-system: " + oneLine(err.Error())
 	case errors.As(err, &dial), errors.Is(err, context.DeadlineExceeded):
 		return "the API server does not answer: " + oneLine(err.Error())
 	}

@@ -13,12 +13,14 @@ import (
 	"github.com/barrage-im/barrage/fleet/observe/observetest"
 )
 
+var place = Place{Namespace: "barrage", Folder: "clusters/eu/eu-1", FluxNamespace: "flux-system", Source: "flux-system"}
+
 // served is a cluster whose API server is a function.
 func served(t *testing.T, serve http.HandlerFunc) *Cluster {
 	t.Helper()
 	s := httptest.NewServer(serve)
 	t.Cleanup(s.Close)
-	c, err := New(&rest.Config{Host: s.URL}, "barrage", "clusters/eu/eu-1")
+	c, err := New(&rest.Config{Host: s.URL}, place)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,6 +66,7 @@ func answers() map[string]string {
 			kustomization("barrage-base", "Unknown", "Progressing", "", 2) + `]}`,
 		"/apis/apps/v1/namespaces/barrage/deployments":  `{"apiVersion":"apps/v1","kind":"DeploymentList","items":[{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"edge"},"spec":{"replicas":3,"template":{"spec":{"containers":[{"image":"r/b@sha256:1"}]}}},"status":{"readyReplicas":2}}]}`,
 		"/apis/apps/v1/namespaces/barrage/statefulsets": `{"apiVersion":"apps/v1","kind":"StatefulSetList","items":[]}`,
+		"/api/v1/namespaces/barrage/services":           `{"apiVersion":"v1","kind":"ServiceList","items":[]}`,
 		"/api/v1/namespaces/flux-system/events": `{"apiVersion":"v1","kind":"EventList","items":[
 			{"apiVersion":"v1","kind":"Event","metadata":{"name":"1"},"type":"Warning","lastTimestamp":"2026-01-02T03:04:06Z","message":"failed","involvedObject":{"name":"barrage-edge"}},
 			{"apiVersion":"v1","kind":"Event","metadata":{"name":"2"},"type":"Normal","lastTimestamp":"2026-01-02T03:04:05Z","message":"fine","involvedObject":{"name":"barrage-core"}}]}`,
@@ -105,7 +108,7 @@ func TestAClusterIsRead(t *testing.T) {
 func TestAClusterThatCannotBeRead(t *testing.T) {
 	part := answers()
 	delete(part, "/apis/apps/v1/namespaces/barrage/statefulsets")
-	down, err := New(&rest.Config{Host: "http://127.0.0.1:1"}, "barrage", "")
+	down, err := New(&rest.Config{Host: "http://127.0.0.1:1"}, place)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +123,7 @@ func TestAClusterThatCannotBeRead(t *testing.T) {
 			t.Errorf("%s: %+v", says, s)
 		}
 	}
-	if _, err := Open("/none/kubeconfig", "eu-1", "barrage", ""); err == nil || !strings.Contains(err.Error(), "eu-1") {
+	if _, err := Open("/none/kubeconfig", "eu-1", place); err == nil || !strings.Contains(err.Error(), "eu-1") {
 		t.Error(err)
 	}
 }

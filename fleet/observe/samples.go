@@ -68,12 +68,12 @@ func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod
 	if err != nil {
 		return err
 	}
-	if _, err := c.applied(ctx); err != nil { // fails if this is the wrong cluster
-		return errors.New(explain(err))
+	if _, err := c.Applied(ctx); err != nil { // fails if this is the wrong cluster
+		return errors.New(c.explain(err))
 	}
-	pods, err := c.client.Resource(podResource).Namespace(c.namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=" + app})
+	pods, err := c.client.Resource(podResource).Namespace(c.place.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=" + app})
 	if err != nil {
-		return errors.New(explain(err))
+		return errors.New(c.explain(err))
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(podsAtOnce)
@@ -82,9 +82,9 @@ func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod
 			continue
 		}
 		group.Go(func() error {
-			page, err := c.get(ctx, api.JoinPath("api/v1/namespaces", c.namespace, "pods", p.GetName(), "portforward"), port, "/metrics")
+			page, err := c.get(ctx, api.JoinPath("api/v1/namespaces", c.place.Namespace, "pods", p.GetName(), "portforward"), port, "/metrics")
 			if err != nil {
-				err = errors.New(explain(err))
+				err = errors.New(c.explain(err))
 			}
 			if err := read(string(p.GetUID()), page, err); err != nil {
 				return fmt.Errorf("%s %s: %w", app, p.GetName(), err)

@@ -2,10 +2,10 @@
 // a region becomes unhealthy.
 //
 // The decision is a pure function. From the plan, the waves that the repository has
-// moved and the state of the clusters it returns the next action. Only two times are
-// kept between calls: since when a wave has been healthy, and since when nothing in a
-// cluster has been suspended. So another process can continue after a restart and
-// decides the same. At worst it repeats a soak.
+// moved and the state of the clusters it returns the next action. Only times are kept
+// between calls: since when a wave has been healthy, a part has been failing, and nothing
+// in a cluster has been suspended. So another process can continue after a restart and
+// decides the same. At worst it repeats a wait.
 package rollout
 
 import (
@@ -62,11 +62,24 @@ type Part struct {
 	Failed     bool   `json:"failed"` // not ready, and not because Flux is still working on it
 	Suspended  bool   `json:"suspended"`
 	Message    string `json:"message"`
+
+	Namespace string `json:"-"`
+	MayPass   bool   `json:"-"` // it has failed in a way that Flux's next retry may mend
+	NoAddress bool   `json:"-"` // one of its load balancers has no address, so it is not ready
+	// FailingSince is since when it has failed or had no address, without a success in between.
+	FailingSince time.Time `json:"-"`
 }
 
 // SuspendedText says that the part is suspended, and how to resume it.
-func (p Part) SuspendedText() string {
-	return p.Name + " is suspended by hand; flux resume kustomization " + p.Name
+func (p Part) SuspendedText() string { return SuspendedText("kustomization", p.Namespace, p.Name) }
+
+// SuspendedText says that an object of Flux is suspended, and how to resume it.
+func SuspendedText(kind, namespace, name string) string {
+	text := name + " is suspended by hand; flux resume " + kind + " " + name
+	if namespace != "" && namespace != "flux-system" {
+		text += " -n " + namespace
+	}
+	return text
 }
 
 // Gate is the result of comparing the service's metrics with the bounds of a wave.
@@ -170,8 +183,10 @@ func failures(cluster string, m Moved, o Observation, timeout time.Duration, now
 	for _, p := range o.Parts {
 		switch here := slices.Contains(m.Revisions, p.Attempted); {
 		case p.Suspended:
-		case here && p.Failed && p.Observed == p.Generation:
+		case here && p.Failed && p.Observed == p.Generation && (!p.MayPass || p.failingFor(from, now) >= applyPatience):
 			out = append(out, fmt.Sprintf("%s: %s failed at %s: %s", cluster, p.Name, p.Attempted, p.Message))
+		case p.NoAddress && p.failingFor(from, now) > timeout:
+			out = append(out, fmt.Sprintf("%s: %s is not ready after %s: %s", cluster, p.Name, timeout, p.Message))
 		case late && !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready
 			out = append(out, fmt.Sprintf("%s: %s is not ready %s after its move: has applied %s, tried %s: %s", cluster, p.Name, now.Sub(m.At).Round(time.Second), cmp.Or(p.Applied, "nothing"), cmp.Or(p.Attempted, "nothing"), p.Message))
 		}
@@ -226,6 +241,10 @@ func (m Moved) Unsettled(cluster string, parts []Part) string {
 		switch {
 		case p.Suspended:
 			return cluster + ": " + p.SuspendedText()
+		case p.NoAddress:
+			return fmt.Sprintf("%s: %s is not ready: %s", cluster, p.Name, p.Message)
+		case p.MayPass && !slices.Contains(m.Revisions, p.Applied):
+			return fmt.Sprintf("%s: %s has failed, and Flux will retry: %s", cluster, p.Name, p.Message)
 		case p.Observed != p.Generation:
 			return fmt.Sprintf("%s: the status of %s is of an older generation", cluster, p.Name)
 		case !slices.Contains(m.Revisions, p.Applied): // Flux sets Applied only after the part was ready

@@ -49,8 +49,9 @@ type Job struct {
 	Now   func() time.Time
 
 	healthySince time.Time
-	unsuspended  map[string]time.Time // Observation.UnsuspendedSince, by cluster
-	logged       string               // what the last step waited for
+	unsuspended  map[string]time.Time  // Observation.UnsuspendedSince, by cluster
+	failing      map[attempt]time.Time // Part.FailingSince
+	logged       string                // what the last step waited for
 }
 
 // Run runs until every wave has the version and is healthy, or until the rollout has
@@ -135,6 +136,7 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 	}
 	now := j.Now()
 	seen := j.setUnsuspended(j.Observe(ctx, moved), now)
+	j.setFailing(seen, now)
 	act := Decide(Plan{Waves: j.Waves, Timeout: j.Timeout}, moved, seen, j.healthySince, now)
 	j.healthySince = act.HealthySince
 	switch act.Kind {

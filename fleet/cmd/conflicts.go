@@ -1,0 +1,47 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/barrage-im/barrage/fleet/observe"
+	"github.com/barrage-im/barrage/fleet/spec"
+)
+
+// conflicts returns an error if the description would harm what runs in a cluster. It
+// calls unchecked for each question that a cluster does not answer. That does not stop a
+// rollout: a cluster is read again before its wave, and Flux never overwrites the APIService.
+func conflicts(ctx context.Context, f *spec.Fleet, kubeconfig string, unchecked func(cluster string, err error)) error {
+	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
+	defer cancel()
+	rows := described(f)
+	answers := make([][]error, len(rows))
+	var group sync.WaitGroup
+	for i := range rows {
+		group.Go(func() {
+			cluster, err := open(f, kubeconfig, rows[i].Cluster)
+			if err != nil {
+				answers[i] = []error{err}
+				return
+			}
+			answers[i] = []error{cluster.FluxConflict(ctx), cluster.MetricsConflict(ctx)}
+		})
+	}
+	group.Wait()
+	var found []error
+	for i, r := range rows {
+		for _, err := range answers[i] {
+			if errors.As(err, new(*observe.Conflict)) {
+				found = append(found, fmt.Errorf("%s: %w", r.Cluster, err))
+			} else if err != nil {
+				unchecked(r.Cluster, err)
+			}
+		}
+	}
+	if len(found) > 0 {
+		return fmt.Errorf("nothing was rolled out: %w", errors.Join(found...))
+	}
+	return nil
+}

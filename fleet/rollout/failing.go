@@ -1,0 +1,41 @@
+package rollout
+
+import "time"
+
+// applyPatience is how long Flux may fail to apply a part before a rollout is rolled
+// back. It allows four retries, which outlast the restart of an admission webhook.
+const applyPatience = 2 * time.Minute
+
+// An attempt is a part on its way from the revision that it has applied to a newer one.
+type attempt struct{ cluster, part, applied string }
+
+// setFailing sets Part.FailingSince. Flux reports progress during each retry, so only
+// success ends a failure. Time in which a cluster is unknown or suspended does not count.
+func (j *Job) setFailing(seen map[string]Observation, now time.Time) {
+	failing := map[attempt]time.Time{}
+	for cluster, o := range seen {
+		parts := make([]Part, len(o.Parts)) // the observer may still read its own
+		for i, p := range o.Parts {
+			key := attempt{cluster, p.Name, p.Applied}
+			since, was := j.failing[key]
+			if !was {
+				since = now
+			}
+			if o.Known && !p.Ready && !p.Suspended && (was || p.Failed || p.NoAddress) {
+				failing[key], p.FailingSince = since, since
+			}
+			parts[i] = p
+		}
+		o.Parts = parts
+		seen[cluster] = o
+	}
+	j.failing = failing
+}
+
+// failingFor returns how long the part has been failing, counted from a time at the earliest.
+func (p Part) failingFor(from, now time.Time) time.Duration {
+	if p.FailingSince.IsZero() {
+		return 0
+	}
+	return min(now.Sub(p.FailingSince), now.Sub(from))
+}
