@@ -33,6 +33,11 @@ func Command() *cli.Command {
 				Action:   cli.Do(nil, validate),
 			},
 			{
+				Name: "check", Args: "FILE", Summary: "Ask the clusters whether the fleet can run there",
+				Examples: "barrage fleet check fleet/fleet.yaml",
+				Action:   cli.Do(nil, checkFleet),
+			},
+			{
 				Name: "render", Args: "FILE", Summary: "Write the repository that Flux reads",
 				Examples: "barrage fleet render fleet/fleet.yaml --out .",
 				Action:   cli.Do(here, write),

@@ -18,30 +18,39 @@ import (
 // imageTimeout limits the request that checks whether an image exists.
 const imageTimeout = 20 * time.Second
 
-// pullable returns an error unless the registry has the image. It uses the
-// credentials of docker login. Registries at private addresses may use plain HTTP;
-// others may only if plain is true.
-func pullable(ctx context.Context, v spec.Version, plain bool) error {
+// askRegistry asks for the image. status is the HTTP status of a refusal, if there was one.
+// It uses the credentials of docker login. Registries at private addresses may use plain
+// HTTP; others may only if plain is true.
+func askRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Digest, status int, err error) {
 	var options []name.Option
 	if plain {
 		options = append(options, name.Insecure)
 	}
-	ref, err := name.NewDigest(v.Image+"@"+v.Digest, options...)
+	ref, err = name.NewDigest(v.Image+"@"+v.Digest, options...)
 	if err != nil {
-		return err
+		return ref, 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 	defer cancel()
 	_, err = registry.Head(ref, registry.WithContext(ctx), registry.WithAuthFromKeychain(authn.DefaultKeychain))
 	var answer *transport.Error
+	if errors.As(err, &answer) {
+		status = answer.StatusCode
+	}
+	return ref, status, err
+}
+
+// pullable returns an error unless the registry has the image.
+func pullable(ctx context.Context, v spec.Version, plain bool) error {
+	ref, status, err := askRegistry(ctx, v, plain)
 	switch {
 	case err == nil:
 		return nil
-	case !errors.As(err, &answer):
+	case status == 0:
 		return fmt.Errorf("check that the image exists: %w; if only the clusters can reach the registry, use --unchecked", err)
-	case answer.StatusCode == http.StatusNotFound:
+	case status == http.StatusNotFound:
 		return fmt.Errorf("the registry does not have %s (%s), so nothing was rolled out; push the image first", ref, v.Tag)
-	case answer.StatusCode == http.StatusUnauthorized, answer.StatusCode == http.StatusForbidden:
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return fmt.Errorf("the registry denies access to %s: run docker login %s, or use --unchecked", ref, ref.RegistryStr())
 	}
 	return fmt.Errorf("check that the image exists: %w", err)

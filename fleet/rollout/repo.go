@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Trailers of commits. They are the only record of a rollout.
@@ -75,6 +77,15 @@ func Clone(ctx context.Context, remote, branch, dir, sign string) (*Repo, error)
 	return r, nil
 }
 
+// HasBranch asks a remote for a branch, without cloning it.
+func HasBranch(ctx context.Context, remote, branch string) (bool, error) {
+	out, err := git(ctx, "", "ls-remote", "--", remote, "refs/heads/"+branch)
+	if err != nil {
+		return false, fmt.Errorf("%w: %s: %w", ErrUnreachable, redacted(remote), cmp.Or(ctx.Err(), err))
+	}
+	return out != "", nil
+}
+
 // redacted is a URL without its password.
 func redacted(remote string) string {
 	if u, err := url.Parse(remote); err == nil {
@@ -90,7 +101,8 @@ func run(ctx context.Context, dir string, stdin io.Reader, args ...string) ([]by
 	cmd.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "LC_ALL=C")
 	var out, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &stderr
-	if err := cmd.Run(); err != nil {
+	cmd.WaitDelay = 5 * time.Second // ssh or an HTTP helper may outlive git, and keep its output open
+	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		if errors.Is(err, exec.ErrNotFound) {
 			return nil, errors.New("git is not installed")
 		}

@@ -1,0 +1,97 @@
+package cmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/check"
+	"github.com/barrage-im/barrage/fleet/observe"
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+)
+
+type checkFlags struct {
+	Kubeconfig    string `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
+	Repo          string `yaml:"repo" value:"URL" help:"URL of the repository, as reached from this machine; empty: git.url of the description"`
+	PlainHTTP     bool   `yaml:"plain_http" help:"allow plain HTTP to an image registry with a public address"`
+	SkipEndpoints bool   `yaml:"skip_endpoints" help:"do not try endpoints and core addresses, if this machine cannot reach them"`
+}
+
+func checkFleet(ctx context.Context, c *cli.Call, o *checkFlags) error {
+	f, err := read(c)
+	if err != nil {
+		return err
+	}
+	made, err := files(f)
+	if err != nil {
+		return err
+	}
+	found := append([]check.Finding{o.repository(ctx, f.Git), o.image(ctx, f.Version)}, check.Clusters(ctx, f, made, check.Options{
+		Open:   func(cluster string) (*observe.Cluster, error) { return open(f, o.Kubeconfig, cluster) },
+		Lookup: net.DefaultResolver.LookupHost, SkipEndpoints: o.SkipEndpoints,
+	})...)
+	if err := cmp.Or(ctx.Err(), c.Print(found, func(w io.Writer) error { return findings(w, found) })); err != nil {
+		return err
+	}
+	blocking := 0
+	for _, finding := range found {
+		if finding.Blocks {
+			blocking++
+		}
+	}
+	if blocking > 0 {
+		return fmt.Errorf("%s must be fixed first", human.Count(blocking, "finding", "findings"))
+	}
+	return nil
+}
+
+// repositoryTimeout limits the request that checks whether the repository answers.
+const repositoryTimeout = 30 * time.Second
+
+func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding {
+	ctx, cancel := context.WithTimeout(ctx, repositoryTimeout)
+	defer cancel()
+	f := check.Finding{Check: "git", Result: check.OK, Message: "the repository has the branch " + git.Branch}
+	if has, err := rollout.HasBranch(ctx, cmp.Or(o.Repo, git.URL), git.Branch); err != nil {
+		f.Result, f.Blocks, f.Message = check.Problem, true, strings.Join(strings.Fields(err.Error()), " ")
+		f.Remedy = "correct git.url or git's credentials; use --repo if this machine needs another URL"
+	} else if !has {
+		f.Result, f.Message, f.Remedy = check.Note, "the repository answers, but has no branch "+git.Branch+" yet", "render the fleet, commit and push"
+	}
+	return f
+}
+
+func (o *checkFlags) image(ctx context.Context, v spec.Version) check.Finding {
+	f := check.Finding{Check: "image", Result: check.OK, Message: "the registry has the image"}
+	if _, status, err := askRegistry(ctx, v, o.PlainHTTP); status == http.StatusNotFound {
+		f.Result, f.Blocks, f.Message, f.Remedy = check.Problem, true, "the registry does not have "+v.Image+"@"+v.Digest, "push the image, or correct version.digest"
+	} else if err != nil {
+		f.Result, f.Message = check.Unknown, strings.Join(strings.Fields(err.Error()), " ")
+		f.Remedy = "correct version.image, run docker login, or use --plain-http; ignore this if only the clusters can reach the registry"
+	}
+	return f
+}
+
+func findings(stdout io.Writer, found []check.Finding) error {
+	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "CLUSTER\tCHECK\tRESULT\tDETAILS")
+	count := map[check.Result]int{}
+	for _, f := range found {
+		count[f.Result]++
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cmp.Or(f.Cluster, "-"), f.Check, f.Result, f.Message)
+		if f.Remedy != "" {
+			fmt.Fprintf(w, "\t\t\tto do: %s\n", f.Remedy)
+		}
+	}
+	fmt.Fprintf(w, "\n%s, %s, %d unknown\n", human.Count(count[check.Problem], "problem", "problems"), human.Count(count[check.Warning], "warning", "warnings"), count[check.Unknown])
+	return w.Flush()
+}
