@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
+	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -40,6 +41,7 @@ type Config struct {
 	Compress bool `yaml:"compress" help:"compress the messages of large rooms for WebSocket clients that offer permessage-deflate; --compress=false turns it off"`
 
 	Listen    Listen           `yaml:"listen"`
+	Proxy     proxy.Config     `yaml:"proxy"`
 	Auth      auth.Config      `yaml:"auth"`
 	Limits    Limits           `yaml:"limits"`
 	Adaptive  monitor.Config   `yaml:"heartbeat"`
@@ -60,15 +62,16 @@ type Limits struct {
 
 // Listen has the addresses on which clients connect. An empty address means no listener.
 type Listen struct {
-	HTTP    string   `yaml:"http" value:"HOST:PORT" help:"address for WebSocket"`
-	HTTPS   string   `yaml:"https" value:"HOST:PORT" help:"address for WebSocket over TLS"`
-	TCP     string   `yaml:"tcp" value:"HOST:PORT" help:"address for raw TCP"`
-	TCPS    string   `yaml:"tcps" value:"HOST:PORT" help:"address for raw TCP over TLS"`
-	QUIC    string   `yaml:"quic" value:"HOST:PORT" help:"address (UDP) for QUIC and WebTransport"`
-	API     string   `yaml:"api" value:"HOST:PORT" help:"address for the server API, such as 127.0.0.1:8070; HTTPS if cert is set, otherwise it must be on loopback or in a private network"`
-	Cert    string   `yaml:"cert" value:"FILE" help:"certificate file for https, tcps, quic and api"`
-	Key     string   `yaml:"key" value:"FILE" help:"private key file for cert"`
-	Origins []string `yaml:"origins" help:"origins of web pages that may connect: https://example.com, https://*.example.com, same-host, loopback for any port of this machine, or * for any; empty: same-host"`
+	HTTP     string   `yaml:"http" value:"HOST:PORT" help:"address for WebSocket"`
+	HTTPS    string   `yaml:"https" value:"HOST:PORT" help:"address for WebSocket over TLS"`
+	TCP      string   `yaml:"tcp" value:"HOST:PORT" help:"address for raw TCP"`
+	TCPS     string   `yaml:"tcps" value:"HOST:PORT" help:"address for raw TCP over TLS"`
+	QUIC     string   `yaml:"quic" value:"HOST:PORT" help:"address (UDP) for QUIC and WebTransport"`
+	API      string   `yaml:"api" value:"HOST:PORT" help:"address for the server API, such as 127.0.0.1:8070; HTTPS if cert is set, otherwise it must be on loopback or in a private network"`
+	APIPlain bool     `yaml:"api_plain" help:"serve the server API as plain HTTP on any address, even if cert is set; for a port that only your own network can reach"`
+	Cert     string   `yaml:"cert" value:"FILE" help:"certificate file for https, tcps, quic and api"`
+	Key      string   `yaml:"key" value:"FILE" help:"private key file for cert"`
+	Origins  []string `yaml:"origins" help:"origins of web pages that may connect: https://example.com, https://*.example.com, same-host, loopback for any port of this machine, or * for any; empty: same-host"`
 	// RequireOrigin refuses programs that are not browsers; tokens do that better.
 	RequireOrigin bool `yaml:"require_origin" help:"refuse WebSocket requests without an Origin"`
 }
@@ -139,6 +142,13 @@ func (c Config) Validate() error {
 		bad("drain %s: use at most %s", c.Drain, maxDrain)
 	}
 	errs = append(errs, c.Listen.validate()...)
+	switch web := c.Listen.HTTP != "" || c.Listen.HTTPS != ""; {
+	case web || len(c.Proxy.Trusted) == 0:
+	case c.Listen.TCP == "" && c.Listen.TCPS == "":
+		bad("proxy: it does not apply to QUIC, and there is no other listener; remove it")
+	case !c.Proxy.Protocol:
+		bad("proxy.trusted: raw TCP has no X-Forwarded-For; set proxy.protocol too")
+	}
 	if err := c.Filter.Validate(); err != nil {
 		bad("filter: %w", err)
 	}
@@ -169,14 +179,16 @@ func (l Listen) validate() (errs []error) {
 		}
 	}
 	switch host, _, err := net.SplitHostPort(l.API); {
+	case l.API == "" && l.APIPlain:
+		bad("listen.api_plain is set, but the server API is off; set listen.api too")
 	case l.API == "":
 	case err != nil:
 		bad("listen.api %q: want host:port", l.API)
-	case l.Cert == "" && !loopback(l.API) && !net.ParseIP(host).IsPrivate(): // tokens and messages would be sent in plain text
-		bad("listen.api %s can be reached from other networks without TLS; set listen.cert and listen.key, or use an address of loopback or a private network", l.API)
+	case l.Cert == "" && !l.APIPlain && !loopback(l.API) && !net.ParseIP(host).IsPrivate(): // tokens and messages would be sent in plain text
+		bad("listen.api %s can be reached from other networks without TLS; set listen.cert and listen.key, use an address of loopback or a private network, or set listen.api_plain if a firewall protects the port", l.API)
 	}
 	secure, certified := slices.ContainsFunc(l.ports(), port.encrypted), l.Cert != "" && l.Key != ""
-	if secure != certified && !(certified && l.API != "") {
+	if secure != certified && !(certified && l.API != "" && !l.APIPlain) {
 		bad("listen: https, tcps and quic need cert and key; without these listeners, remove cert and key")
 	}
 	if err := transport.CheckOrigins(l.Origins); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	js "github.com/barrage-im/barrage/protocol/js"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -94,6 +95,10 @@ func (l *listeners) closeFrame(udp bool) func(transport.Format, *protocol.Error)
 }
 
 func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listeners, err error) {
+	proxies, err := proxy.New(cfg.Proxy, log)
+	if err != nil {
+		return nil, err
+	}
 	l := &listeners{failed: make(chan error, 1), cancel: func() {}}
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "barrage_edge_handshakes_refused_total", Help: "Connections that ended during the transport's handshake, by reason.",
@@ -104,7 +109,7 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Compress: cfg.Compress, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
 		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
-		Close:   l.closeFrame(false),
+		Close:   l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client,
 	}
 	defer func() {
 		if err != nil {
@@ -125,7 +130,7 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 		if l.api, err = new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen.API); err != nil {
 			return nil, fmt.Errorf("listen for the API: %w", err)
 		}
-		if l.cert != nil {
+		if l.cert != nil && !cfg.Listen.APIPlain {
 			l.api = tls.NewListener(l.api, l.httpsConfig())
 		}
 	}
@@ -139,7 +144,7 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 		at.kinds = append(at.kinds, transport.KindOf(scheme))
 	}
 	if p.listen == nil {
-		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", p.address)
+		ln, err := l.options.Listen(ctx, p.address)
 		if err != nil {
 			return fmt.Errorf("listen: %w", err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/peer/proxy"
 )
 
 // Config of a federation process.
@@ -21,8 +22,9 @@ type Config struct {
 	Listen      string `yaml:"listen" value:"HOST:PORT" help:"address of the admin API and the console"`
 	Cert        string `yaml:"cert" value:"FILE" help:"certificate file for listen; empty: plain HTTP, only on loopback or behind a proxy"`
 	Key         string `yaml:"key" value:"FILE" help:"key file of cert"`
-	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS and sets X-Forwarded-For"`
+	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS; without proxy.trusted, the last address in X-Forwarded-For is believed from any peer"`
 
+	Proxy    proxy.Config   `yaml:"proxy"`
 	Auth     access.Config  `yaml:"auth"`
 	Webhooks webhook.Config `yaml:"webhooks"`
 	Ops      ops.Config     `yaml:"ops"`

@@ -23,6 +23,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -90,6 +91,7 @@ type Service struct {
 	watcher  *cluster.Watcher
 	verifier *access.Verifier
 	webhooks *webhook.Service
+	proxies  *proxy.Proxies
 	listener net.Listener
 	server   *http.Server
 }
@@ -107,6 +109,13 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 		return nil, fmt.Errorf("tls: %s holds the certificate of %s; its role must be federation, so that core's audit log can name the user", cfg.TLS, id)
 	}
 	s := &Service{secure: secure}
+	if s.proxies, err = proxy.New(cfg.Proxy, log); err != nil {
+		return nil, err
+	}
+	client := s.proxies.Client
+	if cfg.BehindProxy && len(cfg.Proxy.Trusted) == 0 {
+		client = proxy.LastHop
+	}
 	if s.verifier, err = access.New(cfg.Auth, log); err != nil {
 		return nil, fmt.Errorf("auth: %w", err)
 	}
@@ -129,7 +138,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	}
 	api, err := admin.New(admin.Options{
 		Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Verifier: s.verifier, Webhooks: s.webhooks,
-		Region: cfg.Region, Proxied: cfg.BehindProxy,
+		Region: cfg.Region, Client: client,
 	}, log, status.Registry())
 	if err != nil {
 		return nil, err
@@ -148,7 +157,7 @@ func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log 
 		}
 		secure, scheme = s.cert.Config("h2", "http/1.1"), "https"
 	}
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", cfg.Listen)
+	ln, err := s.proxies.Listen(ctx, cfg.Listen)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}

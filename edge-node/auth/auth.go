@@ -111,12 +111,12 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 		if c.JWKSURL == "" {
 			continue
 		}
-		f, err := newFetcher(c.JWKSURL, c.JWKSAllow)
+		f, err := keys.NewGuarded(c.JWKSURL, c.JWKSAllow)
 		if err != nil { // cannot happen: Validate has checked both
 			v.Close()
 			return nil, err
 		}
-		v.issuers[c.Issuer].remote = startRemote(f, c.refresh(), c.maxAge(), now, log)
+		v.issuers[c.Issuer].remote = startRemote(f, c.JWKSRefresh, c.JWKSMaxAge, now, log)
 	}
 	return v, nil
 }

@@ -15,7 +15,7 @@ import (
 const (
 	// minFetchGap is the shortest time between two fetches of one key set, however many
 	// unknown keys tokens refer to.
-	minFetchGap = 10 * time.Second
+	minFetchGap = keys.MinFetchGap
 	// unknownFor is how long an unknown key id is refused without another fetch.
 	unknownFor = time.Minute
 	// maxUnknown bounds the number of remembered unknown key ids. Further ones are not
@@ -28,7 +28,7 @@ const (
 // another.
 type remoteSet struct {
 	// Set by startRemote, never changed.
-	fetch   *fetcher
+	fetch   *keys.Guarded
 	refresh time.Duration
 	maxAge  time.Duration
 	now     func() time.Time
@@ -48,7 +48,7 @@ type remoteSet struct {
 	unknown  map[string]time.Time // key ids that the last fetch did not return, and until when each is refused
 }
 
-func startRemote(f *fetcher, refresh, maxAge time.Duration, now func() time.Time, log *slog.Logger) *remoteSet {
+func startRemote(f *keys.Guarded, refresh, maxAge time.Duration, now func() time.Time, log *slog.Logger) *remoteSet {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &remoteSet{
 		fetch: f, refresh: refresh, maxAge: maxAge, now: now, log: log.With("jwks", f.URL),

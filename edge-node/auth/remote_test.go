@@ -245,7 +245,7 @@ func TestStaleKeysServeThroughAnOutage(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.set(fails)
-	c.advance(defaultMaxAge - time.Second)
+	c.advance(keys.DefaultMaxAge - time.Second)
 	if _, err := v.Verify(t.Context(), k.by(t, 0, "k")); err != nil {
 		t.Errorf("within the age: %v", err)
 	}
@@ -301,7 +301,7 @@ func TestHostileProviders(t *testing.T) {
 		"wrong curve": serve([]byte(`{"keys":[{"kty":"EC","crv":"P-256","x":"AAAA","y":"AAAA"}]}`)),
 	} {
 		p := newProvider(t, answer)
-		f, err := newFetcher(p.URL, nil)
+		f, err := keys.NewGuarded(p.URL, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -344,69 +344,6 @@ func TestLargeKeySets(t *testing.T) {
 		if c.problem == "" && err != nil || c.problem != "" && (err == nil || !strings.Contains(err.Error(), c.problem)) {
 			t.Errorf("key %q of %d: %v, want %q", c.id, c.keys, err, c.problem)
 		}
-	}
-}
-
-// If a public name resolves to an internal address, the connection is refused.
-func TestAddressesThatAreNotConnectedTo(t *testing.T) {
-	public, err := newFetcher("https://id.example.com/keys", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	local, err := newFetcher("http://localhost:1/keys", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	inside, err := newFetcher("https://id.auth.svc/keys", []string{"10.96.0.0/12", "169.254.20.10"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		f       *fetcher
-		address string
-		ok      bool
-	}{
-		{public, "93.184.216.34:443", true},
-		{public, "[2606:2800:220:1::1]:443", true},
-		{public, "127.0.0.1:443", false},
-		{public, "[::1]:443", false},
-		{public, "[::ffff:127.0.0.1]:443", false},
-		{public, "169.254.169.254:80", false},
-		{public, "[::ffff:169.254.169.254]:80", false},
-		{public, "[fe80::1%eth0]:443", false},
-		{public, "[fd00:ec2::254]:80", false},
-		{public, "100.100.100.200:80", false},
-		{public, "168.63.129.16:80", false},
-		{public, "10.0.0.1:443", false},
-		{public, "172.16.0.1:443", false},
-		{public, "192.168.1.1:443", false},
-		{public, "100.64.0.1:443", false},
-		{public, "0.0.0.0:443", false},
-		{public, "224.0.0.1:443", false},
-		{local, "127.0.0.1:80", true},
-		{local, "169.254.169.254:80", false},
-		{inside, "10.97.0.1:443", true},
-		{inside, "10.0.0.1:443", false},
-		{inside, "169.254.20.10:443", true},
-		{inside, "169.254.169.254:80", false},
-	} {
-		if err := c.f.control("tcp", c.address, nil); (err == nil) != c.ok {
-			t.Errorf("%s → %s: %v", c.f.URL, c.address, err)
-		}
-	}
-}
-
-func TestURLsThatAreRefused(t *testing.T) {
-	for _, u := range []string{
-		"", "keys", "http://id.example.com/keys", "ftp://id.example.com", "https://user:pw@id.example.com", "file:///etc/passwd",
-		"http://127.0.0.1.example.com/", "http://10.0.0.1/",
-	} {
-		if _, err := newFetcher(u, nil); err == nil {
-			t.Errorf("%q was accepted", u)
-		}
-	}
-	if _, err := newFetcher("https://x", []string{"everywhere"}); err == nil {
-		t.Error("an invalid network was accepted")
 	}
 }
 

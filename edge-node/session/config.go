@@ -12,7 +12,7 @@ import (
 // means the default.
 type Config struct {
 	MaxConnections int `yaml:"max_connections" help:"connections to this edge; 0: no limit"`
-	PerAddress     int `yaml:"per_address" help:"connections per IPv4 address or IPv6 /64, except loopback; 0: no limit, for an edge behind a proxy that hides client addresses"`
+	PerAddress     int `yaml:"per_address" help:"connections per IPv4 address or IPv6 /64, except loopback; 0: no limit. Behind a proxy, set proxy.trusted"`
 	PerUser        int `yaml:"per_user" help:"connections per user; at the limit, a new connection replaces one that has stopped responding; 0: no limit"`
 	Rooms          int `yaml:"rooms" help:"rooms that one connection may join"`
 	Outstanding    int `yaml:"outstanding" help:"unanswered publishes per connection"`

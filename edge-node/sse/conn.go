@@ -74,10 +74,7 @@ func (c *conn) written() {
 }
 
 // newConn returns the connection that a session sees.
-func newConn(r *http.Request) *conn {
-	info := transport.Info{Transport: "events", Format: transport.Events, Origin: r.Header.Get("Origin"), Since: time.Now()}
-	if address, err := net.ResolveTCPAddr("tcp", r.RemoteAddr); err == nil { // it is an IP address, not a name
-		info.Remote = address
-	}
+func newConn(r *http.Request, client net.Addr) *conn {
+	info := transport.Info{Transport: "events", Format: transport.Events, Remote: client, Origin: r.Header.Get("Origin"), Since: time.Now()}
 	return &conn{info: info, wake: make(chan struct{}, 1)}
 }

@@ -46,7 +46,7 @@ func Handler(o transport.Options, accept transport.Accept) http.Handler {
 			return
 		}
 		s := &stream{
-			w: w, control: http.NewResponseController(w), stall: o.WriteStall, join: join, conn: newConn(r),
+			w: w, control: http.NewResponseController(w), stall: o.WriteStall, join: join, conn: newConn(r, o.ClientOf(r)),
 		}
 		// The server's limit for reading a request would end the stream after 15 s.
 		if r.Method == http.MethodHead || s.control.SetReadDeadline(time.Time{}) != nil {

@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -69,14 +69,8 @@ func (r *Refusal) Error() string { return r.Message }
 // Verifier checks tokens. Its methods are safe for concurrent use.
 type Verifier struct {
 	// Set by New, never changed.
-	cfg    Config
-	parser *jwt.Parser
-	remote *keys.Remote
-	log    *slog.Logger
-	again  chan struct{} // cap 1: asks Run to fetch the keys now
-
-	fixed   atomic.Pointer[[]keys.Key] // from files; Reload replaces them
-	fetched atomic.Pointer[fetched]    // nil until jwks_url has answered
+	parser  *jwt.Parser
+	issuers map[string]*issuer // by iss; "" is for tokens without iss
 }
 
 // New reads the key files. Run fetches the key set at jwks_url.
@@ -85,28 +79,24 @@ func New(cfg Config, log *slog.Logger) (*Verifier, error) {
 		return nil, err
 	}
 	v := &Verifier{
-		cfg: cfg, log: log, remote: keys.NewRemote(cfg.JWKSURL, nil), again: make(chan struct{}, 1),
-		parser: jwt.NewParser(jwt.WithValidMethods(token.Algorithms()), jwt.WithStrictDecoding(), jwt.WithLeeway(leeway), jwt.WithExpirationRequired()),
+		issuers: map[string]*issuer{},
+		parser:  jwt.NewParser(jwt.WithValidMethods(token.Algorithms()), jwt.WithStrictDecoding(), jwt.WithLeeway(leeway), jwt.WithExpirationRequired()),
 	}
-	fixed, err := keys.Read(cfg.Keys, cfg.JWKSFile, log)
-	if err != nil {
-		return nil, err
+	for _, c := range cfg.all() {
+		i, err := newIssuer(c, log)
+		if err != nil {
+			return nil, err
+		}
+		v.issuers[c.Issuer] = i
 	}
-	v.fixed.Store(&fixed)
 	return v, nil
 }
 
 // Reload reads the key files again, and makes Run fetch the key set. If the files
 // cannot be used, the old keys stay in use.
 func (v *Verifier) Reload() {
-	if fixed, err := keys.Read(v.cfg.Keys, v.cfg.JWKSFile, v.log); err != nil {
-		v.log.Error("could not read the keys of tokens again; still using the old ones", "error", err)
-	} else {
-		v.fixed.Store(&fixed)
-	}
-	select {
-	case v.again <- struct{}{}:
-	default: // a fetch is already requested
+	for _, i := range v.issuers {
+		i.reload()
 	}
 }
 
@@ -116,14 +106,19 @@ func (v *Verifier) Verify(raw string) (*Caller, error) {
 		return nil, &Refusal{Reason: "too_large", Message: fmt.Sprintf("the token has more than %d bytes", protocol.MaxToken)}
 	}
 	var c token.Payload
-	if parsed, err := v.parser.ParseWithClaims(raw, &c, v.keys); err != nil {
+	var from *issuer
+	parsed, err := v.parser.ParseWithClaims(raw, &c, func(t *jwt.Token) (any, error) {
+		if from = v.issuers[c.Issuer]; from == nil {
+			return nil, &Refusal{Reason: "issuer", Message: "barrage federation has no keys for the token's issuer (iss); see auth.keys, auth.issuer and auth.issuers"}
+		}
+		return from.keys(t)
+	})
+	if err != nil {
 		return nil, refusal(err, parsed, raw)
 	}
 	role := Role(slices.Index(token.AdminRoles(), c.Admin) + 1)
 	switch err := c.Check(); {
-	case c.Issuer != v.cfg.Issuer:
-		return nil, &Refusal{Reason: "issuer", Message: "the token is of another issuer (iss) than auth.issuer of barrage federation"}
-	case !v.forUs(c.Audience):
+	case !from.forUs(c.Audience):
 		return nil, &Refusal{Reason: "audience", Message: "the token is not for this service (aud); see auth.audience of barrage federation"}
 	case err != nil:
 		return nil, &Refusal{Reason: "claims", Message: "the token's claims are not usable: " + err.Error()}
@@ -135,25 +130,25 @@ func (v *Verifier) Verify(raw string) (*Caller, error) {
 
 // forUs checks the audience. A token for another service is refused. If no audience
 // is configured, every token that names one is refused (RFC 7519, 4.1.3).
-func (v *Verifier) forUs(aud []string) bool {
-	if len(v.cfg.Audience) == 0 {
+func (i *issuer) forUs(aud []string) bool {
+	if len(i.cfg.Audience) == 0 {
 		return len(aud) == 0
 	}
-	return slices.ContainsFunc(aud, func(a string) bool { return slices.Contains(v.cfg.Audience, a) })
+	return slices.ContainsFunc(aud, func(a string) bool { return slices.Contains(i.cfg.Audience, a) })
 }
 
 // keys returns the keys that may have signed the token.
-func (v *Verifier) keys(t *jwt.Token) (any, error) {
+func (i *issuer) keys(t *jwt.Token) (any, error) {
 	for _, parameter := range []string{"crit", "b64"} {
 		if _, has := t.Header[parameter]; has {
 			return nil, &Refusal{Reason: "malformed", Message: "the token's header asks for what is not supported: " + parameter}
 		}
 	}
 	id, _ := t.Header["kid"].(string)
-	set := jwt.VerificationKeySet{Keys: keys.Match(*v.fixed.Load(), t.Method.Alg(), id)}
-	if len(set.Keys) == 0 && v.cfg.JWKSURL != "" {
-		f := v.fetched.Load()
-		if f == nil || time.Since(f.at) > maxKeyAge {
+	set := jwt.VerificationKeySet{Keys: keys.Match(*i.fixed.Load(), t.Method.Alg(), id)}
+	if len(set.Keys) == 0 && i.cfg.JWKSURL != "" {
+		f := i.fetched.Load()
+		if f == nil || time.Since(f.at) > i.cfg.JWKSMaxAge {
 			return nil, &Refusal{Reason: "keys_unavailable", Message: "the issuer's keys are not available now (auth.jwks_url); try again later", Temporary: true}
 		}
 		set.Keys = keys.Match(f.keys, t.Method.Alg(), id)
@@ -194,24 +189,13 @@ func refusal(err error, parsed *jwt.Token, raw string) *Refusal {
 
 // Run fetches the keys at jwks_url, if it is set, until ctx ends.
 func (v *Verifier) Run(ctx context.Context) error {
-	for wait := time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(wait):
-		case <-v.again:
+	var fetching sync.WaitGroup
+	for _, i := range v.issuers {
+		if i.cfg.JWKSURL != "" {
+			fetching.Go(func() { i.run(ctx) })
 		}
-		if v.cfg.JWKSURL == "" {
-			<-ctx.Done()
-			return nil
-		}
-		wait = fetchEvery
-		keys, err := v.fetch(ctx)
-		if err != nil {
-			v.log.Warn("could not fetch the key set; still using the previous keys", "jwks", v.cfg.JWKSURL, "error", err)
-			wait = fetchAgain
-			continue
-		}
-		v.fetched.Store(&fetched{keys: keys, at: time.Now()})
 	}
+	<-ctx.Done()
+	fetching.Wait()
+	return nil
 }

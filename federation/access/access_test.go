@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -61,8 +62,8 @@ func written(t *testing.T, content []byte) string {
 	return path
 }
 
-func (s signer) config() access.Config {
-	return access.Config{Keys: []string{s.algorithm + ":" + s.path}}
+func (s signer) config() keys.Issuer {
+	return keys.Issuer{Keys: []string{s.algorithm + ":" + s.path}}
 }
 
 // sign makes a token with valid claims, after change has modified them.
@@ -83,9 +84,9 @@ func (s signer) sign(t *testing.T, id string, change func(jwt.MapClaims)) string
 	return raw
 }
 
-func verifier(t *testing.T, cfg access.Config) *access.Verifier {
+func verifier(t *testing.T, cfg keys.Issuer) *access.Verifier {
 	t.Helper()
-	v, err := access.New(cfg, discard)
+	v, err := access.New(access.Config{Issuer: cfg}, discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +143,7 @@ func TestKeySetsAsProvidersPublishThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := verifier(t, access.Config{JWKSFile: written(t, text)}).Verify(s.sign(t, "39", nil)); err != nil {
+	if _, err := verifier(t, keys.Issuer{JWKSFile: written(t, text)}).Verify(s.sign(t, "39", nil)); err != nil {
 		t.Error(err)
 	}
 }
@@ -181,7 +182,7 @@ func TestTokensThatAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forged, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "olga", "admin": "admin"}).SignedString([]byte(s.public))
+	forged, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "olga", "admin": "admin", "iss": "us"}).SignedString([]byte(s.public))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +231,7 @@ func keySet(t *testing.T, s signer, id string) []byte {
 
 func TestKeysOfAFileWithASet(t *testing.T) {
 	s := newSigner(t, token.ES256)
-	v := verifier(t, access.Config{JWKSFile: written(t, keySet(t, s, "k1"))})
+	v := verifier(t, keys.Issuer{JWKSFile: written(t, keySet(t, s, "k1"))})
 	if _, err := v.Verify(s.sign(t, "k1", nil)); err != nil {
 		t.Error(err)
 	}
@@ -288,7 +289,7 @@ func TestKeysAreFetched(t *testing.T) {
 	defer server.Close()
 	for path, want := range map[string]bool{"/keys": true, "/elsewhere": false} {
 		failed := make(failures, 1)
-		v, err := access.New(access.Config{JWKSURL: server.URL + path}, slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelWarn})))
+		v, err := access.New(access.Config{Issuer: keys.Issuer{JWKSURL: server.URL + path}}, slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelWarn})))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -317,17 +318,45 @@ func TestKeysAreFetched(t *testing.T) {
 }
 
 func TestConfigurationsThatAreRefused(t *testing.T) {
-	for want, cfg := range map[string]access.Config{
+	for want, cfg := range map[string]keys.Issuer{
 		"without keys":       {Issuer: "us"},
 		"use ALGORITHM":      {Keys: []string{"key.pem"}},
 		"must be https":      {JWKSURL: "http://id.example.com/keys"},
 		"user or password":   {JWKSURL: "https://user:word@id.example.com/keys"},
+		"jwks_allow":         {JWKSURL: "http://127.0.0.1/keys", JWKSAllow: []string{"inside"}},
 		"no such file":       {Keys: []string{"EdDSA:/nowhere/key.pem"}},
 		"want a PUBLIC KEY":  {Keys: []string{"EdDSA:access_test.go"}},
 		"not a JSON Web Key": {JWKSFile: "access_test.go"},
 	} {
-		if _, err := access.New(cfg, discard); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := access.New(access.Config{Issuer: cfg}, discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", cfg, err, want)
 		}
+	}
+}
+
+func TestEachIssuerHasItsOwnKeysAndAudience(t *testing.T) {
+	own, login := newSigner(t, token.EdDSA), newSigner(t, token.EdDSA)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(keySet(t, login, "k1")) }))
+	defer server.Close()
+	v, err := access.New(access.Config{Issuer: own.config(), Issuers: []keys.Issuer{
+		{Issuer: "login", Audience: []string{"admin"}, JWKSURL: server.URL, JWKSAllow: []string{"127.0.0.0/8"}},
+	}}, discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan error, 1)
+	go func() { done <- v.Run(t.Context()) }()
+	t.Cleanup(func() { <-done })
+	accepted := func(s signer, claims jwt.MapClaims) bool {
+		_, err := v.Verify(s.sign(t, "k1", func(c jwt.MapClaims) { maps.Copy(c, claims) }))
+		return err == nil
+	}
+	ofLogin := jwt.MapClaims{"iss": "login", "aud": "admin"}
+	await.True(t, "both issuers are accepted", func() bool { return accepted(own, nil) && accepted(login, ofLogin) })
+	if accepted(own, ofLogin) || accepted(login, nil) {
+		t.Error("one issuer can sign for the other")
+	}
+	if accepted(login, jwt.MapClaims{"iss": "login"}) || accepted(own, jwt.MapClaims{"aud": "admin"}) {
+		t.Error("the audience of one issuer counts for the other")
 	}
 }

@@ -2,48 +2,43 @@ package access
 
 import (
 	"context"
-	"errors"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
 const (
-	leeway = 30 * time.Second // accepted difference between the issuer's clock and ours
-
+	leeway     = 30 * time.Second // accepted difference between the issuer's clock and ours
 	fetchEvery = 5 * time.Minute  // issuers publish a key well before they use it
-	fetchAgain = 10 * time.Second // after a failure
-	maxKeyAge  = 24 * time.Hour   // how long keys are used if they cannot be fetched again
 )
 
 // Config says whose tokens are accepted. It has the same keys as the auth section of
 // an edge.
 type Config struct {
-	Issuer   string   `yaml:"issuer" help:"the iss claim that tokens must have; empty: tokens without iss"`
-	Audience []string `yaml:"audience" help:"tokens must have one of these in their aud claim; empty: tokens without aud"`
-	Keys     []string `yaml:"keys" help:"key files as ALGORITHM:path or ALGORITHM@KID:path; PEM public keys, or the secret of HS256"`
-	JWKSFile string   `yaml:"jwks_file" help:"file with a JSON Web Key Set"`
-	JWKSURL  string   `yaml:"jwks_url" help:"URL of the issuer's JSON Web Key Set; https, or http on loopback"`
+	keys.Issuer `yaml:",inline"`
+	Issuers     []keys.Issuer `yaml:"issuers" help:"additional issuers, each with issuer, audience, keys, jwks_file, jwks_url"`
 }
 
+func (c Config) all() []keys.Issuer { return keys.Issuers(c.Issuer, c.Issuers, fetchEvery) }
+
 // Configured reports whether any token can be accepted.
-func (c Config) Configured() bool { return len(c.Keys) > 0 || c.JWKSFile != "" || c.JWKSURL != "" }
+func (c Config) Configured() bool { return len(c.all()) > 0 }
 
 // Validate returns an error if the configuration cannot work.
-func (c Config) Validate() error {
-	if !c.Configured() && (c.Issuer != "" || len(c.Audience) > 0) {
-		return errors.New("an issuer or audience without keys: set keys, jwks_file or jwks_url too")
-	}
-	for _, k := range c.Keys {
-		if err := keys.Check(k); err != nil {
-			return err
-		}
-	}
-	if c.JWKSURL == "" {
-		return nil
-	}
-	_, err := keys.CheckURL(c.JWKSURL)
-	return err
+func (c Config) Validate() error { return keys.CheckIssuers(c.Issuer, c.Issuers, fetchEvery) }
+
+// An issuer has the keys of one issuer of tokens.
+type issuer struct {
+	// Set by newIssuer, never changed.
+	cfg    keys.Issuer
+	remote *keys.Remote
+	log    *slog.Logger
+	again  chan struct{} // cap 1: asks run to fetch the keys now
+
+	fixed   atomic.Pointer[[]keys.Key] // from files
+	fetched atomic.Pointer[fetched]    // nil until jwks_url has answered
 }
 
 // fetched are the keys that were fetched from jwks_url.
@@ -52,10 +47,55 @@ type fetched struct {
 	at   time.Time
 }
 
-func (v *Verifier) fetch(ctx context.Context) ([]keys.Key, error) {
-	found, skipped, err := v.remote.Fetch(ctx)
-	for _, why := range skipped {
-		v.log.Info("key not used", "jwks", v.cfg.JWKSURL, "reason", why)
+func newIssuer(cfg keys.Issuer, log *slog.Logger) (*issuer, error) {
+	i := &issuer{cfg: cfg, log: log, remote: keys.NewRemote(cfg.JWKSURL, nil), again: make(chan struct{}, 1)}
+	if cfg.JWKSURL != "" && len(cfg.JWKSAllow) > 0 { // without the list, any address is allowed
+		guarded, err := keys.NewGuarded(cfg.JWKSURL, cfg.JWKSAllow)
+		if err != nil {
+			return nil, err
+		}
+		i.remote = guarded.Remote
 	}
-	return found, err
+	return i, i.readFiles()
+}
+
+func (i *issuer) readFiles() error {
+	fixed, err := keys.Read(i.cfg.Keys, i.cfg.JWKSFile, i.log)
+	if err == nil {
+		i.fixed.Store(&fixed)
+	}
+	return err
+}
+
+func (i *issuer) reload() {
+	if err := i.readFiles(); err != nil {
+		i.log.Error("could not read the keys of tokens again; still using the old ones", "issuer", i.cfg.Issuer, "error", err)
+	}
+	select {
+	case i.again <- struct{}{}:
+	default: // a fetch is already requested
+	}
+}
+
+// run fetches the keys at jwks_url until ctx ends.
+func (i *issuer) run(ctx context.Context) {
+	for wait := time.Duration(0); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		case <-i.again:
+		}
+		found, skipped, err := i.remote.Fetch(ctx)
+		for _, why := range skipped {
+			i.log.Info("key not used", "jwks", i.cfg.JWKSURL, "reason", why)
+		}
+		if err != nil {
+			i.log.Warn("could not fetch the key set; still using the previous keys", "jwks", i.cfg.JWKSURL, "error", err)
+			wait = keys.MinFetchGap
+			continue
+		}
+		i.fetched.Store(&fetched{keys: found, at: time.Now()})
+		wait = i.cfg.JWKSRefresh
+	}
 }

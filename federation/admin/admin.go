@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -43,7 +44,9 @@ type Options struct {
 	Verifier *access.Verifier
 	Webhooks *webhook.Service
 	Region   string // region of this process
-	Proxied  bool   // requests come through a proxy that sets X-Forwarded-For
+
+	// Client returns the address of the client that sent a request.
+	Client func(*http.Request) netip.AddrPort
 }
 
 // API serves /v1/.
@@ -54,7 +57,7 @@ type API struct {
 	verifier *access.Verifier
 	webhooks *webhook.Service
 	region   string
-	proxied  bool
+	client   func(*http.Request) netip.AddrPort
 	log      *slog.Logger
 	mux      *http.ServeMux
 	routes   []route
@@ -70,7 +73,7 @@ type API struct {
 // New makes the API.
 func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, error) {
 	a := &API{
-		cluster: o.Cluster, core: o.Core, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, proxied: o.Proxied,
+		cluster: o.Cluster, core: o.Core, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, client: o.Client,
 		log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{turn: make(chan struct{}, 1)},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_requests_total", Help: "Requests to the admin API, by operation and HTTP status.",
@@ -103,7 +106,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (a *API) admit(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if !a.rates.allow(address(r, a.proxied), time.Now()) {
+	if !a.rates.allow(a.client(r).Addr(), time.Now()) {
 		a.refused.WithLabelValues("rate").Inc()
 		w.Header().Set("Retry-After", "1")
 		p := Problem{Status: http.StatusTooManyRequests, Code: "rate_limited", Message: "too many requests from your address", Hint: "wait a second"}

@@ -26,8 +26,10 @@ import (
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
 // fakeCore is a cluster of eu, us and ap in memory. Changes of a region take effect
@@ -108,7 +110,7 @@ func newTester(t *testing.T) *tester {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
-	verifier, err := access.New(access.Config{Keys: []string{"EdDSA:" + path}}, log)
+	verifier, err := access.New(access.Config{Issuer: keys.Issuer{Keys: []string{"EdDSA:" + path}}}, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +118,7 @@ func newTester(t *testing.T) *tester {
 	if x.key, _, err = token.ParsePrivate(private); err != nil {
 		t.Fatal(err)
 	}
-	x.api, err = New(Options{Cluster: x.core, Core: x.core, Verifier: verifier, Region: "us"}, log, prometheus.NewRegistry())
+	x.api, err = New(Options{Client: proxy.LastHop, Cluster: x.core, Core: x.core, Verifier: verifier, Region: "us"}, log, prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -331,17 +333,8 @@ func TestClientsAreToldWhereToGo(t *testing.T) {
 	}
 }
 
-func TestAClientCannotChooseItsAddress(t *testing.T) {
-	for _, lines := range [][]string{{"10.0.0.1"}, {"6.6.6.6, 10.0.0.1"}, {"6.6.6.6", "10.0.0.1"}} {
-		if got := address(&http.Request{Header: http.Header{"X-Forwarded-For": lines}}, true).String(); got != "10.0.0.1" {
-			t.Errorf("with the lines %q, the client is %s", lines, got)
-		}
-	}
-}
-
 func TestOneAddressIsBounded(t *testing.T) {
 	x := newTester(t)
-	x.api.proxied = true
 	synctest.Test(t, func(t *testing.T) { // no time passes, so the address gets no new allowance
 		ask := func(from string) int {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/endpoints", nil)

@@ -2,10 +2,7 @@ package admin
 
 import (
 	"hash/maphash"
-	"net"
-	"net/http"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -42,18 +39,4 @@ func (l *rates) allow(from netip.Addr, now time.Time) bool {
 		l.slots[i] = rate.NewLimiter(addressRate, addressBurst)
 	}
 	return l.slots[i].AllowN(now, 1)
-}
-
-// address is the client's address. Behind a proxy it is the last address in
-// X-Forwarded-For, because the client can write the others itself.
-func address(r *http.Request, proxied bool) netip.Addr {
-	if proxied {
-		list := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",") // some proxies add a line of their own
-		if a, err := netip.ParseAddr(strings.TrimSpace(list[len(list)-1])); err == nil {
-			return a.Unmap()
-		}
-	}
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	a, _ := netip.ParseAddr(host) // if it cannot be parsed, the zero address is used
-	return a.Unmap()
 }

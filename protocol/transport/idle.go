@@ -40,14 +40,11 @@ func sendsKeepAlives(agent string) bool {
 // tcpOf returns the TCP socket below a connection, or nil if there is none.
 func tcpOf(nc net.Conn) *net.TCPConn {
 	for {
-		switch c := nc.(type) {
-		case *net.TCPConn:
-			return c
-		case interface{ NetConn() net.Conn }: // TLS
-			nc = c.NetConn()
-		default:
-			return nil
+		secure, ok := nc.(interface{ NetConn() net.Conn })
+		if !ok {
+			return socketOf(nc)
 		}
+		nc = secure.NetConn()
 	}
 }
 
@@ -60,7 +57,12 @@ func (c *conn) LetIdle() {
 }
 
 // Remote implements Path.
-func (c *conn) Remote() net.Addr { return c.nc.RemoteAddr() }
+func (c *conn) Remote() net.Addr {
+	if _, moves := c.nc.(*duplex); moves {
+		return c.nc.RemoteAddr()
+	}
+	return c.info.Remote
+}
 
 // LetIdle implements Path.
 func (c *ClientConn) LetIdle() {

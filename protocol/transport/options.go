@@ -2,6 +2,10 @@ package transport
 
 import (
 	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -47,6 +51,10 @@ type Options struct {
 	// argument is a metric label: "tls", "origin", "subprotocol", "handshake", "closed",
 	// and with CountRefused "request".
 	Refused func(reason string)
+	// Listen opens the port of ListenTCP, if set. Its connections should be Proxied.
+	Listen func(ctx context.Context, address string) (net.Listener, error)
+	// Client returns the client of a request that may have passed a proxy. Default: the peer.
+	Client func(*http.Request) netip.AddrPort
 }
 
 // SameHost in Options.Origins allows pages from the host name that the request was sent
@@ -73,6 +81,11 @@ func (o Options) withDefaults() *Options {
 	o.MaxControl = cmp.Or(o.MaxControl, 100)
 	if o.Close == nil {
 		o.Close = Format.CloseImage
+	}
+	if o.Listen == nil {
+		o.Listen = func(ctx context.Context, address string) (net.Listener, error) {
+			return new(net.ListenConfig).Listen(ctx, "tcp", address)
+		}
 	}
 	if o.Refused == nil {
 		o.Refused = func(string) {}

@@ -14,8 +14,8 @@ import (
 
 // rawConn returns the socket below nc, or nil if bytes cannot be written to it directly.
 func rawConn(nc net.Conn) syscall.RawConn {
-	tcp, ok := nc.(*net.TCPConn)
-	if !ok {
+	tcp := socketOf(nc)
+	if tcp == nil {
 		return nil
 	}
 	raw, err := tcp.SyscallConn()

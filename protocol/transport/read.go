@@ -99,6 +99,11 @@ func (c *conn) readRaw(wait bool) error {
 		return err
 	}
 	defer c.in.raw.done()
+	if c.in.frames == 0 {
+		if p, ok := c.nc.(Proxied); ok {
+			p.Inspect(b)
+		}
+	}
 	return c.consume(b)
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -23,7 +24,7 @@ const (
 )
 
 func (w *WebSocket) shortcut(ln net.Listener) net.Listener {
-	tcp, ok := ln.(*net.TCPListener)
+	tcp, ok := ln.(syscall.Conn)
 	if !ok {
 		return ln
 	}
@@ -32,18 +33,18 @@ func (w *WebSocket) shortcut(ln net.Listener) net.Listener {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, requestWait)
 		})
 	}
-	return shortcutListener{tcp, w}
+	return shortcutListener{ln, w}
 }
 
 type shortcutListener struct {
-	*net.TCPListener
+	net.Listener
 	ws *WebSocket
 }
 
 // Accept returns the next connection that needs the HTTP server.
 func (l shortcutListener) Accept() (net.Conn, error) {
 	for {
-		nc, err := l.AcceptTCP()
+		nc, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +56,7 @@ func (l shortcutListener) Accept() (net.Conn, error) {
 
 // upgrade answers a valid handshake that has arrived whole. If it returns false, it has
 // neither read nor written. It never waits: a new socket has room for the answer.
-func (l shortcutListener) upgrade(nc *net.TCPConn) bool {
+func (l shortcutListener) upgrade(nc net.Conn) bool {
 	begin := time.Now()
 	h := hijackers.Get().(*hijacker)
 	defer hijackers.Put(h)
@@ -67,7 +68,8 @@ func (l shortcutListener) upgrade(nc *net.TCPConn) bool {
 	upgrader := l.ws.upgrader
 	upgrader.Error = func(http.ResponseWriter, *http.Request, int, error) {} // ServeHTTP will answer
 	upgrader.HandshakeTimeout = 0
-	limitUnacked(nc)
+	limitUnacked(socketOf(nc))
+	r.RemoteAddr = nc.RemoteAddr().String()
 	l.ws.upgrade(upgrader, h, r, begin)
 	return h.taken // if the answer could not be written, Upgrade has closed the connection
 }
@@ -78,7 +80,7 @@ var hijackers = sync.Pool{New: func() any {
 
 // A hijacker is an http.ResponseWriter that supports only Hijack.
 type hijacker struct {
-	nc    *net.TCPConn
+	nc    net.Conn
 	rw    *bufio.ReadWriter
 	taken bool // the request was read from nc
 	size  int  // of the request
@@ -89,10 +91,11 @@ type hijacker struct {
 // unless NewHTTPServer would accept the request, it is for WebSocketPath, and nothing
 // follows it.
 func (h *hijacker) peek() *http.Request {
-	raw, err := h.nc.SyscallConn()
-	if err != nil {
+	raw := rawConn(h.nc)
+	if raw == nil {
 		return nil
 	}
+	var err error
 	if raw.Control(func(fd uintptr) { h.size, _, err = unix.Recvfrom(int(fd), h.buf[:], unix.MSG_PEEK) }) != nil || err != nil {
 		return nil
 	}

@@ -23,12 +23,12 @@ type Listener struct {
 // ListenTCP opens addr. With a TLS configuration, whose ALPN is set here,
 // connections begin with a TLS 1.2 or later handshake.
 func ListenTCP(addr string, config *tls.Config, o Options) (*Listener, error) {
-	var lc net.ListenConfig
-	ln, err := lc.Listen(context.Background(), "tcp", addr)
+	set := newConnSet(o)
+	ln, err := set.opts.Listen(context.Background(), addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
-	l := &Listener{ln: ln, set: newConnSet(o), name: "tcp"}
+	l := &Listener{ln: ln, set: set, name: "tcp"}
 	if config != nil {
 		l.name, l.tls = "tls", config.Clone()
 		l.tls.NextProtos = []string{ALPN}

@@ -78,7 +78,7 @@ func (w *WebSocket) upgrade(u websocket.Upgrader, rw http.ResponseWriter, r *htt
 		return
 	}
 	nc := ws.NetConn()
-	info := Info{Transport: "ws", Format: WSBinary, Deflate: u.EnableCompression, Remote: nc.RemoteAddr(), Origin: r.Header.Get("Origin"), Since: begin}
+	info := Info{Transport: "ws", Format: WSBinary, Deflate: u.EnableCompression, Remote: w.set.opts.ClientOf(r), Origin: r.Header.Get("Origin"), Since: begin}
 	info.KeepsAlive = sendsKeepAlives(r.UserAgent())
 	if r.TLS != nil {
 		info.Transport = "wss"

@@ -33,12 +33,6 @@ func Match(all []Key, algorithm, id string) (found []jwt.VerificationKey) {
 	return found
 }
 
-// Check returns an error if text does not name a key file.
-func Check(text string) error {
-	_, _, _, err := split(text)
-	return err
-}
-
 // split splits ALGORITHM[@KID]:path.
 func split(text string) (algorithm, id, path string, err error) {
 	head, path, ok := strings.Cut(text, ":")

@@ -1,4 +1,4 @@
-package auth
+package keys
 
 import (
 	"fmt"
@@ -7,17 +7,16 @@ import (
 	"syscall"
 
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
-	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
-// fetcher fetches one key set. It does not connect to internal addresses, which a name in
+// Guarded fetches one key set. It does not connect to internal addresses, which a name in
 // public DNS should not have. The address is checked when the connection is made, after
 // the name has been resolved.
-type fetcher struct {
-	*keys.Remote
+type Guarded struct {
+	*Remote
 
 	loopback bool // the configured URL itself is loopback
-	allow    []netip.Prefix
+	allow    dialer.Networks
 }
 
 // metadata has the addresses of cloud metadata services that are not link-local.
@@ -28,22 +27,23 @@ var metadata = []netip.Addr{
 	netip.MustParseAddr("fd00:ec2::254"),
 }
 
-func newFetcher(raw string, allow []string) (*fetcher, error) {
-	loopback, err := keys.CheckURL(raw)
+// NewGuarded does not connect yet. allow lists the internal networks that are permitted.
+func NewGuarded(raw string, allow []string) (*Guarded, error) {
+	loopback, err := CheckURL(raw)
 	if err != nil {
 		return nil, err
 	}
-	networks, err := parseNetworks(allow)
+	networks, err := dialer.ParseNetworks(allow)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("jwks_allow: %w", err)
 	}
-	f := &fetcher{loopback: loopback, allow: networks}
-	f.Remote = keys.NewRemote(raw, f.control)
+	f := &Guarded{loopback: loopback, allow: networks}
+	f.Remote = NewRemote(raw, f.control)
 	return f, nil
 }
 
 // control is called with the address before a connection to it is made.
-func (f *fetcher) control(_, address string, _ syscall.RawConn) error {
+func (f *Guarded) control(_, address string, _ syscall.RawConn) error {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return fmt.Errorf("address %s: %w", address, err)
@@ -51,14 +51,9 @@ func (f *fetcher) control(_, address string, _ syscall.RawConn) error {
 	return f.permit(ap.Addr().Unmap().WithZone(""))
 }
 
-func (f *fetcher) permit(ip netip.Addr) error {
-	for _, n := range f.allow {
-		if n.Contains(ip) {
-			return nil
-		}
-	}
+func (f *Guarded) permit(ip netip.Addr) error {
 	switch {
-	case ip.IsLoopback() && f.loopback:
+	case f.allow.Contains(ip), ip.IsLoopback() && f.loopback:
 		return nil
 	case slices.Contains(metadata, ip), dialer.ScopeOf(ip) != dialer.Public:
 		return fmt.Errorf("jwks_url resolves to %s, which is not a public address; if that is intended, add its network to jwks_allow", ip)
