@@ -1,19 +1,26 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
+	"crypto"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/barrage-im/barrage/fleet/bench/canary"
+	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // canaryFlags are the flags of canary messages.
 type canaryFlags struct {
-	Key   string `yaml:"token_key" help:"private key file that signs the tokens of the clients that send canary messages, for waves with gate.canary"`
-	KeyID string `yaml:"token_key_id" help:"kid of these tokens"`
-	CA    string `yaml:"ca" help:"file with the CA certificates of the edges; empty: the system's"`
+	Key      string   `yaml:"token_key" help:"private key file that signs the tokens of the clients that send canary messages, for waves with gate.canary"`
+	KeyID    string   `yaml:"token_key_id" help:"kid of these tokens"`
+	Issuer   string   `yaml:"token_issuer" value:"ISS" help:"issuer (iss) of these tokens; empty: the description's issuer that has this key, or else edge.issuer"`
+	Audience []string `yaml:"token_audience" value:"AUD,..." help:"audience (aud) of these tokens; empty: that issuer's audience"`
+	CA       string   `yaml:"ca" help:"file with the CA certificates of the edges; empty: the system's"`
 }
 
 // start starts sending canary messages. It returns nil if no wave needs them.
@@ -27,9 +34,47 @@ func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, 
 			regions[r.Name] = r.Endpoints
 		}
 	}
-	c, err := canary.Open(ctx, canary.Options{Regions: regions, Key: o.Key, KeyID: o.KeyID, Issuer: f.Edge.Issuer, CA: o.CA})
+	issuer, audience, err := o.claims(f.Edge.Tokens)
+	if err != nil {
+		return nil, fmt.Errorf("canary messages: %w", err)
+	}
+	c, err := canary.Open(ctx, canary.Options{Regions: regions, Key: o.Key, KeyID: o.KeyID, Issuer: issuer, Audience: audience, CA: o.CA})
 	if err != nil {
 		return nil, fmt.Errorf("canary messages: %w", err)
 	}
 	return c, nil
+}
+
+// claims returns iss and aud for the canary's tokens. What the flags leave open comes from the signer
+// that --token-issuer names, or the first one with the key of --token-key, or else the main one.
+func (o canaryFlags) claims(accepted spec.Tokens) (issuer string, audience []string, err error) {
+	if o.Key == "" {
+		return "", nil, soak.TokenFlags{Issuer: o.Issuer, Audience: o.Audience}.Check()
+	}
+	text, err := os.ReadFile(o.Key)
+	if err != nil {
+		return "", nil, fmt.Errorf("--token-key: %w", err)
+	}
+	private, _, err := token.ParsePrivate(text)
+	if err != nil {
+		return "", nil, fmt.Errorf("--token-key %s: %w", o.Key, err)
+	}
+	signers := append([]spec.Signer{accepted.Signer}, accepted.Issuers...)
+	signer := signers[max(0, slices.IndexFunc(signers, func(s spec.Signer) bool {
+		if o.Issuer != "" {
+			return s.Issuer == o.Issuer
+		}
+		return slices.ContainsFunc(s.Keys, func(k spec.Key) bool { return isPublicKeyOf(k, private) })
+	}))]
+	if len(o.Audience) > 0 {
+		signer.Audience = o.Audience
+	}
+	return cmp.Or(o.Issuer, signer.Issuer), signer.Audience, nil
+}
+
+func isPublicKeyOf(k spec.Key, private any) bool {
+	parsed, err := token.ParsePublic([]byte(k.PEM), k.Algorithm)
+	public, isPublic := parsed.(interface{ Equal(crypto.PublicKey) bool })
+	signer, isPrivate := private.(crypto.Signer)
+	return err == nil && isPublic && isPrivate && public.Equal(signer.Public())
 }

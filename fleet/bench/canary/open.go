@@ -21,6 +21,7 @@ type Options struct {
 	Regions    map[string][]string // URLs of each region's edges
 	Key, KeyID string              // private key file that signs the tokens, and its kid; empty: no tokens are needed
 	Issuer     string              // iss of the tokens
+	Audience   []string            // their aud
 	CA         string              // file with the CA certificates of the edges; empty: the system's
 }
 
@@ -45,7 +46,7 @@ func Open(ctx context.Context, o Options) (*Canary, error) {
 		}
 		cfg.Token = func(user, room string) (string, error) {
 			return token.Sign(token.Claims{
-				RegisteredClaims: jwt.RegisteredClaims{Subject: user, Issuer: o.Issuer, ExpiresAt: jwt.NewNumericDate(time.Now().Add(tokenLife))},
+				RegisteredClaims: jwt.RegisteredClaims{Subject: user, Issuer: o.Issuer, Audience: o.Audience, ExpiresAt: jwt.NewNumericDate(time.Now().Add(tokenLife))},
 				Rooms:            []token.Grant{{Pattern: room, Verbs: []string{token.Join, token.Publish}}},
 			}, algorithm, key, o.KeyID)
 		}

@@ -52,6 +52,13 @@ type options struct {
 	CA       string        `yaml:"ca" value:"FILE" help:"CA certificates for verifying the edges (default: the system's)"`
 	Key      string        `yaml:"token_key" value:"FILE" help:"private key that signs the clients' tokens (default: anonymous clients)"`
 	KeyID    string        `yaml:"token_key_id" value:"ID" help:"key id (kid) for those tokens"`
+	Issuer   string        `yaml:"token_issuer" value:"ISS" help:"issuer (iss) of those tokens, for edges with auth.issuer"`
+	Audience []string      `yaml:"token_audience" value:"AUD,..." help:"audience (aud) of those tokens, for edges with auth.audience"`
+}
+
+// tokens describes the tokens of clients in the rooms that match a pattern.
+func (o *options) tokens(rooms string) soak.TokenFlags {
+	return soak.TokenFlags{Key: o.Key, KeyID: o.KeyID, Issuer: o.Issuer, Audience: o.Audience, Rooms: rooms}
 }
 
 // Validate refuses options that cannot work.
@@ -64,7 +71,7 @@ func (o *options) Validate() error {
 	case o.Clients < 1 || o.Clients > 100:
 		return errors.New("--clients: use 1 to 100")
 	}
-	return o.Options.Validate()
+	return errors.Join(o.tokens("").Check(), o.Options.Validate())
 }
 
 type slowOptions struct {
@@ -174,7 +181,7 @@ func (d *drill) run(ctx context.Context) error {
 		Room: "drill-" + rand.Text()[:6] + "-", Duration: beforeOutage + d.For + afterOutage,
 	}
 	var err error
-	if cfg.Tokens, err = soak.NewIssuer(soak.TokenFlags{Key: d.Key, KeyID: d.KeyID, Rooms: cfg.Room + "*"}); err != nil {
+	if cfg.Tokens, err = soak.NewIssuer(d.tokens(cfg.Room + "*")); err != nil {
 		return err
 	}
 	if d.CA != "" {

@@ -16,16 +16,21 @@ const tokenLife = 24 * time.Hour
 
 // TokenFlags are the flags for making tokens.
 type TokenFlags struct {
-	Token string `yaml:"token" help:"token to connect with, the same for all connections"`
-	Key   string `yaml:"token_key" value:"FILE" help:"file with the key to sign a token for each connection: an Ed25519 private key as PEM, or an HS256 secret"`
-	KeyID string `yaml:"token_key_id" help:"kid of these tokens"`
-	Rooms string // pattern of the rooms that signed tokens allow; not a flag
+	Token    string   `yaml:"token" help:"token to connect with, the same for all connections"`
+	Key      string   `yaml:"token_key" value:"FILE" help:"file with the key to sign a token for each connection: an Ed25519 private key as PEM, or an HS256 secret"`
+	KeyID    string   `yaml:"token_key_id" help:"kid of these tokens"`
+	Issuer   string   `yaml:"token_issuer" value:"ISS" help:"issuer (iss) of these tokens, for edges with auth.issuer"`
+	Audience []string `yaml:"token_audience" value:"AUD,..." help:"audience (aud) of these tokens, for edges with auth.audience"`
+	Rooms    string   // pattern of the rooms that signed tokens allow; not a flag
 }
 
 // Check returns an error if the flags contradict each other.
 func (f TokenFlags) Check() error {
 	if f.Token != "" && f.Key != "" {
 		return errors.New("--token and --token-key: give one of them")
+	}
+	if f.Key == "" && (f.Issuer != "" || len(f.Audience) > 0) {
+		return errors.New("--token-issuer and --token-audience apply only to tokens that this command signs; add --token-key")
 	}
 	return nil
 }
@@ -66,7 +71,7 @@ func (t *Issuer) Issue(user string) (string, error) {
 		return "anonymous:" + user, nil
 	}
 	return token.Sign(token.Claims{
-		RegisteredClaims: jwt.RegisteredClaims{Subject: user, ExpiresAt: jwt.NewNumericDate(time.Now().Add(tokenLife))},
+		RegisteredClaims: jwt.RegisteredClaims{Subject: user, Issuer: t.flags.Issuer, Audience: t.flags.Audience, ExpiresAt: jwt.NewNumericDate(time.Now().Add(tokenLife))},
 		Rooms:            []token.Grant{{Pattern: t.flags.Rooms, Verbs: []string{token.Join, token.Publish, token.History}}},
 	}, t.algorithm, t.key, t.flags.KeyID)
 }
