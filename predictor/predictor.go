@@ -77,15 +77,16 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 	if p.deletion, err = openDeletion(cfg, p.elector.Leads, log, p.service.m); err != nil {
 		return nil, fmt.Errorf("deletion_cost: %w", err)
 	}
+	published := adapter.Published{Predicted: p.service.published, Load: p.service.current}
 	if cfg.KEDA.Listen != "" {
-		l, err := keda.Listen(ctx, cfg.KEDA, cfg.Region, p.service.published, log, status.Registry())
+		l, err := keda.Listen(ctx, cfg.KEDA, cfg.Region, keda.Published(published), log, status.Registry())
 		if err != nil {
 			return nil, err
 		}
 		p.listeners = append(p.listeners, l)
 	}
 	if cfg.Adapter.Listen != "" {
-		l, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, adapter.Published{Predicted: p.service.published, Load: p.service.current}, log)
+		l, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, published, log)
 		if err != nil {
 			return nil, err
 		}

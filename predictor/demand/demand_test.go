@@ -85,6 +85,8 @@ func TestAPrometheusGivesOneNumberOrAnError(t *testing.T) {
 		"negative":      {200, minus, 0, Garbage, "not a valid load"},
 		"null":          {200, `{"status":"success","data":{"resultType":"vector","result":[null]}}`, 0, Garbage, "invalid series"},
 		"a text":        {200, text, 0, Garbage, "check the URL"},
+		"isPartial":     {200, `{"isPartial":true,` + one[1:], 0, Partial, "vmstorage"},
+		"not isPartial": {200, `{"isPartial":false,` + remark[1:], 42, "", ""},
 		"a part":        {200, warned, 0, Partial, "did not answer"},
 		"a wrong query": {400, refused, 0, Refused, "parse error"},
 		"gave up":       {503, gaveUp, 0, Slow, "timed out"},

@@ -2,8 +2,10 @@ package demand
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +36,22 @@ func newPrometheus(cfg Config) (*prometheus, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prometheus: %w", err)
 	}
-	return &prometheus{transport, v1.NewAPI(client)}, nil
+	return &prometheus{transport, v1.NewAPI(wholeAnswers{client})}, nil
+}
+
+// wholeAnswers refuses answers with "isPartial", which a VictoriaMetrics cluster sets instead of a
+// warning. The Prometheus client would drop this field.
+type wholeAnswers struct{ api.Client }
+
+func (c wholeAnswers) Do(ctx context.Context, r *http.Request) (*http.Response, []byte, error) {
+	response, body, err := c.Client.Do(ctx, r)
+	var answer struct {
+		Partial bool `json:"isPartial"`
+	}
+	if err == nil && json.Unmarshal(body, &answer) == nil && answer.Partial {
+		err = errorf(Partial, "the answer is incomplete (isPartial); check that every vmstorage node is up")
+	}
+	return response, body, err
 }
 
 func (p *prometheus) String() string { return p.cfg.Prometheus + " " + p.cfg.Query }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestCountersStartAtZero(t *testing.T) {
-	s, err := Listen(t.Context(), Config{Listen: "127.0.0.1:0"}, "eu", nil, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	s, err := Listen(t.Context(), Config{Listen: "127.0.0.1:0"}, "eu", Published{}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package keda serves the predicted load with KEDA's external scaler protocol.
+// Package keda serves the predicted and the current load with KEDA's external scaler protocol.
 package keda
 
 import (
@@ -26,8 +26,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
-// MetricName is the default name of the metric. A ScaledObject can set another one.
-const MetricName = "barrage_predicted_load"
+// The default names of the forecast and of the current load. A ScaledObject can set other ones.
+const (
+	MetricName = "barrage_predicted_load"
+	LoadName   = "barrage_load"
+)
 
 // Limits of a client.
 const (
@@ -42,9 +45,12 @@ const (
 // connections between two requests, which are half a minute apart by default.
 var silence = alive.Limits{Quiet: time.Minute, Wait: 10 * time.Second}
 
-// Published returns the load that an autoscaler currently gets; 0 has no influence on
-// it. It is safe for concurrent use and never blocks.
-type Published func() float64
+// Published has the values that an autoscaler gets. The functions are safe for concurrent use and
+// never block.
+type Published struct {
+	Predicted func() float64 // 0 has no influence on the autoscaler
+	Load      func() (load float64, known bool)
+}
 
 // A Server answers requests of KEDA.
 type Server struct {
@@ -151,24 +157,31 @@ func (s *Server) Serve(ctx context.Context) error {
 	return nil
 }
 
-// IsActive is true while there is a forecast above 0. KEDA then keeps at least one
+// IsActive is true while the trigger's metric is above 0. KEDA then keeps at least one
 // pod.
 func (s *Server) IsActive(_ context.Context, ref *ScaledObjectRef) (*IsActiveResponse, error) {
-	if _, err := s.target(ref); err != nil {
+	t, err := s.target(ref)
+	if err != nil {
 		return nil, err
 	}
-	return &IsActiveResponse{Result: s.load() > 0}, nil
+	load, err := s.value(t)
+	if err != nil {
+		return nil, err
+	}
+	return &IsActiveResponse{Result: load > 0}, nil
 }
 
-// StreamIsActive sends the value of IsActive at once, and whenever it changes.
+// StreamIsActive sends the value of IsActive as soon as it is known, and whenever it changes.
 func (s *Server) StreamIsActive(ref *ScaledObjectRef, out grpc.ServerStreamingServer[IsActiveResponse]) error {
-	if _, err := s.target(ref); err != nil {
+	t, err := s.target(ref)
+	if err != nil {
 		return err
 	}
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for said, active := false, false; ; {
-		if now := s.load() > 0; !said || now != active {
+		load, unknown := s.value(t)
+		if now := load > 0; unknown == nil && (!said || now != active) {
 			if err := out.Send(&IsActiveResponse{Result: now}); err != nil {
 				return err
 			}
@@ -194,8 +207,7 @@ func (s *Server) GetMetricSpec(_ context.Context, ref *ScaledObjectRef) (*GetMet
 	return &GetMetricSpecResponse{MetricSpecs: []*MetricSpec{{MetricName: t.name, TargetSize: t.size.whole(), TargetSizeFloat: float64(t.size)}}}, nil
 }
 
-// GetMetrics returns the load for which capacity is needed. Without a forecast it is
-// 0, so that the other triggers decide.
+// GetMetrics returns the trigger's metric.
 func (s *Server) GetMetrics(_ context.Context, r *GetMetricsRequest) (*GetMetricsResponse, error) {
 	t, err := s.target(r.GetScaledObjectRef())
 	if err != nil {
@@ -204,8 +216,24 @@ func (s *Server) GetMetrics(_ context.Context, r *GetMetricsRequest) (*GetMetric
 	if asked := r.GetMetricName(); asked != "" && asked != t.name {
 		return nil, status.Errorf(codes.InvalidArgument, "metric %q: this trigger has %q; set metricName in its metadata to have another name", asked, t.name)
 	}
-	load := size(s.load())
+	load, err := s.value(t)
+	if err != nil {
+		return nil, err
+	}
 	return &GetMetricsResponse{MetricValues: []*MetricValue{{MetricName: t.name, MetricValue: load.whole(), MetricValueFloat: float64(load)}}}, nil
+}
+
+// value returns a trigger's metric. A missing forecast is 0, so that the other triggers decide. An
+// unknown load is an error, because 0 would remove pods that have clients.
+func (s *Server) value(t target) (size, error) {
+	if !t.current {
+		return size(s.load.Predicted()), nil
+	}
+	load, known := s.load.Load()
+	if !known {
+		return 0, status.Errorf(codes.Unavailable, "the load of region %s is not known at present; the predictor's log says why", s.region)
+	}
+	return size(load), nil
 }
 
 // size is a number in the two forms that KEDA uses: exact, and rounded up.
@@ -215,8 +243,9 @@ func (s size) whole() int64 { return int64(math.Ceil(min(float64(s), 1<<62))) }
 
 // target is the configuration in a ScaledObject.
 type target struct {
-	name string
-	size size
+	name    string
+	size    size
+	current bool // the current load instead of the forecast
 }
 
 var nameForm = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_-]{0,99}$`)
@@ -228,7 +257,15 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 	bad := func(format string, args ...any) (target, error) {
 		return target{}, status.Errorf(codes.InvalidArgument, "ScaledObject %s/%s: "+format, append([]any{ref.GetNamespace(), ref.GetName()}, args...)...)
 	}
-	t := target{name: cmp.Or(data["metricName"], MetricName)}
+	t := target{name: MetricName}
+	switch metric := data["metric"]; metric {
+	case "", "forecast":
+	case "load":
+		t = target{name: LoadName, current: true}
+	default:
+		return bad("metric %q: use forecast or load", metric)
+	}
+	t.name = cmp.Or(data["metricName"], t.name)
 	if !nameForm.MatchString(t.name) {
 		return bad("metricName %q: use letters, digits, _ and -, 100 at most", t.name)
 	}

@@ -29,11 +29,16 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// serving starts a server with a load, and a client of it.
+// serving starts a server and a client of it. load is the forecast in thousandths. The current load is
+// half of it, and unknown while it is 0.
 func serving(t *testing.T, cfg Config, load *atomic.Int64, secure credentials.TransportCredentials) (ExternalScalerClient, func()) {
 	t.Helper()
 	cfg.Listen = "127.0.0.1:0"
-	s, err := Listen(t.Context(), cfg, "eu", func() float64 { return float64(load.Load()) / 1000 }, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	published := Published{
+		Predicted: func() float64 { return float64(load.Load()) / 1000 },
+		Load:      func() (float64, bool) { return float64(load.Load()) / 2000, load.Load() > 0 },
+	}
+	s, err := Listen(t.Context(), cfg, "eu", published, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,6 +91,29 @@ func TestAScalerTellsItsSpecAndItsLoad(t *testing.T) {
 	load.Store(12_345_600)
 	if m := ask(); m.GetMetricValue() != 12_346 || m.GetMetricValueFloat() != 12_345.6 {
 		t.Errorf("with one: %v", m)
+	}
+}
+
+func TestTheCurrentLoadIsServedOnlyWhileItIsKnown(t *testing.T) {
+	var load atomic.Int64
+	c, _ := serving(t, Config{}, &load, insecure.NewCredentials())
+	trigger := ref("targetSize", "100", "metric", "load")
+	request := &GetMetricsRequest{ScaledObjectRef: trigger, MetricName: LoadName}
+	if spec, err := c.GetMetricSpec(t.Context(), trigger); err != nil || spec.GetMetricSpecs()[0].GetMetricName() != LoadName {
+		t.Errorf("spec: %v, %v", spec, err)
+	}
+	if got, err := c.GetMetrics(t.Context(), request); status.Code(err) != codes.Unavailable {
+		t.Errorf("an unknown load: %v, %v", got, err)
+	}
+	if got, err := c.IsActive(t.Context(), trigger); status.Code(err) != codes.Unavailable {
+		t.Errorf("activity with an unknown load: %v, %v", got, err)
+	}
+	load.Store(84_000)
+	if got, err := c.GetMetrics(t.Context(), request); err != nil || got.GetMetricValues()[0].GetMetricValueFloat() != 42 {
+		t.Errorf("a load of 42: %v, %v", got, err)
+	}
+	if _, err := c.GetMetricSpec(t.Context(), ref("targetSize", "100", "metric", "cpu")); status.Code(err) != codes.InvalidArgument {
+		t.Errorf("an unknown metric: %v", err)
 	}
 }
 
@@ -216,7 +244,7 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 			t.Errorf("%s: %v", says, err)
 		}
 	}
-	if _, err := Listen(t.Context(), Config{Listen: "127.0.0.1:0", Cert: "/nowhere", Key: "/nowhere"}, "eu", nil, slog.New(slog.DiscardHandler), prometheus.NewRegistry()); err == nil || !strings.Contains(err.Error(), "cert and key") {
+	if _, err := Listen(t.Context(), Config{Listen: "127.0.0.1:0", Cert: "/nowhere", Key: "/nowhere"}, "eu", Published{}, slog.New(slog.DiscardHandler), prometheus.NewRegistry()); err == nil || !strings.Contains(err.Error(), "cert and key") {
 		t.Errorf("no certificate: %v", err)
 	}
 }
