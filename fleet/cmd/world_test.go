@@ -27,6 +27,8 @@ const (
 
 const example = "../spec/testdata/fleet.yaml"
 
+const forbidden = "forbidden"
+
 // A world is a repository and the API servers of three clusters, which report what
 // Flux would have applied. The tests of fleet/test/lab use real ones.
 type world struct {
@@ -37,6 +39,7 @@ type world struct {
 	kubeconfig string
 
 	digests sync.Map // by head and cluster
+	lists   sync.Map // fixed items as JSON, or forbidden, by CLUSTER/RESOURCE
 
 	mu              sync.Mutex        // guards the fields below
 	broken          map[string]string // digest → error message of the edge part
@@ -44,6 +47,7 @@ type world struct {
 	partSuspended   map[string]bool   // clusters whose edge part is suspended
 	sourceSuspended map[string]bool   // clusters whose source is suspended
 	level           int               // level that core nodes report; 0: none
+	existing        bool              // a team's Flux applies the fleet, from the namespace gitops
 	readings        int
 }
 
@@ -156,6 +160,17 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(out, `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"no","reason":"Unauthorized","code":%d}`, code)
 		return
 	}
+	if items, _ := w.lists.Load(cluster + "/" + filepath.Base(path)); items == forbidden {
+		out.WriteHeader(http.StatusForbidden)
+		return
+	} else if items != nil {
+		fmt.Fprintf(out, `{"apiVersion":"v1","kind":"ObjectList","items":[%s]}`, items)
+		return
+	}
+	namespace, source := "flux-system", "flux-system"
+	if w.existing {
+		namespace, source = "gitops", "barrage"
+	}
 	revision, runs := "main@sha1:"+w.head(), w.runs(cluster) //nolint:contextcheck // git is asked for all requests, not for one
 	w.readings++
 	type object = map[string]any
@@ -171,8 +186,9 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 			ready, reason, message = "False", "HealthCheckFailed", why
 		}
 		return object{
-			"metadata": object{"name": name, "generation": 1}, "spec": object{"path": "./clusters/" + cluster[:2] + "/" + cluster + "/" + strings.TrimPrefix(name, "barrage-"), "suspend": w.partSuspended[cluster] && name == "barrage-edge"},
-			"status": object{"lastAppliedRevision": revision, "lastAttemptedRevision": revision, "observedGeneration": 1, "conditions": []object{{"type": "Ready", "status": ready, "reason": reason, "message": message}}},
+			"metadata": object{"name": name, "namespace": namespace, "generation": 1},
+			"spec":     object{"sourceRef": object{"name": source}, "path": "./clusters/" + cluster[:2] + "/" + cluster + "/" + strings.TrimPrefix(name, "barrage-"), "suspend": w.partSuspended[cluster] && name == "barrage-edge"},
+			"status":   object{"lastAppliedRevision": revision, "lastAttemptedRevision": revision, "observedGeneration": 1, "conditions": []object{{"type": "Ready", "status": ready, "reason": reason, "message": message}}},
 		}
 	}
 	workload := func(name string) object {
@@ -185,15 +201,24 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 	}
 	var answer any
 	switch {
-	case strings.HasSuffix(path, "gitrepositories/flux-system"):
+	case strings.HasSuffix(path, namespace+"/gitrepositories/"+source):
 		answer = object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": object{"name": "flux-system"}, "spec": object{"suspend": w.sourceSuspended[cluster]}, "status": object{"artifact": object{"revision": revision}, "conditions": []object{{"type": "Ready", "status": "True"}}}}
-	case strings.HasSuffix(path, "kustomizations"):
-		answer = list("Kustomization", "kustomize.toolkit.fluxcd.io/v1", part("barrage-core"), part("barrage-edge"))
+	case strings.HasSuffix(path, namespace+"/kustomizations"), strings.HasSuffix(path, "v1/kustomizations"):
+		items := []object{part("barrage-core"), part("barrage-edge")}
+		if w.existing {
+			for _, name := range []string{"flux-system", "barrage-dashboards"} {
+				items = append(items, object{"metadata": object{"name": name}, "spec": object{"path": "./team/" + name, "suspend": true, "sourceRef": object{"name": "flux-system"}}})
+			}
+		}
+		answer = list("Kustomization", "kustomize.toolkit.fluxcd.io/v1", items...)
+	case strings.Contains(path, "fluxcd.io"):
+		out.WriteHeader(http.StatusNotFound)
+		return
 	case strings.HasSuffix(path, "deployments"):
 		answer = list("Deployment", "apps/v1", workload("edge"))
 	case strings.HasSuffix(path, "statefulsets"):
 		answer = list("StatefulSet", "apps/v1", workload("core-"+cluster))
-	case strings.HasSuffix(path, "namespaces/flux-system"):
+	case strings.HasSuffix(path, "namespaces/"+namespace):
 		answer = object{"apiVersion": "v1", "kind": "Namespace", "metadata": object{"name": "flux-system", "uid": cluster}}
 	case strings.HasSuffix(path, "services"): // and apiservices
 		answer = list("Service", "v1")

@@ -203,3 +203,51 @@ func edge(t *testing.T, page func(io.Writer)) *Cluster {
 		_, _ = w.Write([]byte(`{"kind":"PodList","apiVersion":"v1","items":[{"metadata":{"name":"edge-1","uid":"1"},"status":{"podIP":"10.0.0.1"}}]}`))
 	})
 }
+
+func TestTheNewestEventIsOnALaterPage(t *testing.T) {
+	c := served(t, func(w http.ResponseWriter, r *http.Request) {
+		body := answers()[r.URL.Path]
+		switch {
+		case r.URL.Query().Get("continue") == "more":
+			body = `{"apiVersion":"v1","kind":"EventList","items":[{"eventTime":"2026-01-02T03:04:06.500000Z","message":"newest","involvedObject":{"name":"z"}}]}`
+		case strings.HasSuffix(r.URL.Path, "/events"):
+			body = strings.Replace(body, `"items"`, `"metadata":{"continue":"more"},"items"`, 1)
+		case body == "":
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, body)
+	})
+	if s := c.Status(t.Context()); s.Event != "2026-01-02T03:04:06Z z: newest" {
+		t.Errorf("%+v", s)
+	}
+}
+
+func TestAFailedApplyMayPass(t *testing.T) {
+	for reason, want := range map[string]bool{"ReconciliationFailed": true, "HealthCheckFailed": false} {
+		a := answers()
+		a[flux] = strings.Replace(a[flux], "HealthCheckFailed", reason, 1)
+		if edge := api(t, a, 0).Status(t.Context()).Parts[2]; !edge.Failed || edge.MayPass != want {
+			t.Errorf("%s: %+v", reason, edge)
+		}
+	}
+}
+
+func TestEncryptedSecretsAreNoSignOfAnotherCluster(t *testing.T) {
+	a := answers()
+	a[flux] = strings.NewReplacer("barrage-base", "barrage-secrets", "./clusters/eu/eu-1/base", "./secrets/eu-1").Replace(a[flux])
+	if s := api(t, a, 0).Status(t.Context()); !s.Known || len(s.Parts) != 4 {
+		t.Errorf("%+v", s)
+	}
+}
+
+func TestTheUsersOwnImagesAreNotTheVersion(t *testing.T) {
+	a := answers()
+	a["/apis/apps/v1/namespaces/barrage/deployments"] = `{"apiVersion":"apps/v1","kind":"DeploymentList","items":[
+		{"metadata":{"name":"edge"},"spec":{"template":{"spec":{"containers":[{"name":"agent","image":"a"},{"name":"edge","image":"b"}]}}}},
+		{"metadata":{"name":"bot","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-extra"}}}]}`
+	if s := api(t, a, 0).Status(t.Context()); len(s.Replicas) != 1 || s.Replicas["edge"].Image != "b" {
+		t.Errorf("%+v", s)
+	}
+}

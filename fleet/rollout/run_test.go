@@ -20,6 +20,8 @@ type world struct {
 	repo   *Repo // a clone of its own
 	broken map[string]bool
 	cut    map[string]bool
+
+	mayPass bool // Part.MayPass of the failures
 }
 
 func (w *world) look(ctx context.Context, _ []Moved) map[string]Observation {
@@ -37,6 +39,7 @@ func (w *world) look(ctx context.Context, _ []Moved) map[string]Observation {
 		b, _ := os.ReadFile(filepath.Join(w.repo.dir, folder(c), "a.yaml"))
 		if w.broken[c] && strings.Contains(string(b), "v2") {
 			p.Ready, p.Failed, p.Applied, p.Message = false, true, "main@sha1:before", "0 of 3 pods are ready"
+			p.MayPass = w.mayPass
 		}
 		seen[c] = Observation{Known: true, Parts: []Part{p}, Gate: Gate{Known: true}}
 		if w.cut[c] {

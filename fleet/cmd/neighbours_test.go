@@ -1,0 +1,152 @@
+package cmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/check"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/transport"
+)
+
+// set fixes the items of a list in eu-1; see world.lists.
+func (w *world) set(resource, items string) { w.lists.Store("eu-1/"+resource, items) }
+
+// status checks what status prints, and whether --wait is satisfied.
+func (w *world) status(settled bool, says string, more ...string) {
+	w.t.Helper()
+	out, err := run(w.t, append([]string{"status", w.desc, "--kubeconfig", w.kubeconfig, "--wait", "1ns"}, more...)...)
+	if (err == nil) != settled || !strings.Contains(out, says) {
+		w.t.Errorf("want %q: %v\n%s", says, err, out)
+	}
+}
+
+func (w *world) refuses(says string) {
+	w.t.Helper()
+	before := w.head()
+	if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), says) || w.head() != before {
+		w.t.Errorf("want %q and no commit: %v", says, err)
+	}
+}
+
+func TestAnExistingFlux(t *testing.T) {
+	w := newWorld(t)
+	w.edit(next, "1.5.0")
+	own := w.text()
+	existing := own + "flux: {existing: true, namespace: gitops}\n"
+	w.save(existing)
+	w.refuses("ap-1: the fleet runs with its own Flux there")
+
+	w.mu.Lock()
+	w.existing, w.level = true, 1
+	w.mu.Unlock()
+	for _, text := range []string{own, own + "flux: {existing: true}\n"} {
+		w.save(text)
+		w.refuses("set flux: {existing: true, namespace: gitops}")
+		w.status(false, "runs with an existing Flux there")
+	}
+
+	w.save(existing)
+	if _, err := w.run("rollout"); err != nil || w.runs("ap-1") != next {
+		t.Fatal(err)
+	}
+	w.set("events", `{"lastTimestamp":"2026-01-02T03:04:05Z","message":"ours","involvedObject":{"name":"barrage-edge"}},
+		{"lastTimestamp":"2026-01-02T03:04:06Z","message":"theirs","involvedObject":{"name":"flux-system"}}`)
+	w.status(true, "barrage-edge: ours")
+	if _, err := w.run("rollback", "a test"); err != nil || w.runs("ap-1") != good {
+		t.Error(err)
+	}
+	w.mu.Lock()
+	w.sourceSuspended["eu-1"] = true
+	w.mu.Unlock()
+	w.status(false, "flux resume source git barrage -n gitops")
+}
+
+func TestAForeignMetricsAPI(t *testing.T) {
+	w := newWorld(t)
+	w.set("apiservices", `{"spec":{"service":{"namespace":"barrage","name":"predictor"}}}`)
+	w.status(true, "")
+	w.set("apiservices", forbidden)
+	w.status(true, "not checked in eu-1")
+	w.set("apiservices", `{"spec":{"service":{"namespace":"keda","name":"metrics"}}}`)
+	w.status(false, "belongs to the Service keda/metrics")
+	w.edit(next, "1.5.0")
+	w.refuses("eu-1: the external metrics API belongs to")
+	w.save(w.text() + "predictor: {mode: \"off\"}\n")
+	if _, err := w.run("rollout"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAnAddressThatNobodyReachesIsNotReady(t *testing.T) {
+	var up atomic.Bool
+	sockets := transport.NewWebSocket(transport.Options{}, func(transport.Conn) transport.Handler { return nil })
+	defer sockets.Close()
+	balancer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !up.Load() {
+			http.Error(w, "no targets", http.StatusBadGateway)
+			return
+		}
+		sockets.ServeHTTP(w, r)
+	}))
+	defer balancer.Close()
+	w := newWorld(t)
+	w.save(strings.Replace(w.text(), "eu.example.com", balancer.Listener.Addr().String(), 1))
+	const service = `{"metadata":{"name":"edge","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-edge"}},"spec":{"type":"LoadBalancer"}`
+	w.set("services", service+`,"status":{"loadBalancer":{"ingress":[{"ip":"127.0.0.1"}]}}}`)
+	w.status(false, "no targets")
+	w.status(true, "", "--skip-endpoints")
+	up.Store(true)
+	w.status(true, "")
+
+	w.set("services", service+"}")
+	w.set("events", `{"type":"Warning","lastTimestamp":"2026-01-02T03:04:05Z","message":"no subnet","involvedObject":{"name":"edge"}}`)
+	const says = "the load balancer of Service edge has no address: no subnet"
+	w.status(false, says)
+	w.edit(next, "1.5.0")
+	if err := w.rollUntil(says); !errors.Is(err, context.Canceled) || w.runs("us-1") != good {
+		t.Errorf("the rollout went on: %v", err)
+	}
+}
+
+func TestCheckAsksTheRepositoryAndTheRegistry(t *testing.T) {
+	full := newWorld(t).remote
+	empty, _ := gittest.New(t)
+	kubeconfig := gittest.Write(t, t.TempDir(), "kubeconfig", `{"apiVersion":"v1","kind":"Config"}`)
+	for _, c := range []struct {
+		repo       string
+		status     int
+		git, image check.Result
+		says       string
+	}{
+		{full, http.StatusOK, check.OK, check.OK, "3 problems, 0 warnings, 0 unknown"},
+		{empty, http.StatusForbidden, check.Note, check.Unknown, "3 problems, 0 warnings, 1 unknown"},
+		{empty + "x", http.StatusNotFound, check.Problem, check.Problem, "5 problems, 0 warnings, 0 unknown"},
+	} {
+		registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.Contains(r.URL.Path, "/manifests/") {
+				w.Header().Set("Content-Type", "application/vnd.oci.image.index.v1+json")
+				w.Header().Set("Content-Length", "2")
+				w.Header().Set("Docker-Content-Digest", good)
+				w.WriteHeader(c.status)
+			}
+		}))
+		t.Cleanup(registry.Close)
+		desc := gittest.Write(t, t.TempDir(), "fleet.yaml", strings.Replace(contentOf(t, example), "registry.example.com", registry.Listener.Addr().String(), 1))
+		args := []string{"check", desc, "--repo", c.repo, "--kubeconfig", kubeconfig, "--skip-endpoints"}
+		if out, err := run(t, args...); err == nil || !strings.Contains(out, c.says) || !strings.Contains(out, "kubectl --context eu-1 version") {
+			t.Errorf("want %s: %v", c.says, err)
+		}
+		out, _ := run(t, append(args, "-o", "json")...)
+		var found []check.Finding
+		if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) != 5 || found[0].Result != c.git || found[1].Result != c.image {
+			t.Errorf("%v: %+v", err, found)
+		}
+	}
+}
