@@ -213,7 +213,7 @@ func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 		}
 		problem := cmp.Or(r.Source, r.Conflict)
 		for _, p := range r.Parts {
-			if !ready(p) && problem == "" {
+			if !ready(p) && problem == "" || p.NoAddress { // other parts often just wait for that address
 				problem = p.Name + ": " + p.Message
 			}
 			if p.Suspended {
