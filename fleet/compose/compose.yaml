@@ -32,14 +32,15 @@ services:
     command: [core, --node=core-3, --region=local, --data=/data, --tls=/keys/core-3, "--listen=core-3:7000", "--join=core-1:7000,core-2:7000,core-3:7000"]
     volumes: ["core-3:/data", "keys:/keys:ro"]
 
-  # Clients get the address of the balancer, and all connections come from it. So per_address is off.
+  # Clients get the address of the balancer, which reports theirs from one of Docker's networks.
+  # per_address is off, because Docker can hide addresses on a published port.
   edge-1:
     <<: *barrage
-    command: [edge-node, --name=edge-1, --region=local, --tls=/keys/edge-1, "--core=core-1:7000,core-2:7000,core-3:7000", "--listen-http=edge-1:8080", "--ops-listen=edge-1:8090", "--advertise=${BARRAGE_WS:-ws://localhost:8080/v1/ws}", --limits-per-address=0, "--auth-keys=EdDSA:/keys/visitors/token.pub", --filter-keys=/keys/operator/filter.pub]
+    command: [edge-node, --name=edge-1, --region=local, --tls=/keys/edge-1, "--core=core-1:7000,core-2:7000,core-3:7000", "--listen-http=edge-1:8080", "--ops-listen=edge-1:8090", "--advertise=${BARRAGE_WS:-ws://localhost:8080/v1/ws}", "--proxy-trusted=10.0.0.0/8,172.16.0.0/12,192.168.0.0/16", --limits-per-address=0, "--auth-keys=EdDSA:/keys/visitors/token.pub", --filter-keys=/keys/operator/filter.pub]
     volumes: ["keys:/keys:ro"]
   edge-2:
     <<: *barrage
-    command: [edge-node, --name=edge-2, --region=local, --tls=/keys/edge-2, "--core=core-2:7000,core-3:7000,core-1:7000", "--listen-http=edge-2:8080", "--ops-listen=edge-2:8090", "--advertise=${BARRAGE_WS:-ws://localhost:8080/v1/ws}", --limits-per-address=0, "--auth-keys=EdDSA:/keys/visitors/token.pub", --filter-keys=/keys/operator/filter.pub]
+    command: [edge-node, --name=edge-2, --region=local, --tls=/keys/edge-2, "--core=core-2:7000,core-3:7000,core-1:7000", "--listen-http=edge-2:8080", "--ops-listen=edge-2:8090", "--advertise=${BARRAGE_WS:-ws://localhost:8080/v1/ws}", "--proxy-trusted=10.0.0.0/8,172.16.0.0/12,192.168.0.0/16", --limits-per-address=0, "--auth-keys=EdDSA:/keys/visitors/token.pub", --filter-keys=/keys/operator/filter.pub]
     volumes: ["keys:/keys:ro"]
 
   page:
