@@ -392,3 +392,18 @@ func TestTheDocumentOfTheServerAPI(t *testing.T) {
 		t.Errorf("the document has %d operations", seen)
 	}
 }
+
+func TestTheAPICanBePlainBesideTLS(t *testing.T) {
+	cert, key, _ := writeCertificate(t, t.TempDir(), 1)
+	b, _ := startAPI(t, startCore(t), func(c *Config) {
+		c.Listen.HTTPS, c.Listen.Cert, c.Listen.Key, c.Listen.APIPlain = "127.0.0.1:0", cert, key, true
+	})
+	if a := b.post("/v1/rooms/lobby/messages", `{"text":"hello"}`); a.status != http.StatusOK {
+		t.Errorf("published over HTTP: %v", a)
+	}
+	for address, valid := range map[string]bool{":8070": true, "": false} {
+		if errs := (Listen{HTTP: ":8080", API: address, APIPlain: true}).validate(); (len(errs) == 0) != valid {
+			t.Errorf("api_plain with the address %q: %v", address, errs)
+		}
+	}
+}

@@ -171,7 +171,7 @@ func newRig(t *testing.T, name string, o Options, accept Accept) *rig {
 
 func (r *rig) serveHTTP(t *testing.T, scheme string, ws *WebSocket, config *tls.Config) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := ws.set.opts.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

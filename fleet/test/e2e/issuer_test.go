@@ -1,0 +1,22 @@
+package e2e
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+func TestBenchSignsForAnIssuerAndAnAudience(t *testing.T) {
+	t.Parallel()
+	run := func(args ...string) {
+		t.Helper()
+		if out, err := exec.CommandContext(t.Context(), barrage(t, ""), args...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+	}
+	key := filepath.Join(t.TempDir(), "login")
+	run("token", "new-key", "--out", key+".pem")
+	c, _ := twoRegions(t, "--config", file(t, "edge.yaml", `auth: {issuers: [{issuer: login, audience: [chat], keys: ["EdDSA:`+key+`.pub.pem"]}]}`))
+	launch(t, c.edges[0])
+	run("bench", "soak", "--server", c.endpoints[0], "--duration=1s", "--token-key", key+".pem", "--token-issuer=login", "--token-audience=chat")
+}
