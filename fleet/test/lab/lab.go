@@ -24,6 +24,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/daemon"
 	"github.com/barrage-im/barrage/fleet/test/lab/gitserver"
 	"github.com/barrage-im/barrage/fleet/test/lab/image"
+	"github.com/barrage-im/barrage/fleet/test/lab/names"
 	"github.com/barrage-im/barrage/fleet/test/lab/netns"
 	"github.com/barrage-im/barrage/fleet/test/lab/network"
 	"github.com/barrage-im/barrage/fleet/test/lab/node"
@@ -39,7 +40,7 @@ import (
 //	built.json    which binaries the lab runs
 //	links.json    the rules for packets between regions
 //	wan.*         the router between regions
-//	registry, git
+//	registry, git, names
 //	disks         volumes of all nodes
 //	REGION/       control plane: certificates, database, logs; the balancer
 //	REGION/NODE/  a machine's disk and logs
@@ -137,7 +138,7 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 	}
 	say("network, registry with Flux's images, Git server")
 	err = each(lab.Regions, func(r plan.Region) error {
-		if err := l.startRegion(ctx, lab, r, output); err != nil {
+		if err := l.startRegion(ctx, r, output); err != nil {
 			return fmt.Errorf("region %s: %w", r.Name, err)
 		}
 		say("region %s: %d nodes and DNS are ready", r.Name, r.Nodes)
@@ -178,12 +179,15 @@ func (l *Lab) services(ctx context.Context, lab plan.Lab) error {
 	if err := gitserver.Up(l.self, l.git()); err != nil {
 		return err
 	}
+	if err := names.Up(l.self, l.names()); err != nil {
+		return err
+	}
 	return registry.Wait(ctx, l.registry())
 }
 
 // startRegion starts the control plane and the nodes at the same time. It returns when
 // they and DNS are ready.
-func (l *Lab) startRegion(ctx context.Context, lab plan.Lab, r plan.Region, out build.Output) error {
+func (l *Lab) startRegion(ctx context.Context, r plan.Region, out build.Output) error {
 	plane := l.planeOf(r, out)
 	if err := plane.Up(ctx); err != nil {
 		return err
@@ -191,7 +195,7 @@ func (l *Lab) startRegion(ctx context.Context, lab plan.Lab, r plan.Region, out 
 	if err := each(r.All(), func(n plan.Node) error { return l.machine(n, out).On() }); err != nil {
 		return err
 	}
-	objects, err := addons.DNS(lab, r, build.DNSImage)
+	objects, err := addons.DNS(r, build.DNSImage)
 	if err != nil {
 		return err
 	}
@@ -281,7 +285,7 @@ func (l *Lab) Down(ctx context.Context) error {
 		return errors.Join(err, balancer.Down(l.balancer(r)), l.planeOf(r, out).Down(grace))
 	})
 	err = errors.Join(err,
-		gitserver.Down(l.git()), registry.Down(l.registry()), daemon.Stop(l.state, "wan", grace),
+		names.Down(l.names()), gitserver.Down(l.git()), registry.Down(l.registry()), daemon.Stop(l.state, "wan", grace),
 		sweep(ctx), network.Down(), node.RemoveLeft(), unmountDisks(l.disks()), restoreHost(l.path("host.json")))
 	if err != nil {
 		return err // the state is kept, so that down can be tried again
@@ -536,6 +540,7 @@ func (l *Lab) balancer(r plan.Region) string {
 }
 func (l *Lab) disks() string           { return l.path("disks") }
 func (l *Lab) registry() string        { return l.path("registry") }
+func (l *Lab) names() string           { return l.path("names") }
 func (l *Lab) git() string             { return l.path("git") }
 func (l *Lab) path(name string) string { return filepath.Join(l.state, name) }
 

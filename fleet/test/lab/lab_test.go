@@ -23,6 +23,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/lab/build"
 	"github.com/barrage-im/barrage/fleet/test/lab/image"
+	"github.com/barrage-im/barrage/fleet/test/lab/names"
 	"github.com/barrage-im/barrage/fleet/test/lab/netns"
 	"github.com/barrage-im/barrage/fleet/test/lab/network"
 	"github.com/barrage-im/barrage/fleet/test/lab/node"
@@ -122,16 +123,19 @@ func (h *harness) survives() {
 			pods[r] = h.kubectl(r, "", "get", "pods", "-l", "app=probe", "-o", "jsonpath={.items[0].status.podIP}")
 		}
 	})
-	h.step("names and pods across regions", func() {
+	public := map[string]string{} // the address of their load balancer
+	h.step("regions reach each other only through load balancers", func() {
+		for _, r := range h.regions() {
+			public[r] = h.point("probe-"+r+".example.com", r, "default", "balanced") + ":8080"
+		}
 		for _, from := range h.regions() {
 			for _, to := range h.regions() {
-				h.ask(from, pods[from], "/fetch?url=http://"+pods[to]+":8080/", "probe-")
-				if from != to {
-					// The name of a headless Service resolves to pod addresses, which
-					// every region can reach.
-					h.ask(from, pods[from], "/resolve?name=headless.default.svc."+to+".lab.", network10(pods[to]))
+				h.ask(from, pods[from], "/fetch?url=http://probe-"+to+".example.com:8080/", "probe-")
+				if from != to && h.dial(from+"-1", pods[to]+":8080", 500*time.Millisecond) == nil {
+					t.Errorf("a node of %s reaches a pod of %s", from, to)
 				}
 			}
+			h.handshake(from+"-1", pods[from]+":8080")
 			h.ask(from, pods[from], "/resolve?name=probe.default.svc.cluster.local.", "10.")
 			h.ask(from, pods[from], "/fetch?url=http://probe:8080/", "probe-") // a service, by its short name
 		}
@@ -170,22 +174,22 @@ func (h *harness) survives() {
 	})
 
 	h.step("80 ms between eu and us", func() {
-		address := pods["us"] + ":8080"
+		address := public["us"]
 		direct := h.handshake("eu", address)
 		h.lab("link", "eu", "us", "--delay", "80ms")
 		slow := h.handshake("eu", address)
-		t.Logf("handshake eu to us: %.1f ms, then %.1f ms; eu to ap: %.1f ms", ms(direct), ms(slow), ms(h.handshake("eu", pods["ap"]+":8080")))
+		t.Logf("handshake eu to us: %.1f ms, then %.1f ms; eu to ap: %.1f ms", ms(direct), ms(slow), ms(h.handshake("eu", public["ap"])))
 		if slow < 160*time.Millisecond || slow > 260*time.Millisecond || direct > 60*time.Millisecond {
 			t.Errorf("handshake took %s, with 80 ms each way %s", direct, slow)
 		}
 	})
 	h.step("loss, and all healed", func() {
 		h.lab("link", "eu", "us", "--loss", "100%", "--one-way")
-		if err := h.dial("eu", pods["us"]+":8080", time.Second); err == nil {
+		if err := h.dial("eu", public["us"], time.Second); err == nil {
 			t.Error("a connection through total loss")
 		}
 		h.lab("heal")
-		if took := h.handshake("eu", pods["us"]+":8080"); took > 60*time.Millisecond {
+		if took := h.handshake("eu", public["us"]); took > 60*time.Millisecond {
 			t.Errorf("handshake took %s after heal", took)
 		}
 	})
@@ -193,16 +197,16 @@ func (h *harness) survives() {
 	h.step("region us cut and restored", func() {
 		h.lab("cut", "us")
 		for _, from := range []string{"eu", "wan"} {
-			if err := h.dial(from, pods["us"]+":8080", time.Second); err == nil {
+			if err := h.dial(from, public["us"], time.Second); err == nil {
 				t.Errorf("%s reaches a region that is cut", from)
 			}
 		}
 		h.ask("us", pods["us"], "/", "probe-")         // traffic inside the region still works
-		h.handshake("eu", pods["ap"]+":8080")          // so does traffic between the other regions
+		h.handshake("eu", public["ap"])                // so does traffic between the other regions
 		h.kubectl("us", "", "get", "--raw", "/readyz") // from the region's own router
 		h.lab("restore", "us")
 		for _, from := range []string{"eu", "wan"} {
-			h.handshake(from, pods["us"]+":8080")
+			h.handshake(from, public["us"])
 		}
 	})
 
@@ -232,9 +236,7 @@ func (h *harness) survives() {
 		h.lab("power-on", "eu")
 		// At first the API server still reports the pods as ready, with their old
 		// addresses.
-		h.wait("a pod that serves", func() bool {
-			return h.answers("us", pods["us"], "/fetch?url=http://"+h.newest("eu")+":8080/", "probe-")
-		})
+		h.ask("us", pods["us"], "/fetch?url=http://"+public["eu"]+"/", "probe-")
 		h.wait("three pods", func() bool {
 			return h.read("eu", "/apis/apps/v1/namespaces/default/deployments/probe", "{.status.readyReplicas}") == "3"
 		})
@@ -298,8 +300,8 @@ spec: {selector: {app: probe}, ports: [{port: 8080}]}
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: headless}
-spec: {clusterIP: None, selector: {app: probe}, ports: [{port: 8080}]}
+metadata: {name: balanced}
+spec: {type: LoadBalancer, selector: {app: probe}, ports: [{port: 8080}]}
 `
 
 // probePods are the pods of that Deployment.
@@ -389,6 +391,17 @@ func (h *harness) read(region, path, template string) string {
 		h.t.Fatal(err)
 	}
 	return out
+}
+
+// point waits for the address of a Service's load balancer, and points a name at it.
+func (h *harness) point(host, region, namespace, service string) (ip string) {
+	h.t.Helper()
+	h.within(5*time.Minute, "an address for "+service+" in "+region, func() bool {
+		ip = h.read(region, "/api/v1/namespaces/"+namespace+"/services/"+service, "{.status.loadBalancer.ingress[*].ip}")
+		return ip != ""
+	})
+	h.lab("name", host, ip)
+	return ip
 }
 
 // newest returns the address of a ready pod that is not being deleted.
@@ -486,9 +499,6 @@ func (h *harness) handshake(place, address string) time.Duration {
 	return best
 }
 
-// network10 is the first half of an address in 10.0.0.0/8: one region's pods.
-func network10(ip string) string { return ip[:len("10.101.")] }
-
 func ms(d time.Duration) float64 { return float64(d) / 1e6 }
 
 // snapshot lists what a lab could leave on the machine.
@@ -527,7 +537,7 @@ func snapshot(t *testing.T) []string {
 	for _, c := range commands {
 		b, err := os.ReadFile(c)
 		name := strings.ReplaceAll(string(b), "\x00", " ")
-		for _, ours := range []string{"/barrage-lab/", "containerd", "docker-registry", node.InitCommand, wanCommand, "git-serve"} {
+		for _, ours := range []string{"/barrage-lab/", "containerd", "docker-registry", node.InitCommand, wanCommand, "git-serve", names.Command} {
 			if err == nil && strings.Contains(name, ours) {
 				all = append(all, "process "+name)
 			}

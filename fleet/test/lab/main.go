@@ -22,6 +22,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/lab/balancer"
 	"github.com/barrage-im/barrage/fleet/test/lab/gitserver"
+	"github.com/barrage-im/barrage/fleet/test/lab/names"
 	"github.com/barrage-im/barrage/fleet/test/lab/node"
 )
 
@@ -47,6 +48,7 @@ const usage = `usage: lab [--state DIR] [--source DIR] COMMAND
   heal                               remove all rules and reconnect all regions
   push LAYOUT NAME:TAG               push an OCI layout to the registry
   repository NAME                    make a Git repository, print its URL
+  name HOST ADDRESS                  point a name below example.com at an address
 `
 
 // errUsage marks mistakes in the command line.
@@ -112,6 +114,8 @@ func internal(ctx context.Context, args []string, log io.Writer) (bool, error) {
 		return true, gitserver.Serve(ctx, args[1])
 	case balancer.Command:
 		return true, balancer.Serve(ctx, args[1], log)
+	case names.Command:
+		return true, names.Serve(ctx, args[1])
 	case wanCommand:
 		return true, serveWAN(ctx, args[1])
 	}
@@ -174,6 +178,12 @@ var commands = []command{
 			fmt.Fprintln(s.out, digest)
 		}
 		return err
+	}},
+	{"name", 2, "HOST ADDRESS", func(_ context.Context, lab *Lab, args []string, _ streams) error {
+		if _, err := lab.load(); err != nil {
+			return err
+		}
+		return names.Set(lab.names(), args[0], args[1])
 	}},
 	{"repository", 1, "NAME", func(ctx context.Context, lab *Lab, args []string, s streams) error {
 		url, err := gitserver.Create(ctx, lab.git(), args[0])

@@ -19,28 +19,12 @@ var dns string
 var dnsTemplate = template.Must(template.New("dns.yaml").Option("missingkey=error").Parse(dns))
 
 // DNS returns the objects of a region's DNS server. The server resolves the cluster's own
-// names under cluster.local and under the region's domain. It forwards names of other
-// regions to their servers.
-func DNS(lab plan.Lab, region plan.Region, image string) ([]byte, error) {
-	type peer struct{ Domain, Servers string }
+// names under cluster.local, and forwards the lab's public names.
+func DNS(region plan.Region, image string) ([]byte, error) {
 	view := struct {
 		plan.Region
-		Image    string
-		NodePort int
-		Peers    []peer
-	}{Region: region, Image: image, NodePort: plan.DNSNodePort}
-	for _, other := range lab.Regions {
-		if other == region {
-			continue
-		}
-		var servers bytes.Buffer
-		for _, n := range other.All() {
-			if servers.Len() < 200 { // a few are enough to fail over to
-				servers.WriteString(" " + n.IP() + ":" + strconv.Itoa(plan.DNSNodePort))
-			}
-		}
-		view.Peers = append(view.Peers, peer{other.Domain(), servers.String()})
-	}
+		Image, Zone, Public string
+	}{region, image, plan.Zone, plan.WorldIP}
 	var out bytes.Buffer
 	err := dnsTemplate.Execute(&out, view)
 	return out.Bytes(), err

@@ -16,7 +16,7 @@ func TestTemplatesGetWhatTheyName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dns, err := DNS(lab, lab.Regions[0], "dns:v1")
+	dns, err := DNS(lab.Regions[0], "dns:v1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestTemplatesGetWhatTheyName(t *testing.T) {
 		t.Fatal(err)
 	}
 	objects := string(dns) + string(storage)
-	for _, want := range []string{"clusterIP: 10.151.0.10", "us.lab", "10.200.2.1:30053 10.200.2.2:30053", `"/disks/eu-2/2"`} {
+	for _, want := range []string{"clusterIP: 10.151.0.10", "example.com:1053", "forward . 10.200.0.1", `"/disks/eu-2/2"`} {
 		if !strings.Contains(objects, want) {
 			t.Errorf("no %q in\n%s", want, objects)
 		}

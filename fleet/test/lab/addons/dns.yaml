@@ -32,23 +32,17 @@ data:
         }
         ready :8181
         prometheus :9153
-        kubernetes cluster.local {{.Domain}} in-addr.arpa {
+        kubernetes cluster.local in-addr.arpa {
             pods insecure
             ttl 5
         }
         reload
     }
-    {{- range .Peers}}
-    {{.Domain}}:1053 {
+    {{.Zone}}:1053 {
         errors
-        forward .{{.Servers}} {
-            policy sequential
-            health_check 1s
-            max_fails 2
-        }
+        forward . {{.Public}}
         cache 5
     }
-    {{- end}}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -96,9 +90,8 @@ apiVersion: v1
 kind: Service
 metadata: {name: kube-dns, namespace: kube-system, labels: {k8s-app: kube-dns, kubernetes.io/cluster-service: "true"}}
 spec:
-  type: NodePort # so that the other regions' servers can ask
   clusterIP: {{.DNSIP}}
   selector: {k8s-app: kube-dns}
   ports:
-  - {name: dns, port: 53, targetPort: dns, protocol: UDP, nodePort: {{.NodePort}}}
-  - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP, nodePort: {{.NodePort}}}
+  - {name: dns, port: 53, targetPort: dns, protocol: UDP}
+  - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}

@@ -1,8 +1,6 @@
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
-metadata:
-  name: disk
-  annotations: {storageclass.kubernetes.io/is-default-class: "true"}
+metadata: {name: disk} # not the default: some clouds have none
 provisioner: kubernetes.io/no-provisioner
 volumeBindingMode: WaitForFirstConsumer
 {{- range .}}

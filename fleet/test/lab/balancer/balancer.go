@@ -1,10 +1,9 @@
 //go:build linux
 
-// Package balancer takes the place of a cloud's load balancer. It gives Services of type
-// LoadBalancer the address of their region's router, and sends each new connection to a
-// healthy node. It uses the kernel's address translation, so pods see the real addresses
-// of their clients. As with a layer 4 balancer, established connections do not move, even
-// if their node loses power.
+// Package balancer takes the place of a cloud's load balancers. It gives each Service of
+// type LoadBalancer an address on its region's router, and sends each new connection to a
+// node. Like real ones, they hide the addresses of TCP clients, notice late that a node
+// has changed, and do not move established connections.
 package balancer
 
 import (
@@ -14,20 +13,20 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/barrage-im/barrage/fleet/test/lab/daemon"
+	"github.com/barrage-im/barrage/fleet/test/lab/netns"
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
@@ -37,12 +36,12 @@ const Command = "balance"
 
 const name = "balancer"
 
-// every is the time between two checks. A node that has lost its last pod of a Service
-// may get new connections for this long.
-const every = 500 * time.Millisecond
+// ProxyProtocol is an annotation of Services. With "true", their TCP connections begin with
+// a header of the PROXY protocol.
+const ProxyProtocol = "lab.barrage.im/proxy-protocol"
 
-// patience is the timeout of a node's health check.
-const patience = 300 * time.Millisecond
+// every is the time between two checks.
+const every = time.Second
 
 // A settings file says which region is balanced.
 type settings struct {
@@ -69,7 +68,7 @@ func Up(self, dir string, region plan.Region, kubeconfig string) error {
 // Down stops the balancer.
 func Down(dir string) error { return daemon.Stop(dir, name, time.Second) }
 
-// Serve balances until ctx ends. Its rules stay in force afterwards.
+// Serve balances until ctx ends.
 func Serve(ctx context.Context, dir string, log io.Writer) error {
 	var s settings
 	b, err := os.ReadFile(filepath.Join(dir, "balancer.json"))
@@ -88,7 +87,8 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	l := balancer{region: s.Region, client: client}
+	l := balancer{region: s.Region, client: client, proxies: map[string]*proxy{}}
+	defer l.running.Wait()
 	for said := ""; ; {
 		// If the API server does not answer, the last known ports are still sent to the
 		// healthy nodes.
@@ -108,125 +108,110 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 }
 
 type balancer struct {
-	region plan.Region
-	client kubernetes.Interface
-	ports  []port // of all Services
-	rules  string // the rules in force
+	region   plan.Region
+	client   kubernetes.Interface
+	services []corev1.Service // those with an address
+	pools    map[types.UID]pool
+	proxies  map[string]*proxy // by address and port
+	rules    string            // the rules in force
+	running  sync.WaitGroup    // of the proxies
 }
 
-// A port of a Service.
-type port struct {
-	service  string
-	protocol string // tcp or udp
-	port     int32  // at the router
-	node     int32  // on every node
-	health   int32  // port at which a node reports whether it has a pod; 0: every node accepts connections
+func address(s corev1.Service) string {
+	if have := s.Status.LoadBalancer.Ingress; len(have) > 0 {
+		return have[0].IP
+	}
+	return ""
 }
 
-// look reads the Services and gives them their address.
+// look reads the Services and gives them their addresses.
 func (l *balancer) look(ctx context.Context) error {
-	list, err := l.client.CoreV1().Services("").List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	list, err := l.client.CoreV1().Services("").List(ctx, metav1.ListOptions{FieldSelector: "spec.type=LoadBalancer"})
 	if err != nil {
 		return err
 	}
-	l.ports = l.ports[:0]
-	for i := range list.Items {
-		svc := &list.Items[i]
-		if svc.Spec.Type != corev1.ServiceTypeLoadBalancer {
-			continue
-		}
-		for _, p := range svc.Spec.Ports {
-			at := port{
-				service: svc.Namespace + "/" + svc.Name, protocol: strings.ToLower(string(p.Protocol)),
-				port: p.Port, node: p.NodePort, health: svc.Spec.HealthCheckNodePort,
-			}
-			if at.node != 0 {
-				l.ports = append(l.ports, at)
-			}
-		}
-		have := svc.Status.LoadBalancer.Ingress
-		if len(have) == 1 && have[0].IP == l.region.IP() {
-			continue
-		}
-		svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: l.region.IP()}}
-		if _, e := l.client.CoreV1().Services(svc.Namespace).UpdateStatus(ctx, svc, metav1.UpdateOptions{}); e != nil {
+	free := slices.DeleteFunc(l.region.Balancers(), func(ip string) bool {
+		return slices.ContainsFunc(list.Items, func(s corev1.Service) bool { return address(s) == ip })
+	})
+	l.services = nil
+	for _, s := range list.Items {
+		switch {
+		case address(s) != "":
+			l.services = append(l.services, s)
+		case len(free) == 0:
+			err = errors.Join(err, fmt.Errorf("no address is left for the Service %s/%s", s.Namespace, s.Name))
+		default:
+			// In this mode, the cluster's own pods also go through the balancer.
+			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: free[0], IPMode: new(corev1.LoadBalancerIPModeProxy)}}
+			free = free[1:]
+			_, e := l.client.CoreV1().Services(s.Namespace).UpdateStatus(ctx, &s, metav1.UpdateOptions{})
 			err = errors.Join(err, e)
 		}
 	}
 	return err
 }
 
-// set checks the nodes, and updates the rules if they have changed.
-func (l *balancer) set(ctx context.Context) error {
-	takes := map[int32][]string{} // node addresses by the port of the health check
-	for _, p := range l.ports {
-		if _, asked := takes[p.health]; asked {
-			continue
+// set checks the nodes, and updates the proxies and the rules.
+func (l *balancer) set(ctx context.Context) (err error) {
+	tcp, udp := l.routes(ctx)
+	for at, p := range l.proxies {
+		if tcp[at] == nil {
+			p.listener.Close()
+			delete(l.proxies, at)
 		}
-		takes[p.health] = []string{}
+	}
+	for at, r := range tcp {
+		err = errors.Join(err, l.listen(ctx, at, r))
+	}
+	if rules := udpRules(udp); rules != l.rules {
+		if e := netns.NFT(l.region.Namespace(), rules); e != nil {
+			return errors.Join(err, e)
+		}
+		l.rules = rules
+	}
+	return err
+}
+
+// routes checks the nodes, and returns where each port leads now.
+func (l *balancer) routes(ctx context.Context) (tcp map[string]*route, udp []route) {
+	tcp, pools := map[string]*route{}, map[types.UID]pool{}
+	for _, s := range l.services {
+		p := l.pools[s.UID]
+		if p == nil {
+			p = pool{}
+		}
+		pools[s.UID] = p
+		var nodes []string
 		for _, n := range l.region.All() {
-			if healthy(ctx, n.IP(), p.health) {
-				takes[p.health] = append(takes[p.health], n.IP())
+			nodes = append(nodes, n.IP())
+			p.record(n.IP(), healthy(ctx, n.IP(), s.Spec.HealthCheckNodePort), time.Now())
+		}
+		for _, port := range s.Spec.Ports {
+			r := route{address(s), port.Port, p.targets(nodes), port.NodePort, s.Annotations[ProxyProtocol] == "true"}
+			if port.Protocol == corev1.ProtocolUDP {
+				udp = append(udp, r)
+			} else {
+				tcp[net.JoinHostPort(r.ip, fmt.Sprint(r.port))] = &r
 			}
 		}
 	}
-	rules := Rules(l.region.IP(), l.ports, func(p port) []string { return takes[p.health] })
-	if rules == l.rules {
+	l.pools = pools
+	return tcp, udp
+}
+
+// listen sends the new connections of an address along a route.
+func (l *balancer) listen(ctx context.Context, at string, r *route) error {
+	if p := l.proxies[at]; p != nil {
+		p.route.Store(r)
 		return nil
 	}
-	cmd := exec.CommandContext(ctx, "nft", "-f", "-")
-	cmd.Stdin = strings.NewReader(rules)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("nft: %w: %s\n%s", err, out, rules)
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", at)
+	if err != nil {
+		return err
 	}
-	l.rules = rules
+	p := &proxy{listener: listener}
+	p.route.Store(r)
+	l.proxies[at] = p
+	l.running.Go(func() { p.serve(ctx) })
 	return nil
-}
-
-// healthy asks a node whether it has a pod that accepts connections. Without a health
-// check port, it checks that the kubelet is running.
-func healthy(ctx context.Context, ip string, at int32) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if at == 0 {
-		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(ip, "10250"))
-		if err != nil {
-			return false
-		}
-		return conn.Close() == nil
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/healthz", ip, at), nil)
-	if err != nil {
-		return false
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return false
-	}
-	resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
-}
-
-// Rules returns the nftables rules for the ports at a router's address. A port without a
-// healthy node has no rule, so the router refuses connections to it.
-func Rules(router string, ports []port, nodes func(port) []string) string {
-	var b strings.Builder
-	b.WriteString("table ip balancer\ndelete table ip balancer\ntable ip balancer {\n")
-	b.WriteString("\tchain arrive {\n\t\ttype nat hook prerouting priority dstnat;\n")
-	for _, p := range slices.SortedFunc(slices.Values(ports), func(a, b port) int { return int(a.port) - int(b.port) }) {
-		to := nodes(p)
-		if len(to) == 0 {
-			continue
-		}
-		var choice []string
-		for i, ip := range to {
-			choice = append(choice, fmt.Sprintf("%d : %s", i, ip))
-		}
-		fmt.Fprintf(&b, "\t\tip daddr %s %s dport %d dnat to numgen random mod %d map { %s } : %d comment \"%s\"\n",
-			router, p.protocol, p.port, len(to), strings.Join(choice, ", "), p.node, p.service)
-	}
-	// Otherwise, replies to a connection from one node to another would bypass the
-	// router.
-	b.WriteString("\t}\n\tchain leave {\n\t\ttype nat hook postrouting priority srcnat;\n\t\tiifname br0 oifname br0 ct status dnat masquerade\n\t}\n}\n")
-	return b.String()
 }

@@ -62,6 +62,11 @@ func IP(name string, lines ...string) error {
 	return run(strings.Join(lines, "\n"), "ip", "-n", name, "-batch", "-")
 }
 
+// NFT loads rules of nftables in a namespace.
+func NFT(name, rules string) error {
+	return Do(name, func() error { return run(rules, "nft", "-f", "-") })
+}
+
 // Do runs f inside a namespace. Processes that f starts stay in it; sockets
 // that it opens do too.
 func Do(name string, f func() error) error {

@@ -85,7 +85,7 @@ func router(region plan.Region) error {
 	); err != nil {
 		return err
 	}
-	return netns.IP(ns,
+	lines := []string{
 		"link set lo up",
 		"link add br0 type bridge",
 		"link set br0 up",
@@ -93,7 +93,21 @@ func router(region plan.Region) error {
 		fmt.Sprintf("link set %s up", uplink),
 		fmt.Sprintf("route add %s dev %s src %s", plan.WorldIP, uplink, region.IP()),
 		fmt.Sprintf("route add default via %s src %s", plan.WorldIP, region.IP()),
-	)
+	}
+	for _, ip := range region.Balancers() {
+		lines = append(lines, "address add "+ip+"/32 dev lo")
+	}
+	if err := netns.IP(ns, lines...); err != nil {
+		return err
+	}
+	// Pods leave their region with the router's address, as through a NAT gateway.
+	return netns.NFT(ns, fmt.Sprintf(`table ip gateway {
+	chain leave {
+		type nat hook postrouting priority srcnat;
+		ip saddr %s oifname != br0 snat to %s
+	}
+}
+`, region.Pods(), region.IP()))
 }
 
 // Plug makes a node's namespace and its cable to the router.

@@ -4,9 +4,9 @@
 // addresses, namespaces. It is pure.
 //
 // Region I (counted from 1) has a router at 10.200.I.254, nodes at 10.200.I.N,
-// pods of node N in 10.(100+I).N.0/24 and services in 10.(150+I).0.0/16. Pods
-// reach pods of every region by address; services stay in their region. What
-// is outside of every region (registry, Git server, people) is at 10.200.0.1.
+// pods of node N in 10.(100+I).N.0/24 and services in 10.(150+I).0.0/16. Its
+// load balancers begin at 10.200.I.101. Other regions reach neither its pods nor its
+// services. What is outside of every region (registry, Git, DNS, people) is at 10.200.0.1.
 package plan
 
 import (
@@ -34,8 +34,11 @@ const (
 // APIPort is where each region's API server listens, on its router's address.
 const APIPort = 6443
 
-// DNSNodePort is where a region's DNS server is reached from other regions.
-const DNSNodePort = 30053
+// Zone has the names that resolve everywhere in the lab.
+const Zone = "example.com"
+
+// maxBalancers is the number of addresses for a region's load balancers.
+const maxBalancers = 32
 
 // Disks is the number of volumes on each node.
 const Disks = 3
@@ -143,9 +146,14 @@ func (r Region) DNSIP() string { return fmt.Sprintf("10.%d.0.10", 150+r.Index) }
 // Server is the API server's URL.
 func (r Region) Server() string { return fmt.Sprintf("https://%s:%d", r.IP(), APIPort) }
 
-// Domain is the region's DNS zone as other regions see it. The local name
-// NAME.NAMESPACE.svc.cluster.local is NAME.NAMESPACE.svc.DOMAIN in every region.
-func (r Region) Domain() string { return r.Name + ".lab" }
+// Balancers lists the addresses for the region's load balancers.
+func (r Region) Balancers() []string {
+	ips := make([]string, maxBalancers)
+	for i := range ips {
+		ips[i] = fmt.Sprintf("10.200.%d.%d", r.Index, MaxNodes+1+i)
+	}
+	return ips
+}
 
 // All lists the region's nodes.
 func (r Region) All() []Node {

@@ -36,7 +36,7 @@ func TestEveryAddressLeadsBackToItsRegion(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, region := range lab.Regions {
-		addrs := []string{region.IP()}
+		addrs := append(region.Balancers(), region.IP())
 		for _, n := range region.All() {
 			addrs = append(addrs, n.IP(), netip.MustParsePrefix(n.Pods()).Addr().Next().String())
 		}

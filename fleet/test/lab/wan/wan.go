@@ -335,14 +335,15 @@ func open(region plan.Region) (f *os.File, err error) {
 	return f, err
 }
 
-// connect routes a region's traffic for all other regions through its device.
+// connect routes a region's traffic for all other regions through its device. Their pods
+// cannot be reached.
 func (r *router) connect(region plan.Region) error {
 	lines := []string{fmt.Sprintf("link set %s mtu %d up", device, mtu)}
 	for _, other := range r.lab.Regions {
 		if other != region {
 			lines = append(lines,
 				fmt.Sprintf("route replace %s dev %s src %s", other.Network(), device, region.IP()),
-				fmt.Sprintf("route replace %s dev %s src %s", other.Pods(), device, region.IP()))
+				"route replace blackhole "+other.Pods())
 		}
 	}
 	return netns.IP(region.Namespace(), lines...)

@@ -1,0 +1,70 @@
+//go:build linux
+
+package balancer
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+)
+
+// notice is how long a node must be healthy, or unhealthy, before a balancer believes it.
+// On AWS, two checks that are ten seconds apart must fail.
+const notice = 20 * time.Second
+
+// patience is the timeout of a node's health check.
+const patience = 500 * time.Millisecond
+
+// A pool has what the balancer of a Service believes about the nodes, by their addresses.
+type pool map[string]belief
+
+type belief struct {
+	healthy   bool
+	confirmed time.Time // when a check last agreed
+}
+
+// record takes the result of a check. The first one is believed at once.
+func (p pool) record(node string, healthy bool, now time.Time) {
+	if b, known := p[node]; !known || b.healthy == healthy || now.Sub(b.confirmed) >= notice {
+		p[node] = belief{healthy, now}
+	}
+}
+
+// targets returns the nodes that get new connections: the healthy ones, or else all.
+func (p pool) targets(nodes []string) (healthy []string) {
+	for _, node := range nodes {
+		if p[node].healthy {
+			healthy = append(healthy, node)
+		}
+	}
+	if len(healthy) == 0 {
+		return nodes
+	}
+	return healthy
+}
+
+// healthy asks a node whether it has a pod that accepts connections. Without a health
+// check port, it checks that the kubelet is running.
+func healthy(ctx context.Context, ip string, at int32) bool {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if at == 0 {
+		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(ip, "10250"))
+		if err != nil {
+			return false
+		}
+		return conn.Close() == nil
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/healthz", ip, at), nil)
+	if err != nil {
+		return false
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return false
+	}
+	resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}
