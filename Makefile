@@ -199,7 +199,7 @@ release: ## the files of release VERSION, into bin/release: archives, image, npm
 	@go run ./fleet/release --version "$(VERSION)" --out bin/release --platforms "$(PLATFORMS)"
 
 # The lab is a module of its own and needs root; see fleet/test/lab/README.md.
-LAB_SYSTEM := containerd runc containernetworking-plugins nftables iptables ipset iproute2 docker-registry git
+LAB_SYSTEM := containerd runc containernetworking-plugins nftables iptables ipset iproute2 docker-registry git openssh-client openssl curl prometheus
 
 .PHONY: lab-up
 lab-up: .lab-system bin/barrage-lab ## three real regional clusters on this machine (root)
@@ -210,7 +210,7 @@ lab-down: bin/barrage-lab ## stop them, leave nothing behind
 	bin/barrage-lab down
 
 .PHONY: test-lab
-test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## docs/guide/fleet.md on three real clusters, then faults under load (root)
+test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## the guides for Kubernetes on real clusters, then faults under load (root)
 	$(MAKE) --no-print-directory test-mesh
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
 	cd fleet/test/lab && go test -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image

@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,56 +14,115 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/lab/image"
+	"github.com/barrage-im/barrage/fleet/test/lab/names"
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
-// Runs the commands of docs/guide/fleet.md unchanged, from an empty repository to three regions
-// that serve one chat. Then it tests changes and failures of the fleet while clients keep
-// sending. The lab in state must be running.
+const (
+	fleetGuide   = "../../../docs/guide/fleet.md"
+	rolloutGuide = "../../../docs/guide/rollouts.md"
+)
+
+// Runs the commands of the guides unchanged, from an empty repository to three regions that
+// serve one chat, and back. In between, it changes and breaks the fleet while clients keep
+// sending. The lab in state must be running. Sections share only what is in the lab.
 func testFleet(t *testing.T, state string, given supply) {
-	f := newFleet(t, state)
-	f.supply = given
-	first := ""
-	f.step("sections 1 to 5: three regions from nothing", func() {
-		f.digest = lastDigest.FindString(f.follow("1. What you need"))
-		first = f.digest
+	section := func(name string, do func(*fleet)) bool {
+		return t.Run(name, func(t *testing.T) {
+			f := newFleet(t, state)
+			f.supply = given
+			defer f.explain()
+			do(f)
+		})
+	}
+	if !section("start", (*fleet).starts) {
+		return
+	}
+	section("strict fields", (*fleet).strictly)
+	section("strangers", (*fleet).strangers)
+	section("drift", (*fleet).drifts)
+	section("discovery and console", (*fleet).directs)
+	section("back end", (*fleet).servesBackEnd)
+	section("client addresses", (*fleet).seesAddresses)
+	section("drill", func(f *fleet) { f.follow(asOperator); f.follow("Run a drill") })
+	section("unsigned commit", (*fleet).smuggles)
+	section("bad versions", (*fleet).rollsBack)
+	section("new description", func(f *fleet) { f.underLoad("a description through all waves, found by polling", f.describes) })
+	section("announced event", (*fleet).announces)
+	section("crowd", (*fleet).crowds)
+	section("forecast", (*fleet).foresees)
+	section("new image", func(f *fleet) { f.underLoad("an image through all waves, by webhook", f.pushes) })
+	section("faults", (*fleet).suffers)
+	section("removal", (*fleet).removes)
+	section("last release", (*fleet).upgrades)
+}
+
+// starts follows the guide until the fleet serves a chat.
+func (f *fleet) starts() {
+	for _, r := range f.regions() {
+		f.sh("kubectl config rename-context " + r + " " + r + "-1")
+	}
+	f.sh("git config --global user.name ann && git config --global user.email ann@example.com")
+	f.installsNeighbour()
+	f.step("three regions from nothing", func() {
+		digest := lastDigest.FindString(f.follow("1. What you need"))
 		f.follow("2. Keys")
+		f.changes = []string{f.printed("3. Describe it"), version("1.0.0", digest), small, inTheLab}
 		f.follow("3. Describe it")
+		careless := f.variant(`{core: {storage_class: ""}, regions: [{name: ap, clusters: [{name: ap-1, flux: {existing: false}}]}]}`)
+		if out, err := f.try("barrage fleet check " + careless); err == nil || !strings.Contains(out, "no default storage class") || !strings.Contains(out, "Flux is already installed") {
+			f.t.Errorf("the check overlooks the storage class or the other team's Flux: %v", err)
+		}
 		f.follow("4. Render it")
 		f.follow("5. Start it")
+		for _, r := range f.regions() {
+			f.point("core-"+r+".example.com", r, "barrage", "core-"+r+"-1-0")
+		}
+		for _, r := range f.regions() {
+			f.point(r+".example.com", r, "barrage", "edge")
+			f.point("quic-"+r+".example.com", r, "barrage", "edge-quic")
+		}
+		f.follow("6. Point the names")
+		f.follow("7. Use it")
 		if r := f.report("soak.json"); r.Acknowledged == 0 || r.Delivered != 6*r.Acknowledged {
-			t.Errorf("%+v", r)
+			f.t.Errorf("%+v", r)
 		}
 	})
-	f.step("every object, with strict fields", f.strictly)
-	f.step("clients are told where to go", f.directs)
-	f.step("strangers are kept out", f.strangers)
-	f.step("drift", f.drifts)
-	f.step("a commit without a signature", f.smuggles)
-	f.digest = f.push("probe.tar", "9.9.9")
-	unready := f.rolls()
-	f.crowds()
-	f.step("edges come before a crowd that three days of history announce", f.foresees)
-	f.step("a version that is never ready stops in the canary region", func() { unready.fails("health check failed") })
-	// Each rollout begins while the canary region is still rolling back the previous one.
+	f.sh(f.command("barrage fleet check"))
+	if f.servesMetrics("eu") {
+		f.t.Error("a new fleet takes the external metrics API")
+	}
+}
+
+// rollsBack tries three bad versions. Each rollout begins while the canary region is still
+// rolling back the previous one.
+func (f *fleet) rollsBack() {
+	f.step("a version that is never ready", func() {
+		f.rolls(version("9.9.9", f.push("probe.tar", "9.9.9"))).fails("health check failed")
+	})
 	for _, bad := range []struct{ plant, evidence string }{
 		{"refuse-publishes", "publishes are refused"},
 		{"drop-connections", "connections end a minute"},
 	} {
 		f.underLoad("a version that is ready, and does "+bad.plant, func() {
-			f.digest = f.pack(f.planted, "2.0.0-"+bad.plant, "BARRAGE_PLANT="+bad.plant)
-			f.rolls().fails(bad.evidence)
+			tag := "2.0.0-" + bad.plant
+			f.rolls(version(tag, f.pack(f.planted, tag, "BARRAGE_PLANT="+bad.plant))).fails(bad.evidence)
 		})
 	}
-	f.digest, f.tag = first, "1.0.0"
 	f.step("the canary region is as it was", f.settled)
-	f.underLoad("section 6: a description through all waves, found by polling; what it drops is gone", f.describes)
-	f.underLoad("section 7: a new image through all waves, by webhook and nobody's hand", func() { f.pushes(f.planted) })
+}
+
+// suffers takes processes, a machine and a region away.
+func (f *fleet) suffers() {
+	f.follow(asOperator)
 	f.underLoad("an edge deleted", func() {
 		f.kubectl("eu", "", "-n", "barrage", "delete", "pod", "--wait", f.pod("eu", "edge"))
 	})
 	f.underLoad("the leaders' core node deleted", func() {
 		f.replaces("eu", "core-eu-1-0", func() { f.kubectl("eu", "", "-n", "barrage", "delete", "pod", "--wait", "core-eu-1-0") })
+	})
+	f.underLoad("a region drained, and taken back", func() {
+		f.sh("barrage region drain ap --reason maintenance && barrage region list && barrage region return ap")
 	})
 	f.underLoad("the machine of the leaders' core node and an edge without power for 10 s", func() {
 		machine := f.kubectl("eu", "", "-n", "barrage", "get", "pod", "core-eu-1-0", "-o", "jsonpath={.spec.nodeName}")
@@ -77,19 +137,16 @@ func testFleet(t *testing.T, state string, given supply) {
 		f.pause(10 * time.Second)
 		f.lab("restore", "ap")
 	})
-	f.underLoad("a region drained, and taken back", f.drains)
 	f.settled()
 }
 
-// directs asks a region's federation process for endpoints, as a client does.
-func (f *fleet) directs() {
-	f.t.Helper()
-	told := f.sh(`kubectl --context eu-1 -n barrage port-forward deploy/federation 8070 > /dev/null &
-curl --silent --show-error --retry 30 --retry-delay 1 --retry-connrefused 'http://127.0.0.1:8070/v1/endpoints?region=us'
-kill $!`)
-	us, eu := strings.Index(told, "wss://10.200.2.254/"), strings.Index(told, "wss://10.200.1.254/")
-	if us < 0 || eu < us || !strings.Contains(told, "quic://10.200.1.254:443") {
-		f.t.Errorf("clients of us are told %s", told)
+// explain shows the clusters after a failure.
+func (f *fleet) explain() {
+	if !f.t.Failed() {
+		return
+	}
+	for _, r := range f.regions() {
+		_, _ = f.try("kubectl --context " + r + "-1 --request-timeout=10s get pods,kustomizations,hpa --all-namespaces") // try logs the output
 	}
 }
 
@@ -104,22 +161,15 @@ func (f *fleet) strangers() {
 	if f.answers("us", stranger, page, "barrage_edge_") {
 		f.t.Error("a pod that no policy names reads the metrics of an edge")
 	}
-	f.kubectl("us", "", "label", "namespace", "default", "barrage.im/metrics=true")
+	const api = "/fetch?url=http://edge-api.barrage:8070/v1/openapi.json"
+	if f.answers("us", stranger, api, "") {
+		f.t.Error("a pod that no policy names reaches the server API")
+	}
+	f.kubectl("us", "", "label", "namespace", "default", "barrage.im/metrics=true", "barrage.im/api=true")
+	defer f.kubectl("us", "", "label", "namespace", "default", "barrage.im/metrics-", "barrage.im/api-")
+	f.ask("us", stranger, api, "/v1/rooms")
 	f.ask("us", stranger, page, "barrage_edge_")
 	f.kubectl("us", probes, "delete", "--wait=false", "-f", "-")
-}
-
-// drains takes a region out of service, as for maintenance, and brings it back.
-func (f *fleet) drains() {
-	f.t.Helper()
-	f.sh("barrage cert issue --dir ../keys/pki --role operator --name ann --out ../keys/operator")
-	core := f.kubectl("us", "", "-n", "barrage", "get", "pod", "core-us-1-0", "-o", "jsonpath={.status.podIP}")
-	region := func(command string) {
-		f.t.Logf("barrage region %s:\n%s", command, indent(f.sh("barrage region "+command+" --tls ../keys/operator --server "+core+":7000")))
-	}
-	region("drain ap --reason maintenance")
-	region("list")
-	region("return ap")
 }
 
 // settled waits until every region runs what is described.
@@ -129,9 +179,10 @@ func (f *fleet) settled() {
 	f.sh("barrage fleet status fleet/fleet.yaml --wait 6m")
 }
 
-// rolls starts the rollout of the version that is meant for the description.
-func (f *fleet) rolls() task {
+// rolls starts the rollout of a change to the description.
+func (f *fleet) rolls(change string) task {
 	f.t.Helper()
+	f.changes = []string{change}
 	f.sh(f.command("git checkout"))
 	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
 	return f.background(f.command("barrage fleet rollout"))
@@ -155,10 +206,8 @@ type fleet struct {
 	tutorial
 	supply
 	t       *testing.T
-	root    string // of the project
-	digest  string // of the image to put into the description
-	tag     string
-	changes []string        // other changes of the description: pairs of an old and a new text
+	root    string          // of the project
+	changes []string        // what the reader merges into the description in $EDITOR, as YAML
 	clients int             // number of clients in underLoad
 	ended   map[string]bool // restarts that have been reported, by pod and restart count
 }
@@ -173,72 +222,35 @@ func newFleet(t *testing.T, lab string) *fleet {
 		t.Fatal(err)
 	}
 	url := strings.TrimSpace(h.lab("repository", "fleet"))
-	state := t.TempDir()
+	state, dir := filepath.Join(lab, "shell"), filepath.Join(lab, "reader")
 	built, err := h.located().built()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(built.Kube, filepath.Join(state, "kubectl")); err != nil {
-		t.Fatal(err)
+	config := filepath.Join(state, "kubeconfig")
+	if !isFile(config) {
+		if err := errors.Join(os.Mkdir(state, 0o755), os.Mkdir(dir, 0o755), os.Symlink(built.Kube, filepath.Join(state, "kubectl")),
+			os.Rename(strings.TrimSpace(h.lab("kubeconfig")), config)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	pairs := []string{
 		"https://git.example.com/live/fleet.git", url, "registry.example.com/", plan.Registry + "/", "make image ", "make -s --no-print-directory -C " + root + " image PLATFORMS=linux/amd64 ",
 		"barrage fleet rollout fleet/fleet.yaml ", "barrage fleet rollout fleet/fleet.yaml --every 2s ",
+		"2030-07-21T19:00Z", time.Now().Add(90 * time.Second).UTC().Format(time.RFC3339), "2030-07-21T22:00Z", time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
 	}
-	config := strings.TrimSpace(h.lab("kubeconfig"))
-	for i, r := range h.regions() {
-		ip := fmt.Sprintf("10.200.%d.254", i+1)
-		pairs = append(pairs, r+".example.com", ip, r+"-1.example.com", r+".lab")
-	}
-	f := &fleet{harness: h, t: t, root: root, tag: "1.0.0", clients: 6, ended: map[string]bool{}, tutorial: tutorial{
-		t: t, commands: readTutorial(t, "../../../docs/guide/fleet.md"), dir: t.TempDir(), state: state, names: strings.NewReplacer(pairs...),
+	f := &fleet{harness: h, t: t, root: root, clients: 6, ended: map[string]bool{}, tutorial: tutorial{
+		t: t, commands: append(readTutorial(t, fleetGuide), readTutorial(t, rolloutGuide)...),
+		dir: dir, state: state, names: strings.NewReplacer(pairs...), resolver: names.Resolver(h.located().names()),
 		env: []string{"PATH=" + state + ":" + root + "/bin:" + os.Getenv("PATH"), "KUBECONFIG=" + config, "GIT_CONFIG_GLOBAL=" + state + "/gitconfig"},
 	}}
 	f.tutorial.edit = f.edit
-	for _, r := range h.regions() {
-		f.sh("kubectl config rename-context " + r + " " + r + "-1")
-	}
-	f.sh("git config --global user.name ann && git config --global user.email ann@example.com")
 	return f
 }
-
-// edit makes the reader's changes to the description: the version, the keys, and a
-// smaller size.
-func (f *fleet) edit(file string) {
-	f.t.Helper()
-	b, err := os.ReadFile(file)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	pem, err := os.ReadFile(filepath.Join(f.dir, "keys/tokens.pub.pem"))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	text := f.names.Replace(string(b))
-	text = strings.NewReplacer(f.changes...).Replace(text)
-	text = regexp.MustCompile(`(?m)^  tag: \S+`).ReplaceAllString(text, "  tag: "+f.tag)
-	text = regexp.MustCompile(`sha256:[0-9a-f]{64}`).ReplaceAllString(text, strings.TrimSpace(f.digest))
-	if strings.Contains(text, "replace this") {
-		text = regexp.MustCompile(`(?s) +-----BEGIN.*END PUBLIC KEY-----\n`).ReplaceAllString(text, "        "+strings.ReplaceAll(strings.TrimSpace(string(pem)), "\n", "\n        ")+"\n")
-		text = strings.NewReplacer(
-			"# signers:", "signers:", "\ngit:\n", "\nflux: {registry: "+plan.Registry+"/fluxcd, timeout: 1m}\ngit:\n  interval: 5s\n",
-			"\ncore:\n", "\ncore:\n  storage: 1GiB\n  cpu: 50m\n  memory: 512MiB\n", "\nedge:\n", "\nedge:\n  cpu: 50m\n  memory: 256MiB\n",
-			"mode: forecast-only", "mode: publish", "drain: 20s", "drain: 5s", "soak: 10m", "soak: 10s", "soak: 30m", "soak: 5s", "latency: 500ms", "latency: "+patient+", reconnects: 50",
-		).Replace(text)
-	}
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		f.t.Fatal(err)
-	}
-}
-
-// patient is the gate's limit for acknowledgements. It is high because three regions and
-// their control planes share two processors.
-const patient = "3s"
 
 // push pushes another program under the name of a version.
 func (f *fleet) push(archive, tag string) string {
 	f.t.Helper()
-	f.tag = tag
 	layout := f.t.TempDir()
 	f.sh("tar -xf " + filepath.Join(f.images(), archive) + " -C " + layout)
 	return strings.TrimSpace(f.lab("push", layout, "barrage:"+tag))
@@ -247,7 +259,6 @@ func (f *fleet) push(archive, tag string) string {
 // pack makes an image of a binary, which runs with env, and pushes it.
 func (f *fleet) pack(binary, tag string, env ...string) string {
 	f.t.Helper()
-	f.tag = tag
 	layout := filepath.Join(f.t.TempDir(), "image")
 	if err := image.Layout(layout, binary, env...); err != nil {
 		f.t.Fatal(err)
@@ -281,13 +292,14 @@ func (f *fleet) report(file string) (a account) {
 }
 
 // underLoad does something to the fleet while clients of every region send messages,
-// those of eu over QUIC. No message may be lost, duplicated or out of order, and no
-// application may see an error.
+// over QUIC (eu), WebSocket (us) and TCP (ap). No message may be lost, duplicated or out of
+// order, and no application may see an error.
 func (f *fleet) underLoad(what string, do func()) {
 	f.t.Helper()
 	f.step(what, func() {
 		f.t.Helper()
-		talkers := f.background(strings.NewReplacer("--duration 10s", "--duration 20m", "soak.json", "load.json", "wss://10.200.1.254/v1/ws", "quic://10.200.1.254:443").Replace(f.command("barrage bench soak")) + fmt.Sprintf(" --rate 30 --clients %d", f.clients))
+		talkers := f.background(strings.NewReplacer("--duration 10s", "--duration 20m", "soak.json", "load.json",
+			"wss://eu.example.com/v1/ws", "quic://quic-eu.example.com:443", "wss://ap.example.com/v1/ws", "tcps://ap.example.com:8444").Replace(f.command("barrage bench soak")) + fmt.Sprintf(" --rate 30 --clients %d", f.clients))
 		f.pause(3 * time.Second)
 		do()
 		f.pause(5 * time.Second)
@@ -346,8 +358,8 @@ func (f *fleet) replaces(region, pod string, do func()) {
 	})
 }
 
-// pod is the name of a part's pod.
+// pod is the name of a part's newest pod. Older ones may be stopping.
 func (f *fleet) pod(region, part string) string {
 	f.t.Helper()
-	return f.kubectl(region, "", "-n", "barrage", "get", "pod", "-l", "app.kubernetes.io/name="+part, "-o", "jsonpath={.items[0].metadata.name}")
+	return f.kubectl(region, "", "-n", "barrage", "get", "pod", "-l", "app.kubernetes.io/name="+part, "--sort-by=.metadata.creationTimestamp", "-o", "jsonpath={.items[-1].metadata.name}")
 }

@@ -3,10 +3,8 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,25 +36,30 @@ var definitions = map[string][]string{
 }
 
 // everything has the options of a description that this fleet does not use.
-var everything = strings.NewReplacer(
-	"\npredictor:\n", "\noptions: {service_monitor: true, istio: true}\n"+
-		"secrets: {certificates: cert-manager, issuer: barrage, public_issuer: letsencrypt, decryption: sops-age}\n"+
-		"predictor:\n  prometheus: http://prometheus.monitoring:9090\n",
-	"autoscaler: adapter", "autoscaler: keda",
-	"timeout: 1m}", "timeout: 1m, images: true, policy: 1.x, pull: registry, webhook: hook, alerts: 'https://alerts.example.com/flux', alert_key: alerts}",
-)
+const everything = `
+options: {service_monitor: true, istio: true}
+secrets: {certificates: cert-manager, issuer: barrage, public_issuer: letsencrypt, decryption: sops-age}
+predictor: {prometheus: "http://prometheus.monitoring:9090", autoscaler: keda}
+flux: {images: true, policy: 1.x, pull: registry, webhook: hook, alerts: "https://alerts.example.com/flux", alert_key: alerts}
+regions: [{name: us, clusters: [{name: us-1, autoscaler: adapter}]}]
+`
 
 // A supply has what the fleet tests need from outside the lab. It is built before the
 // clusters start, because they would use half of the processor time.
 type supply struct {
 	planted     string   // a Barrage binary with planted bugs that can be switched on
+	released    string   // the binary of the last release
 	definitions []string // of objects
 }
 
 func supplies(t *testing.T) (s supply) {
 	t.Helper()
 	dir := t.TempDir()
-	s.planted = filepath.Join(dir, "barrage")
+	bin, err := filepath.Abs("../../../bin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.planted, s.released = filepath.Join(bin, "planted", "barrage"), buildRelease(t, bin)
 	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../../..", "-trimpath", "-tags", "grpcnotrace,plantedbugs", "-ldflags=-w", "-o", s.planted, ".")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -86,14 +89,7 @@ func supplies(t *testing.T) (s supply) {
 func (f *fleet) strictly() {
 	f.t.Helper()
 	dir := f.t.TempDir()
-	text, err := os.ReadFile(filepath.Join(f.where(), "fleet/fleet.yaml"))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "all.yaml"), []byte(everything.Replace(string(text))), 0o600); err != nil {
-		f.t.Fatal(err)
-	}
-	f.sh("barrage fleet render " + dir + "/all.yaml --out " + dir + "/all")
+	f.sh("barrage fleet render " + f.variant(everything) + " --out " + dir + "/all")
 	flux, err := os.ReadFile(filepath.Join(dir, "all/clusters/eu/eu-1/flux-system/gotk-components.yaml"))
 	if err != nil {
 		f.t.Fatal(err)
@@ -115,6 +111,7 @@ func (f *fleet) strictly() {
   kubectl --context ` + at + ` apply --server-side --force-conflicts --dry-run=server --validate=strict -k $part > /dev/null
 done`)
 	}
+	f.sh("kubectl --context us-1 apply --server-side --force-conflicts --dry-run=server --validate=strict -k " + dir + "/all/clusters/us/us-1/predictor")
 	// The predictor may set the deletion cost of pods, and nothing else.
 	pods := f.client("eu", "system:serviceaccount:barrage:predictor").Resource(schema.GroupVersionResource{Version: "v1", Resource: "pods"}).Namespace("barrage")
 	patch := func(text string) error {
@@ -159,7 +156,7 @@ for c in clusters/*/*; do
 done
 git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:main`)
 	verified := func(region string) string {
-		return f.read(region, "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/gitrepositories/flux-system", `{.status.conditions[?(@.type=="SourceVerified")].status}`)
+		return f.read(region, "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/gitrepositories"+ofTheFleet(region), `{.items[*].status.conditions[?(@.type=="SourceVerified")].status}`)
 	}
 	for _, r := range f.regions() {
 		f.wait(r+" refuses a commit without a signature", func() bool { return verified(r) == "False" })
@@ -178,67 +175,82 @@ git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:
 	}
 	head := strings.TrimSpace(f.sh("git revert --no-edit -S HEAD > /dev/null && git push --quiet origin HEAD:main && git rev-parse HEAD"))
 	for _, r := range f.regions() {
-		f.wait(r+" takes the next signed commit, in all parts", func() bool {
-			applied := strings.Fields(f.read(r, "/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations", "{.items[*].status.lastAppliedRevision}"))
+		f.within(3*time.Minute, r+" takes the next signed commit, in all parts", func() bool {
+			applied := strings.Fields(f.read(r, "/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations"+ofTheFleet(r), "{.items[*].status.lastAppliedRevision}"))
 			return !slices.ContainsFunc(applied, func(revision string) bool { return revision != "main@sha1:"+head })
 		})
 	}
 }
 
-// describes rolls out a description that has changed, as section 6 says: without a
-// predictor, and with what section 7 needs.
+// describes rolls out a new description: with predictive scaling, what automatic rollouts
+// need, a patch, and another object of the user's own.
 func (f *fleet) describes() {
 	f.t.Helper()
-	f.changes = []string{"mode: publish", "mode: off", "interval: 5s", "interval: 10m", "timeout: 1m}", "timeout: 3m, webhook: fleet-webhook, images: true, policy: 1.x}"}
+	f.changes = []string{f.printed("Predictive scaling"), `
+git: {interval: 10m}
+flux: {timeout: 3m, webhook: fleet-webhook, images: true, policy: 1.x}
+objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: added, namespace: barrage}}]
+patches:
+  - target: {kind: Deployment, name: predictor}
+    patch: [{op: add, path: /spec/template/metadata/labels/patched, value: here}]
+`}
+	created := func(region, configMap string) string {
+		return f.read(region, "/api/v1/namespaces/barrage/configmaps/"+configMap, "{.metadata.creationTimestamp}")
+	}
+	if created("ap", "dropped") == "" {
+		f.t.Error("the first description's own object is missing")
+	}
 	f.sh(f.command("for c in eu-1 us-1 ap-1; do\n  kubectl --context $c -n flux-system create secret generic fleet-webhook"))
 	began, seen := time.Now(), f.applications()
-	f.follow("6. Roll out a version")
-	f.took(began, seen)
-	for _, r := range f.regions() {
-		if out := f.kubectl(r, "", "-n", "barrage", "get", "all", "-l", "app.kubernetes.io/name=predictor", "-o", "name"); out != "" {
-			f.t.Errorf("%s still has what the description dropped: %s", r, out)
+	f.follow("Roll out a version")
+	for r, wave := range f.took(began, seen) {
+		patched := f.read(r, "/api/v1/namespaces/barrage/pods?labelSelector=patched", "{.items[0].metadata.creationTimestamp}")
+		if added := created(r, "added"); min(added, patched) < wave.UTC().Format(time.RFC3339) {
+			f.t.Errorf("the wave of %s began at %s, but it got the object at %q and the patch at %q", r, wave, added, patched)
+		}
+		if created(r, "dropped") != "" {
+			f.t.Errorf("%s still has what the description dropped", r)
 		}
 	}
 }
 
 // took reports the duration of each wave since the given time, from its commit until the
-// last part has applied it.
-func (f *fleet) took(began time.Time, seen *applications) {
+// last part has applied it. It returns the time of each region's commit.
+func (f *fleet) took(began time.Time, seen *applications) map[string]time.Time {
 	f.t.Helper()
 	commits := strings.Fields(f.sh(`git fetch --quiet origin main && git log FETCH_HEAD --since=@` + strconv.FormatInt(began.Unix()-1, 10) + ` --grep='^Fleet-Wave: ' --reverse --format=%H:%ct`))
 	if len(commits) != len(f.regions()) {
 		f.t.Fatalf("%d waves were committed: %q", len(commits), commits)
 	}
 	var text []string
-	var first time.Time
+	waves := map[string]time.Time{}
 	for i, r := range f.regions() {
 		commit, at, _ := strings.Cut(commits[i], ":")
 		seconds, err := strconv.ParseInt(at, 10, 64)
 		if err != nil {
 			f.t.Fatal(err)
 		}
-		if i == 0 {
-			first = time.Unix(seconds, 0)
-		}
+		waves[r] = time.Unix(seconds, 0)
 		live := seen.when(r, commit)
 		if live.IsZero() {
 			f.t.Errorf("%s has never been at %s", r, commit)
 		}
-		text = append(text, fmt.Sprintf("%s live %.0f s after its commit", r, live.Sub(time.Unix(seconds, 0)).Seconds()))
+		text = append(text, fmt.Sprintf("%s live %.0f s after its commit", r, live.Sub(waves[r]).Seconds()))
 		if i == len(commits)-1 {
-			text = append(text, fmt.Sprintf("all waves after %.0f s", live.Sub(first).Seconds()))
+			text = append(text, fmt.Sprintf("all waves after %.0f s", live.Sub(waves["eu"]).Seconds()))
 		}
 	}
 	f.t.Log(strings.Join(text, ", "))
+	return waves
 }
 
-// hooks makes the Git server notify every cluster of a push, as section 7 of the page
+// hooks makes the Git server notify every cluster of a push, as the guide
 // describes. It returns the command that the server runs.
 func (f *fleet) hooks() string {
 	f.t.Helper()
 	script := "#!/bin/sh\n"
 	for _, r := range f.regions() {
-		path := f.kubectl(r, "", "-n", "flux-system", "get", "receiver", "fleet", "-o", "jsonpath={.status.webhookPath}")
+		path := f.sh(strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", r+"-1", 1))
 		ip := f.kubectl(r, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
 		script += "curl --silent --show-error --max-time 5 --request POST http://" + ip + ":9292" + path + "\n"
 	}
@@ -251,51 +263,21 @@ func (f *fleet) hooks() string {
 
 // pushes pushes a new version to the registry, and waits until it has been rolled out
 // automatically.
-func (f *fleet) pushes(binary string) {
+func (f *fleet) pushes() {
 	f.t.Helper()
 	hook := f.hooks()
 	watch := f.background(f.command("barrage fleet rollout fleet/fleet.yaml --watch"))
 	defer watch.stop()
 	began, seen := time.Now(), f.applications()
-	f.pack(binary, "1.9.0")
+	f.pack(f.planted, "1.9.0")
 	f.sh(hook) // as a registry with a webhook does
-	f.sh(`for second in $(seq 1200); do
+	f.sh(`for second in $(seq 600); do
   git fetch --quiet origin main && git log -1 --format=%s FETCH_HEAD | grep '1.9.0 runs everywhere and is healthy' && exit
   sleep 1
 done
 exit 1`)
 	f.t.Logf("an image is everywhere %.0f s after it was pushed", time.Since(began).Seconds())
 	f.took(began, seen)
-}
-
-// crowds connects many clients to one region and disconnects them again. The number of
-// edges must follow.
-func (f *fleet) crowds() {
-	f.t.Helper()
-	edges := func() int { return f.edges("us") }
-	f.suspend("us", "barrage-edge", true)
-	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", scaling("barrage_load"))
-	defer func() {
-		if f.t.Failed() {
-			f.t.Log(f.kubectl("us", "", "-n", "barrage", "describe", "horizontalpodautoscaler", "edge"))
-		}
-	}()
-	before := edges()
-	crowd := f.background("barrage bench soak --duration 10m --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json crowd.json --clients 40 --rate 2 --server wss://us.example.com/v1/ws")
-	began := time.Now()
-	f.within(2*time.Minute, "there are more edges", func() bool { return edges() >= before+2 })
-	f.t.Logf("%d edges are %d after %.0f s of a crowd", before, edges(), time.Since(began).Seconds())
-	// The clients that send messages connect now, to old and new edges, and stay when the
-	// crowd leaves.
-	f.clients = 30
-	f.underLoad("edges go with the crowd that they came with", func() {
-		crowd.stop()
-		began = time.Now()
-		f.within(3*time.Minute, "there are as many edges as before", func() bool { return edges() == before })
-		f.t.Logf("%d again %.0f s after it went", before, time.Since(began).Seconds())
-	})
-	f.clients = 6
-	f.suspend("us", "barrage-edge", false)
 }
 
 // A task is a command that the reader runs in the background.
@@ -355,13 +337,7 @@ func (f *fleet) client(region, as string) dynamic.Interface {
 		f.t.Fatal(err)
 	}
 	config.Impersonate.UserName = as
-	config.Dial = func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-		err = netns.Do(plan.World, func() error {
-			conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address)
-			return err
-		})
-		return conn, err
-	}
+	config.Dial = dialer("wan")
 	client, err := dynamic.NewForConfig(config)
 	if err != nil {
 		f.t.Fatal(err)
@@ -382,7 +358,7 @@ func (f *fleet) applications() *applications {
 			have := map[string]string{}
 			for event := range watch.ResultChan() {
 				o, is := event.Object.(*unstructured.Unstructured)
-				if !is {
+				if !is || r == shared && o.GetName() == neighbours {
 					continue
 				}
 				have[o.GetName()], _, _ = unstructured.NestedString(o.Object, "status", "lastAppliedRevision")

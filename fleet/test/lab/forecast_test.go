@@ -53,6 +53,8 @@ func (f *fleet) foresees() {
 		f.suspend("us", part, true)
 		defer f.suspend("us", part, false) // otherwise Flux would undo these changes
 	}
+	f.scalesBy("barrage_load")
+	f.shrinks()
 	config := f.kubectl("us", "", "-n", "barrage", "get", "configmap", "predictor", "-o", `jsonpath={.data.predictor\.yaml}`)
 	config = strings.NewReplacer("  dns: edge-ops.barrage.svc:8090\n", "  prometheus: http://"+address+"\n", "  lead: 1m30s\n", "  lead: 12m\n", "  per_pod: 20000\n", "").Replace(config)
 	if !strings.Contains(config, address) || !strings.Contains(config, "lead: 12m") || strings.Contains(config, "per_pod") || !strings.Contains(config, "mode: publish") {
@@ -61,20 +63,68 @@ func (f *fleet) foresees() {
 	f.kubectl("us", "", "-n", "barrage", "patch", "configmap", "predictor", "--type=merge", "-p", `{"data":{"predictor.yaml":`+strconv.Quote(config)+`}}`)
 	f.kubectl("us", "", "-n", "barrage", "rollout", "restart", "deployment/predictor")
 	f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
-	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", scaling("barrage_predicted_load"))
-	before, began := f.edges("us"), time.Now()
-	f.within(3*time.Minute, "there are more edges before the crowd", func() bool { return f.edges("us") > before })
-	f.t.Logf("%d edges are %d after %.0f s, told by the forecast; %s", before, f.edges("us"), time.Since(began).Seconds(),
+	f.scalesBy("barrage_predicted_load")
+	began := time.Now()
+	f.within(3*time.Minute, "there are more edges before the crowd", func() bool { return f.edges("us") > fewest })
+	f.t.Logf("%d edges are %d after %.0f s, told by the forecast; %s", fewest, f.edges("us"), time.Since(began).Seconds(),
 		f.read("us", "/apis/autoscaling/v2/namespaces/barrage/horizontalpodautoscalers/edge", "{.status.currentMetrics}"))
+	f.scalesBy("barrage_load")
+	f.shrinks()
 }
 
-// scaling patches the edges' autoscaler to use only the given metric, with ten
+// announces an event, as the guide does. The autoscaler must add an edge, just as it was rendered.
+func (f *fleet) announces() {
+	f.follow(asOperator)
+	f.shrinks()
+	f.follow("Predictive scaling")
+	defer f.sh("barrage event remove final")
+	f.step("an edge is added for the event", func() {
+		f.within(3*time.Minute, "there are more edges", func() bool { return f.edges("us") > fewest })
+	})
+	if n := f.edges("eu"); n != fewest {
+		f.t.Errorf("eu has %d edges for an event in us", n)
+	}
+}
+
+// crowds connects many clients to one region and disconnects them again. The number of
+// edges must follow.
+func (f *fleet) crowds() {
+	f.suspend("us", "barrage-edge", true)
+	defer f.suspend("us", "barrage-edge", false)
+	soak, _, _ := strings.Cut(f.command("barrage bench soak"), "--server")
+	crowd := f.background(strings.Replace(soak, "10s", "10m", 1) + "--clients 40 --rate 2 --server wss://us.example.com/v1/ws")
+	f.scalesBy("barrage_load")
+	f.step("edges come with a crowd", func() {
+		f.within(2*time.Minute, "there are more edges", func() bool { return f.edges("us") >= fewest+2 })
+	})
+	// The clients that send messages connect now, to old and new edges, and stay when the
+	// crowd leaves.
+	f.clients = 30
+	f.underLoad("edges go with the crowd that they came with", func() {
+		crowd.stop()
+		f.step("fewer edges", f.shrinks)
+		f.within(2*time.Minute, "they have drained", func() bool {
+			return f.read("us", "/api/v1/namespaces/barrage/pods", "{.items[*].metadata.deletionTimestamp}") == ""
+		})
+	})
+}
+
+// fewest is the min of each cluster's edges.
+const fewest = 2
+
+func (f *fleet) shrinks() {
+	f.t.Helper()
+	f.within(3*time.Minute, "us has its fewest edges", func() bool { return f.edges("us") == fewest })
+}
+
+// scalesBy patches the edges' autoscaler to use only the given metric, with ten
 // connections per edge. The lab has no processor metrics, and an autoscaler with a
 // missing metric never scales down. The test also cannot wait the usual five minutes.
-func scaling(metric string) string {
-	return `{"spec":{"maxReplicas":5,
-"metrics":[{"type":"External","external":{"metric":{"name":"` + metric + `","selector":{"matchLabels":{"region":"us"}}},"target":{"type":"AverageValue","averageValue":"10"}}}],
-"behavior":{"scaleDown":{"stabilizationWindowSeconds":0,"policies":[{"type":"Percent","value":100,"periodSeconds":5}]}}}}`
+func (f *fleet) scalesBy(metric string) {
+	f.t.Helper()
+	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", `{"spec":{"maxReplicas":5,
+"metrics":[{"type":"External","external":{"metric":{"name":"`+metric+`","selector":{"matchLabels":{"region":"us"}}},"target":{"type":"AverageValue","averageValue":"10"}}}],
+"behavior":{"scaleDown":{"stabilizationWindowSeconds":0,"policies":[{"type":"Percent","value":100,"periodSeconds":5}]}}}}`)
 }
 
 // edges returns the number of ready edges.

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +80,8 @@ func TestLab(t *testing.T) {
 	if os.Getenv("BARRAGE_LAB") == "" || os.Geteuid() != 0 {
 		t.Skip("needs root and BARRAGE_LAB=1")
 	}
-	h := newHarness(t)
+	h, kept := newHarness(t), os.Getenv("BARRAGE_LAB_KEEP") // see README.md
+	h.state = cmp.Or(kept, h.state)
 	if err := errors.Join(netns.Add("barrage-first"), netns.Delete("barrage-first")); err != nil { // iproute2 mounts the folder of namespaces on first use, and it stays until the next boot
 		t.Fatal(err)
 	}
@@ -88,14 +90,18 @@ func TestLab(t *testing.T) {
 	h.step("everything built", func() { h.lab("build") })
 	var given supply
 	h.step("what a fleet needs from outside of the lab", func() { given = supplies(t) })
+	if kept == "" {
+		t.Cleanup(func() { // only a failed test leaves something behind
+			if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
+				t.Errorf("down: %v", err)
+			}
+		})
+	}
 	h.step("up", func() { h.lab("up", "--regions", "eu,us,ap", "--nodes", "2") })
-	t.Cleanup(func() { // only a failed test leaves something behind
-		if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
-			t.Errorf("down: %v", err)
-		}
-	})
-	if !t.Run("network and power", func(t *testing.T) { (&harness{t: t, state: h.state}).survives() }) ||
-		!t.Run("fleet", func(t *testing.T) { testFleet(t, h.state, given) }) {
+	if t.Run("network and power", func(t *testing.T) { (&harness{t: t, state: h.state}).survives() }) {
+		testFleet(t, h.state, given)
+	}
+	if kept != "" || t.Failed() {
 		return
 	}
 	h.step("down", func() { h.lab("down") })
@@ -428,16 +434,7 @@ func (h *harness) ask(region, pod, path, want string) {
 
 func (h *harness) answers(region, pod, path, want string) bool {
 	h.t.Helper()
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-			err = netns.Do(namespace(region), func() error {
-				conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, addr)
-				return err
-			})
-			return conn, err
-		},
-	}}
+	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer(region)}}
 	req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "http://"+pod+":8080"+path, nil)
 	if err != nil {
 		h.t.Fatal(err)
@@ -472,16 +469,25 @@ func namespace(place string) string {
 	return plan.Region{Name: place}.Namespace()
 }
 
-func (h *harness) dial(place, address string, patience time.Duration) error {
-	return netns.Do(namespace(place), func() error {
-		ctx, cancel := context.WithTimeout(h.t.Context(), patience)
-		defer cancel()
-		conn, err := (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, "tcp", address)
-		if err != nil {
+// dialer opens connections from a place.
+func dialer(place string) func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		err = netns.Do(namespace(place), func() error {
+			conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address)
 			return err
-		}
-		return conn.Close()
-	})
+		})
+		return conn, err
+	}
+}
+
+func (h *harness) dial(place, address string, patience time.Duration) error {
+	ctx, cancel := context.WithTimeout(h.t.Context(), patience)
+	defer cancel()
+	conn, err := dialer(place)(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }
 
 // handshake returns the shortest of ten round trips, because the machine is busy.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,6 +29,7 @@ type tutorial struct {
 	dir      string            // the reader's directory
 	state    string            // the shell's state between two commands
 	env      []string
+	resolver string // the shell's resolv.conf; empty: the machine's
 }
 
 type typed struct{ section, text string }
@@ -72,12 +74,36 @@ func (u *tutorial) follow(section string) string {
 			u.edit(filepath.Join(u.where(), file))
 			continue
 		}
+		if server, is := strings.CutSuffix(c.text, " &"); is {
+			u.serve(server)
+			continue
+		}
 		out.WriteString(u.sh(c.text))
 	}
 	if ran == 0 {
 		u.t.Fatalf("the page has no section %q with commands", section)
 	}
 	return out.String()
+}
+
+// serve runs a command until the test ends. It returns when the command has printed something.
+func (u *tutorial) serve(command string) (output func() string) {
+	u.t.Helper()
+	log := filepath.Join(u.t.TempDir(), "log")
+	cmd, _ := u.shell(fmt.Sprintf("exec &> %q; exec %s", log, u.names.Replace(command)))
+	if err := netns.Do(plan.World, cmd.Start); err != nil {
+		u.t.Fatal(err)
+	}
+	output = func() string {
+		b, _ := os.ReadFile(log) // the shell may not have created it yet
+		return string(b)
+	}
+	u.t.Cleanup(func() {
+		_ = cmd.Wait() // the end of the test kills it
+		u.t.Logf("$ %s &\n%s", command, indent(output()))
+	})
+	(&harness{t: u.t}).wait("output of "+command, func() bool { return output() != "" })
+	return output
 }
 
 // where is the folder that the reader's shell is in.
@@ -109,6 +135,9 @@ func (u *tutorial) command(beginning string) string {
 	return u.commands[i].text
 }
 
+// commandLimit ends a command that hangs, so that the later sections still run.
+const commandLimit = 11 * time.Minute
+
 func (u *tutorial) try(command string) (string, error) {
 	began := time.Now()
 	command = u.names.Replace(command)
@@ -116,7 +145,9 @@ func (u *tutorial) try(command string) (string, error) {
 	if err := netns.Do(plan.World, cmd.Start); err != nil {
 		return "", err
 	}
+	hung := time.AfterFunc(commandLimit, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // Wait reports it
 	err := cmd.Wait()
+	hung.Stop()
 	first, _, _ := strings.Cut(command, "\n")
 	u.t.Logf("%6.1f s  $ %s\n%s", time.Since(began).Seconds(), first, indent(out.String()))
 	return out.String(), err
@@ -128,7 +159,13 @@ func (u *tutorial) shell(command string) (*exec.Cmd, *bytes.Buffer) {
 trap 'code=$?; export -p > %[1]q/env; pwd > %[1]q/dir; exit $code' EXIT
 set -eo pipefail
 %[3]s`, u.state, u.where(), command)
+	private := syscall.SysProcAttr{Setpgid: true}
+	if u.resolver != "" { // only this shell sees the mount
+		private.Unshareflags = syscall.CLONE_NEWNS
+		script = fmt.Sprintf("mount --no-mtab --bind %q /etc/resolv.conf || exit\n", u.resolver) + script
+	}
 	cmd := exec.CommandContext(u.t.Context(), "bash", "-c", script)
+	cmd.SysProcAttr = &private
 	cmd.Env = append(os.Environ(), u.env...)
 	cmd.Dir = u.dir
 	var out bytes.Buffer

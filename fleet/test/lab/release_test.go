@@ -1,0 +1,85 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// lastRelease is the commit of version 0.2.0.
+const lastRelease = "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6"
+
+// buildRelease builds the last release from the project's history, once.
+func buildRelease(t *testing.T, bin string) string {
+	t.Helper()
+	program := filepath.Join(bin, "releases", "fleet-"+lastRelease[:12], "barrage")
+	if isFile(program) {
+		return program
+	}
+	build := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", `git -C ../../.. archive "$0" | tar -x -C "$1"
+CGO_ENABLED=0 go build -C "$1" -trimpath -tags grpcnotrace -ldflags=-w -o "$2.part" .
+mv "$2.part" "$2"`, lastRelease, t.TempDir(), program)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the last release (in a shallow clone, run git fetch --unshallow): %v: %s", err, out)
+	}
+	return program
+}
+
+// upgrades starts a fleet of one cluster with the last release's program, description and image.
+// Today's program then rolls out today's image. The cluster eu must be empty.
+func (f *fleet) upgrades() {
+	url := strings.TrimSpace(f.lab("repository", "released"))
+	f.sh("cd " + f.dir + " && git clone --quiet " + url + " released && cd released && mkdir fleet && " + f.released + " fleet init --name live | sed '/^regions:/,$d' > fleet/fleet.yaml")
+	f.changes = []string{small, version("0.2.0", f.pack(f.released, "0.2.0")), fmt.Sprintf(`
+git: {url: %q, signers: fleet-signers}
+core: {survive: zone, storage_class: disk}
+edge: {keys: [{algorithm: EdDSA, pem: %q}]}
+regions:
+  - name: eu
+    endpoints: ["wss://eu.example.com/v1/ws"]
+    clusters: [{name: eu-1, context: eu-1, domain: cluster.local, voters: 1, min: 2, max: 20}]
+waves: [{regions: [eu], %s}]
+`, url, f.text(filepath.Join(f.dir, "keys/tokens.pub.pem")), gate)}
+	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
+	old := strings.NewReplacer("barrage fleet", f.released+" fleet", " us-1", "", " ap-1", "")
+	for _, c := range f.commands {
+		if c.section == "4. Render it" || c.section == "5. Start it" {
+			f.sh(old.Replace(c.text))
+		}
+	}
+	f.point("eu.example.com", "eu", "barrage", "edge")
+	f.sh(old.Replace(f.command("barrage fleet status")))
+	f.sh(f.released + " bench soak --duration 2s --room kept --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
+	history := func() string {
+		core := f.read("eu", "/api/v1/namespaces/barrage/pods/core-eu-1-0", "{.status.podIP}")
+		return f.sh("barrage room history kept-0 -o json --tls ../keys/operator --server " + core + ":7000")
+	}
+	volume, messages := f.volume("eu"), history()
+	if n := strings.Count(messages, `"text"`); volume == "" || n == 0 || n != f.report("soak.json").Acknowledged {
+		f.t.Fatalf("%d messages on the volume %q", n, volume)
+	}
+
+	digest := f.pack(filepath.Join(f.root, "bin", "barrage"), "3.0.0")
+	f.changes = []string{version("3.0.0", digest)}
+	f.follow("Roll out a version")
+	if runs := f.read("eu", "/api/v1/namespaces/barrage/pods/core-eu-1-0", "{.spec.containers[0].image}"); !strings.HasSuffix(runs, digest) {
+		f.t.Errorf("core runs %s", runs)
+	}
+	if now := f.volume("eu"); now != volume || history() != messages {
+		f.t.Errorf("the messages or the volume have changed: %q, now %q", volume, now)
+	}
+	f.wait("the predictor still serves the autoscaler", func() bool {
+		_, err := f.try("kubectl --context eu-1 get --raw /apis/external.metrics.k8s.io/v1beta1/namespaces/barrage/barrage_load")
+		return err == nil
+	})
+
+	f.changes = []string{`predictor: {mode: "off"}`}
+	f.follow("Roll out a version")
+	f.wait("a part that the description drops is gone", func() bool {
+		return !f.servesMetrics("eu") && f.kubectl("eu", "", "-n", "barrage", "get", "all", "-l", "app.kubernetes.io/name=predictor", "-o", "name") == ""
+	})
+}
