@@ -81,6 +81,16 @@ func Fill(cfg any, flags Given, environ []string) (Origins, error) {
 	return origins, errors.Join(validate(reflect.ValueOf(cfg), "")...)
 }
 
+// Check is Load for a process that runs elsewhere, so it gets the text of the YAML file. Its errors
+// name keys, but no lines.
+func Check(cfg any, text []byte, environ []string) error {
+	if err := errors.Join(decode("", text, cfg, nil, nil)...); err != nil {
+		return err
+	}
+	_, err := Fill(cfg, nil, environ)
+	return err
+}
+
 // environment returns the BARRAGE_ variables.
 func environment(environ []string) map[string]string {
 	env := map[string]string{}
@@ -98,7 +108,7 @@ func loadEnv(fields []field, env map[string]string, origins Origins) (problems [
 	for _, f := range fields {
 		known[f.env()] = true
 		if section, _, nested := strings.Cut(f.key, "."); nested {
-			sections[envName(section)+"_"] = true
+			sections[Variable(section)+"_"] = true
 		}
 		text, set := env[f.env()]
 		origin := f.env()

@@ -102,11 +102,12 @@ func join(prefix, name string) string {
 	return prefix + "." + name
 }
 
-func envName(key string) string {
+// Variable returns the name of the environment variable that sets a key.
+func Variable(key string) string {
 	return envPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key))
 }
 
-func (f field) env() string { return envName(f.key) }
+func (f field) env() string { return Variable(f.key) }
 
 func (f field) flag() string {
 	name := strings.NewReplacer(".", "-", "_", "-").Replace(f.key)

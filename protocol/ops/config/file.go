@@ -155,6 +155,8 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, key string, signed bool) 
 		d.problem(n, key, "YAML aliases are not supported; write the value")
 	case isText:
 		d.scalar(n, v, key, signed)
+	case v.Kind() == reflect.Interface:
+		d.anything(n, v, key)
 	case v.Kind() == reflect.Struct:
 		d.section(n, v, key)
 	case v.Kind() == reflect.Slice:
@@ -185,6 +187,33 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, key string, signed bool) 
 	default:
 		d.scalar(n, v, key, signed)
 	}
+}
+
+// anything decodes into a field of type any, with the types that JSON has.
+func (d *decoder) anything(n *yaml.Node, v reflect.Value, key string) {
+	var into any
+	switch tag := n.ShortTag(); {
+	case n.Kind == yaml.MappingNode:
+		into = new(map[string]any)
+	case n.Kind == yaml.SequenceNode:
+		into = new([]any)
+	case tag == "!!null":
+		return
+	case tag == "!!int": // also octal, as in a file mode
+		if err := n.Decode(v.Addr().Interface()); err != nil {
+			d.problem(n, key, "%w", err)
+		}
+		return
+	case tag == "!!float":
+		into = new(float64)
+	case tag == "!!bool":
+		into = new(bool)
+	default:
+		into = new(string)
+	}
+	typed := reflect.ValueOf(into).Elem()
+	d.value(n, typed, key, true)
+	v.Set(typed)
 }
 
 func (d *decoder) scalar(n *yaml.Node, v reflect.Value, key string, signed bool) {
