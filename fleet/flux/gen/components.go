@@ -64,5 +64,6 @@ func generate(bundle string, o flux.Options) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generate Flux's components: %w", err)
 	}
-	return []byte(m.Content), nil
+	// Without the cluster's domain, the names of Flux's Services resolve in every cluster.
+	return bytes.ReplaceAll([]byte(m.Content), []byte(".svc.cluster.local."), []byte(".svc")), nil
 }
