@@ -1,7 +1,5 @@
 // Package manifests has the Kustomize bases of everything that runs in a cluster.
-// They can also be built without a fleet description:
-//
-//	kustomize build fleet/manifests/core
+// They are not complete: package render adds the configuration, and the Services that clients use.
 package manifests
 
 import "embed"

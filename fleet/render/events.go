@@ -10,31 +10,36 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/schedule"
 )
 
 // eventsService is the Service through which predictors read the admin API's events.
 const eventsService = "federation-ops"
 
-// events adds the sources of announced events to the predictor's configuration, and returns the
-// files beside it. The file of events is there even if it is empty, so that a new event does not
-// replace the pods.
-func (c *cluster) events(conf object) (files map[string]string) {
-	conf["events"] = "/etc/barrage/predictor/events.yaml"
+// events returns the predictor's variables and files for announced events. They are variables
+// because older versions refuse unknown keys. The file is there even if it is empty, so that a new
+// event does not replace the pods.
+func (c *cluster) events() (env []corev1.EnvVar, files map[string]string) {
+	set := func(key string, value any) {
+		if c.f.Process(c.c, "predictor").Config[key] == nil {
+			env = append(env, corev1.EnvVar{Name: config.Variable(key), Value: fmt.Sprint(value)})
+		}
+	}
 	if c.f.Federation.Replicas > 0 {
-		conf["events_url"] = fmt.Sprintf("http://%s.%s.svc:%d/events", eventsService, c.f.Namespace, spec.OpsPort)
+		set("events_url", fmt.Sprintf("http://%s.%s.svc:%d/events", eventsService, c.f.Namespace, spec.OpsPort))
 	}
 	edges := 0
 	for _, other := range c.region.Clusters {
 		edges += other.Max
 	}
 	if edges > c.c.Max {
-		conf["events_share"] = float64(c.c.Max) / float64(edges)
+		set("events_share", float64(c.c.Max)/float64(edges))
 	}
 	here := slices.DeleteFunc(append([]schedule.Event{}, c.f.Predictor.Events...), func(e schedule.Event) bool {
 		return e.Region != "" && e.Region != c.region.Name
 	})
-	return map[string]string{"events.yaml": string(text(schedule.List{Events: here}))}
+	return env, map[string]string{"events.yaml": string(text(schedule.List{Events: here}))}
 }
 
 // reachEvents lets the predictor connect to the ops listeners of the cluster's federation processes.

@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/predictor"
-	opsconfig "github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/schedule"
 )
 
@@ -23,17 +24,14 @@ import (
 // the load that is announced on a Friday at 20:30 in Berlin.
 func predictorOf(t *testing.T, files Files, cluster string) (cfg predictor.Config, announced float64) {
 	t.Helper()
-	var m corev1.ConfigMap
-	objects(t, files, func(name, kind string, raw []byte) {
-		if kind == "ConfigMap" && strings.Contains(name, "/"+cluster+"/predictor/") {
-			if err := yaml.Unmarshal(raw, &m); err != nil {
-				t.Fatal(err)
-			}
-		}
-	})
+	m := find[corev1.ConfigMap](t, files, cluster, "predictor")
+	var environ []string
+	for _, e := range find[appsv1.Deployment](t, files, cluster, "predictor").Spec.Template.Spec.Containers[0].Env {
+		environ = append(environ, e.Name+"="+e.Value)
+	}
 	cfg = predictor.Default()
-	if _, err := opsconfig.ParseYAML("predictor.yaml", []byte(m.Data["predictor.yaml"]), &cfg); err != nil || cfg.Validate() != nil {
-		t.Fatal(err, cfg.Validate())
+	if err := config.Check(&cfg, []byte(m.Data["predictor.yaml"]), environ); err != nil {
+		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "events.yaml")
 	if err := os.WriteFile(path, []byte(m.Data[filepath.Base(cfg.Events)]), 0o600); err != nil {
@@ -50,8 +48,8 @@ func TestPredictorsGetEventsAndALimit(t *testing.T) {
 	files := render(t, fleet(t,
 		"core:\n", "predictor:\n  events:\n  - {start: 20:00, end: 22:00, days: [fri], timezone: Europe/Berlin, size: 4000000, region: eu}\ncore:\n",
 		"min: 3, max: 60}\n", "min: 3, max: 60}\n      - {name: eu-2, domain: eu-2.example.com, learners: 1}\n"))
-	for cluster, want := range map[string][2]float64{"eu-1": {3e6, 60 * 20000}, "eu-2": {1e6, 20 * 20000}, "us-1": {0, 20 * 20000}} {
-		if cfg, announced := predictorOf(t, files, cluster); announced != want[0] || cfg.Plan.Max != want[1] || cfg.EventsURL == "" {
+	for cluster, want := range map[string]float64{"eu-1": 3e6, "eu-2": 1e6, "us-1": 0} {
+		if cfg, announced := predictorOf(t, files, cluster); announced != want || cfg.Plan.Max != 0 || cfg.EventsURL == "" {
 			t.Errorf("%s: %v is announced, of at most %v, and events come from %q", cluster, announced, cfg.Plan.Max, cfg.EventsURL)
 		}
 	}

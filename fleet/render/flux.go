@@ -10,11 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 )
-
-// fluxNamespace is where Flux runs.
-const fluxNamespace = "flux-system"
 
 // driftInterval is how often Flux compares a cluster with the repository even if
 // nothing has changed. retryInterval is how soon it retries after a failure.
@@ -22,6 +18,9 @@ const (
 	driftInterval = 10 * time.Minute
 	retryInterval = 30 * time.Second
 )
+
+// receiverPort is where Flux receives webhooks. Not every network plugin resolves the port's name.
+const receiverPort = 9292
 
 // sum returns a short hash of values.
 func sum(of ...any) string {
@@ -32,14 +31,18 @@ func sum(of ...any) string {
 	return hex.EncodeToString(h.Sum(nil))[:16]
 }
 
-// flux writes Flux itself, its source, and the parts in their order.
+// flux writes Flux itself unless the cluster has one, its source, and the parts in their order.
 func (c *cluster) flux(parts []part, components []byte) {
 	dir := Dir(c.region.Name, c.c.Name)
 	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile("flux-system", "barrage.yaml"))
-	own := kustomizeFile("gotk-components.yaml", "gotk-sync.yaml")
-	own["patches"] = lockdown()
+	// Beside another team's objects, the fleet's have names that say whose they are.
+	own, source, name := kustomizeFile("gotk-sync.yaml"), c.c.Flux.Source(), "barrage"
+	if !c.c.Flux.Existing {
+		own, name = kustomizeFile("gotk-components.yaml", "gotk-sync.yaml"), "fleet"
+		own["patches"] = lockdown()
+		c.files[path.Join(dir, "flux-system/gotk-components.yaml")] = components
+	}
 	c.put(path.Join(dir, "flux-system/kustomization.yaml"), own)
-	c.files[path.Join(dir, "flux-system/gotk-components.yaml")] = components
 
 	git := object{"url": c.f.Git.URL, "ref": object{"branch": c.f.Git.Branch}, "interval": c.f.Git.Interval.String(), "timeout": "60s"}
 	if c.f.Git.Secret != "" {
@@ -49,36 +52,39 @@ func (c *cluster) flux(parts []part, components []byte) {
 		git["verify"] = object{"mode": "HEAD", "secretRef": object{"name": c.f.Git.Signers}}
 	}
 	sync := []object{
-		fluxObject("source.toolkit.fluxcd.io/v1", "GitRepository", "flux-system", git),
-		fluxObject("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "flux-system", object{
-			"interval": driftInterval.String(), "retryInterval": retryInterval.String(), "timeout": c.f.Flux.Timeout.String(), "path": "./" + dir, "prune": true, "wait": false,
-			"sourceRef": object{"kind": "GitRepository", "name": "flux-system"},
-		}),
+		c.fluxObject("source.toolkit.fluxcd.io/v1", "GitRepository", source, git),
+		c.kustomization(source, "./"+dir, nil, object{"wait": false}),
 	}
 	if c.f.Flux.Webhook != "" {
-		notified := list{object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "name": "flux-system"}}
+		notified := list{object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "name": source}}
 		if c.watches() { // the registry may call the webhook too
 			notified = append(notified, object{"apiVersion": "image.toolkit.fluxcd.io/v1", "kind": "ImageRepository", "name": "barrage"})
 		}
-		sync = append(sync, fluxObject("notification.toolkit.fluxcd.io/v1", "Receiver", "fleet", object{
+		sync = append(sync, c.fluxObject("notification.toolkit.fluxcd.io/v1", "Receiver", name, object{
 			"type": "generic", "secretRef": object{"name": c.f.Flux.Webhook}, "resources": notified,
-		}),
+		}))
+	}
+	if c.f.Flux.Webhook != "" && !c.c.Flux.Existing {
+		sync = append(sync,
 			// Flux's own policy only allows requests from pods, but those of a Git
 			// server arrive through a load balancer.
-			fluxObject("networking.k8s.io/v1", "NetworkPolicy", "fleet-webhook", networkingv1.NetworkPolicySpec{
+			c.fluxObject("networking.k8s.io/v1", "NetworkPolicy", "fleet-webhook", networkingv1.NetworkPolicySpec{
 				PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"app": "notification-controller"}},
 				PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-				Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: []networkingv1.NetworkPolicyPort{{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromString("http-webhook"))}}}},
+				Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: ports(corev1.ProtocolTCP, receiverPort)}},
 			}))
 	}
 	if c.f.Flux.Alerts != "" {
+		ours := func(kind string) object { // by the label that Flux sets on what it applies
+			return object{"kind": kind, "name": "*", "matchLabels": object{"kustomize.toolkit.fluxcd.io/name": source}}
+		}
 		sync = append(sync,
-			fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Provider", "fleet", object{
+			c.fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Provider", name, object{
 				"type": "generic-hmac", "address": c.f.Flux.Alerts, "secretRef": object{"name": c.f.Flux.AlertKey},
 			}),
-			fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Alert", "fleet", object{
-				"providerRef": object{"name": "fleet"}, "eventSeverity": "info",
-				"eventSources":  list{object{"kind": "Kustomization", "name": "*"}, object{"kind": "GitRepository", "name": "*"}},
+			c.fluxObject("notification.toolkit.fluxcd.io/v1beta3", "Alert", name, object{
+				"providerRef": object{"name": name}, "eventSeverity": "info",
+				"eventSources":  list{ours("Kustomization"), ours("GitRepository")},
 				"eventMetadata": object{"fleet": c.f.Name, "region": c.region.Name, "cluster": c.c.Name},
 			}),
 		)
@@ -90,7 +96,7 @@ func (c *cluster) flux(parts []part, components []byte) {
 
 	var order []object
 	if c.f.Secrets.Decryption != "" {
-		order = append(order, c.kustomization("secrets", "./secrets/"+c.c.Name, []string{"base"}, object{
+		order = append(order, c.kustomization("barrage-secrets", "./secrets/"+c.c.Name, []string{"base"}, object{
 			"decryption": object{"provider": "sops", "secretRef": object{"name": c.f.Secrets.Decryption}},
 		}))
 	}
@@ -99,7 +105,11 @@ func (c *cluster) flux(parts []part, components []byte) {
 		if p.name == "core" && c.f.Secrets.Decryption != "" {
 			after = append(after, "secrets")
 		}
-		order = append(order, c.kustomization(p.name, "./"+path.Join(dir, p.name), after, nil))
+		more := object{}
+		if p.name == "edge" { // by itself, Flux takes a load balancer without an address for ready
+			more["healthCheckExprs"] = list{object{"apiVersion": "v1", "kind": "Service", "current": "spec.type != 'LoadBalancer' || has(status.loadBalancer.ingress)"}}
+		}
+		order = append(order, c.kustomization("barrage-"+p.name, "./"+path.Join(dir, p.name), after, more))
 	}
 	c.put(path.Join(dir, "barrage.yaml"), order...)
 }
@@ -110,7 +120,7 @@ func (c *cluster) kustomization(name, folder string, after []string, more object
 	s := object{
 		"interval": driftInterval.String(), "retryInterval": retryInterval.String(), "timeout": c.f.Flux.Timeout.String(),
 		"path": folder, "prune": true, "wait": true, "force": false,
-		"sourceRef": object{"kind": "GitRepository", "name": "flux-system"},
+		"sourceRef": object{"kind": "GitRepository", "name": c.c.Flux.Source()},
 	}
 	var depends list
 	for _, a := range after {
@@ -119,8 +129,11 @@ func (c *cluster) kustomization(name, folder string, after []string, more object
 	if len(depends) > 0 {
 		s["dependsOn"] = depends
 	}
+	if c.c.Flux.ServiceAccount != "" {
+		s["serviceAccountName"] = c.c.Flux.ServiceAccount
+	}
 	maps.Copy(s, more)
-	return fluxObject("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "barrage-"+name, s)
+	return c.fluxObject("kustomize.toolkit.fluxcd.io/v1", "Kustomization", name, s)
 }
 
 // watches reports whether this cluster looks for new images. At most one cluster
@@ -133,19 +146,21 @@ func (c *cluster) watches() bool {
 // description.
 func (c *cluster) images() []object {
 	repository := object{"image": c.f.Version.Image, "interval": c.f.Git.Interval.String()}
-	if c.f.Flux.Pull != "" {
+	if c.f.Flux.Provider != "" {
+		repository["provider"] = c.f.Flux.Provider
+	} else if c.f.Flux.Pull != "" {
 		repository["secretRef"] = object{"name": c.f.Flux.Pull}
 	}
 	author := object{"name": "barrage fleet", "email": "fleet@" + c.f.Name + ".invalid"}
 	commit := object{"author": author, "messageTemplate": "fleet: a new image\n\n{{ range .Changed.Changes }}{{ .OldValue }} -> {{ .NewValue }}\n{{ end }}"}
 	return []object{
-		fluxObject("image.toolkit.fluxcd.io/v1", "ImageRepository", "barrage", repository),
-		fluxObject("image.toolkit.fluxcd.io/v1", "ImagePolicy", "barrage", object{
+		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImageRepository", "barrage", repository),
+		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImagePolicy", "barrage", object{
 			"imageRepositoryRef": object{"name": "barrage"}, "policy": object{"semver": object{"range": c.f.Flux.Policy}},
 			"digestReflectionPolicy": "Always", "interval": c.f.Git.Interval.String(),
 		}),
-		fluxObject("image.toolkit.fluxcd.io/v1", "ImageUpdateAutomation", "barrage", object{
-			"interval": c.f.Git.Interval.String(), "sourceRef": object{"kind": "GitRepository", "name": "flux-system"},
+		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImageUpdateAutomation", "barrage", object{
+			"interval": c.f.Git.Interval.String(), "sourceRef": object{"kind": "GitRepository", "name": c.c.Flux.Source()},
 			"git":    object{"checkout": object{"ref": object{"branch": c.f.Git.Branch}}, "commit": commit, "push": object{"branch": c.f.Git.Branch}},
 			"update": object{"path": "./fleet", "strategy": "Setters"},
 		}),
@@ -166,13 +181,13 @@ func lockdown() list {
 	const crossed = "--no-cross-namespace-refs=true"
 	return list{
 		add("kustomize-controller", crossed, "--no-remote-bases=true", "--requeue-dependency=1s", "--feature-gates=CancelHealthCheckOnNewRevision=true,AdditiveCELDependencyCheck=true"),
-		add("notification-controller", crossed),
+		add("(notification|image-reflector|image-automation)-controller", crossed),
 	}
 }
 
 // fluxObject returns an object in Flux's namespace.
-func fluxObject(apiVersion, kind, name string, spec any) object {
-	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name, "namespace": fluxNamespace}, "spec": spec}
+func (c *cluster) fluxObject(apiVersion, kind, name string, spec any) object {
+	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name, "namespace": c.c.Flux.Namespace}, "spec": spec}
 }
 
 // put writes objects as a YAML stream.

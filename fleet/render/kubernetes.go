@@ -49,12 +49,10 @@ func prune(v any) {
 	}
 }
 
-// config is a ConfigMap with a process's configuration and other files. The pods have a
-// hash of them in an annotation, so that a new configuration replaces them.
-func config(name string, content object, files map[string]string) object {
-	data := map[string]string{name + ".yaml": string(text(content))}
-	maps.Copy(data, files)
-	return object{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": name}, "data": data}
+// annotate gives an object its only annotation.
+func annotate(o object, key, value string) object {
+	o["metadata"].(object)["annotations"] = object{key: value}
+	return o
 }
 
 // labelled is the label by which the pods of a part are selected.

@@ -43,14 +43,17 @@ func (c *cluster) istio() part {
 	if c.f.Federation.Replicas > 0 {
 		// As in the NetworkPolicy, every client may connect. Its token decides what it
 		// may do.
-		p.objects = append(p.objects, authorize("federation", object{"to": toPort(spec.AdminPort)}))
+		p.objects = append(p.objects, authorize("federation", object{"to": toPort(c.federationProcess().port("listen"))}))
+	}
+	if port := c.edgeProcess().port("listen.api"); port > 0 && c.apiInMesh() {
+		p.objects = append(p.objects, authorize("edge", object{"to": toPort(port)}))
 	}
 	if c.f.Predictor.Mode != spec.Off && c.f.Federation.Replicas > 0 {
 		p.objects = append(p.objects, eventsOutsideMesh())
 	}
-	if c.f.Predictor.Mode != spec.Off && c.f.Predictor.Autoscaler == spec.KEDA {
+	if c.f.Predictor.Mode != spec.Off && c.c.Autoscaler == spec.KEDA {
 		p.objects = append(p.objects, authorize("predictor", object{
-			"from": list{object{"source": object{"principals": list{"*/sa/keda-operator"}}}}, "to": toPort(spec.KEDAPort),
+			"from": list{object{"source": object{"principals": list{"*/sa/keda-operator"}}}}, "to": toPort(c.predictorProcess().port("keda.listen")),
 		}))
 	}
 	return p
@@ -67,13 +70,13 @@ func toPort(number int) list {
 	return list{object{"operation": object{"ports": list{strconv.Itoa(number)}}}}
 }
 
-// otherNodes describes the core nodes of other clusters as services outside the mesh.
+// otherNodes describes the core nodes behind load balancers and in other clusters as services outside the mesh.
 // There is one entry for each port of nodes with names, and one for each port of
 // nodes with IP addresses.
 func (c *cluster) otherNodes() (entries []object) {
 	names, addresses := map[string][]string{}, map[string][]string{}
 	for _, n := range c.f.Nodes() {
-		if n.Cluster == c.c.Name {
+		if n.Cluster == c.c.Name && !n.Balanced {
 			continue
 		}
 		if a, err := netip.ParseAddrPort(n.Address); err == nil {

@@ -6,55 +6,72 @@ import (
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 
-// connectionsQuery asks Prometheus for the connections of this fleet's edges.
-func (c *cluster) connectionsQuery() string {
-	return fmt.Sprintf("sum(barrage_edge_connections{namespace=%q})", c.f.Namespace)
+// predictorProcess returns the settings of the cluster's predictors.
+func (c *cluster) predictorProcess() *process {
+	demand := object{"dns": fmt.Sprintf("edge-ops.%s.svc:%d", c.f.Namespace, spec.OpsPort)}
+	own, _ := lookUp(c.f.Process(c.c, "predictor").Config, "demand.prometheus").(string)
+	if address := cmp.Or(own, c.f.Predictor.Prometheus); address != "" {
+		edges := fmt.Sprintf("namespace=%q", c.f.Namespace)
+		if c.f.Options.ServiceMonitor { // it sets this label; a Prometheus may see several regions
+			edges += fmt.Sprintf(",region=%q", c.region.Name)
+		}
+		demand = object{
+			"prometheus": address, "query": "sum(barrage_edge_connections{" + edges + "})",
+			// An edge that has not started yet is not missing. Without the label pod, nothing is checked.
+			"complete": "min(up{" + edges + `,pod=~"edge-.*"} and on(pod) last_over_time(barrage_edge_connections{` + edges + "}[5m])) or vector(1)",
+		}
+	}
+	conf := object{
+		"region": c.region.Name, "mode": c.f.Predictor.Mode, "demand": demand, "state": "/var/lib/barrage/state",
+		"plan": object{"lead": c.f.Predictor.Lead.String(), "per_pod": c.f.Edge.PerPod}, "events": "/etc/barrage/predictor/events.yaml",
+		"lease":         object{"name": "predictor"},
+		"deletion_cost": object{"pods": "app.kubernetes.io/name=edge", "port": spec.OpsPort}, // in every mode, because it depends on the current load, not on a forecast
+	}
+	if c.f.Predictor.Max > 0 {
+		conf["plan"].(object)["max"] = c.f.Predictor.Max
+	}
+	switch c.c.Autoscaler {
+	case spec.KEDA:
+		conf["keda"] = object{"listen": listenOn(spec.KEDAPort)}
+	case spec.Adapter:
+		conf["adapter"] = object{"listen": listenOn(spec.AdapterPort)}
+	}
+	env, events := c.events()
+	p := c.process("predictor", conf, env)
+	p.files = events
+	return p
 }
 
 // predictor is the forecast, and the API through which an autoscaler reads it.
 func (c *cluster) predictor() part {
-	p := part{name: "predictor", after: []string{"base"}}
-	demand := object{"dns": fmt.Sprintf("edge-ops.%s.svc:%d", c.f.Namespace, spec.OpsPort)}
-	if c.f.Predictor.Prometheus != "" {
-		demand = object{"prometheus": c.f.Predictor.Prometheus, "query": c.connectionsQuery()}
+	process := c.predictorProcess()
+	p := part{name: "predictor", after: []string{"base"}, objects: append(process.objects(), c.reachEvents()...)}
+	served := process.listeners(
+		listener{key: "keda.listen", name: "grpc-keda", outside: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", outside: spec.MetricsPort},
+	)
+	if len(served) > 0 { // to anyone: the API server has no fixed address, and KEDA no fixed namespace
+		p.objects = append(p.objects, service("predictor", "predictor", spec.Service{}, corev1.ServiceSpec{Ports: served.servicePorts()}))
+		p.patches = append(p.patches, admit("predictor", networkingv1.NetworkPolicyIngressRule{Ports: served.policyPorts()}))
 	}
-	conf := object{
-		"region": c.region.Name, "mode": c.f.Predictor.Mode, "demand": demand, "state": "/var/lib/barrage/state",
-		"plan":  object{"lead": c.f.Predictor.Lead.String(), "per_pod": c.f.Edge.PerPod, "max": cmp.Or(c.f.Predictor.Max, c.c.Max*c.f.Edge.PerPod)},
-		"lease": object{"name": "predictor"}, "log": object{"format": "json"},
-		"deletion_cost": object{"pods": "app.kubernetes.io/name=edge", "port": spec.OpsPort}, // in every mode, because it depends on the current load, not on a forecast
-	}
-	port := spec.MetricsPort
-	name := "https-metrics"
-	if c.f.Predictor.Autoscaler == spec.KEDA {
-		port, name = spec.KEDAPort, "grpc-keda"
-		conf["keda"] = object{"listen": fmt.Sprintf(":%d", port)}
-	} else {
-		conf["adapter"] = object{"listen": fmt.Sprintf(":%d", port)}
+	direct := []int{spec.OpsPort}
+	if c.c.Autoscaler == spec.Adapter {
+		direct = append(direct, process.port("adapter.listen"))
 		p.objects = append(p.objects, c.externalMetrics()...)
 		reader := bind("RoleBinding", "barrage-predictor-authentication", "Role", "extension-apiserver-authentication-reader", "predictor", c.f.Namespace)
 		reader["metadata"] = object{"name": "barrage-predictor-authentication", "namespace": "kube-system"}
 		p.outside = append(p.outside, reader)
 	}
 	p.outside = append(p.outside, c.annotationsOnly()...)
-	events := c.events(conf)
-	p.objects = append(p.objects, config("predictor", conf, events))
-	p.objects = append(p.objects, c.reachEvents()...)
-	p.objects = append(p.objects, reach("predictor", "prometheus", c.f.Predictor.Prometheus)...)
-	p.patches = append(p.patches,
-		patch{"Service", "predictor", made("v1", "Service", "predictor", corev1.ServiceSpec{Ports: []corev1.ServicePort{servicePort(name, port, corev1.ProtocolTCP)}})},
-		patch{"Deployment", "predictor", made("apps/v1", "Deployment", "predictor", object{"template": object{
-			"metadata": c.annotated([]int{spec.OpsPort, spec.MetricsPort}, conf),
-			"spec": plain(corev1.PodSpec{Containers: []corev1.Container{{
-				Name: "predictor", Ports: []corev1.ContainerPort{{Name: "ops", ContainerPort: spec.OpsPort}, {Name: name, ContainerPort: int32(port)}},
-			}}}),
-		}})},
-	)
+	p.patches = append(p.patches, patch{"Deployment", "predictor", made("apps/v1", "Deployment", "predictor", object{"template": object{
+		"metadata": c.annotated(direct, process.conf),
+		"spec":     process.pod(corev1.PodSpec{Containers: []corev1.Container{{Name: "predictor", Ports: served.containerPorts()}}}),
+	}})})
 	return p
 }
 
@@ -88,11 +105,11 @@ func (c *cluster) annotationsOnly() []object {
 // API checks permissions with the cluster's own access rules.
 func (c *cluster) externalMetrics() []object {
 	return []object{
-		made("apiregistration.k8s.io/v1", "APIService", "v1beta1.external.metrics.k8s.io", object{
+		annotate(made("apiregistration.k8s.io/v1", "APIService", "v1beta1.external.metrics.k8s.io", object{
 			"group": "external.metrics.k8s.io", "version": "v1beta1", "groupPriorityMinimum": 100, "versionPriority": 100,
 			"insecureSkipTLSVerify": true, // the predictor creates its certificate at every start; it verifies the API server instead
 			"service":               object{"name": "predictor", "namespace": c.f.Namespace, "port": spec.MetricsPort},
-		}),
+		}), "kustomize.toolkit.fluxcd.io/ssa", "IfNotPresent"), // a cluster has one, which may be another team's
 		bind("ClusterRoleBinding", "barrage-predictor-delegator", "ClusterRole", "system:auth-delegator", "predictor", c.f.Namespace),
 		{
 			"apiVersion": rbacv1.SchemeGroupVersion.String(), "kind": "ClusterRole", "metadata": object{"name": "barrage-external-metrics"},

@@ -7,7 +7,7 @@
 //
 //	clusters/REGION/CLUSTER/flux-system/   Flux itself, and what it reads
 //	clusters/REGION/CLUSTER/barrage.yaml   the parts, in their order
-//	clusters/REGION/CLUSTER/PART/          base, core, edge, federation, predictor
+//	clusters/REGION/CLUSTER/PART/          base, core, edge, federation, predictor, extra
 package render
 
 import (
@@ -18,7 +18,9 @@ import (
 	"slices"
 
 	"sigs.k8s.io/kustomize/api/krusty"
+	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
+	"sigs.k8s.io/kustomize/kyaml/resid"
 	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/fleet/manifests"
@@ -38,16 +40,27 @@ type Components struct{ Usual, Images []byte }
 
 // Render makes the files of all clusters.
 func Render(f *spec.Fleet, components Components) (Files, error) {
-	files := Files{}
-	for i := range f.Regions {
-		for j := range f.Regions[i].Clusters {
-			c := cluster{f: f, region: &f.Regions[i], c: &f.Regions[i].Clusters[j], files: files}
-			if err := c.render(components); err != nil {
-				return nil, fmt.Errorf("render cluster %s: %w", c.c.Name, err)
-			}
+	files, patched := Files{}, map[string]bool{}
+	for _, c := range clusters(f) {
+		c.files, c.patched = files, patched
+		if err := c.render(components); err != nil {
+			return nil, fmt.Errorf("render cluster %s: %w", c.c.Name, err)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(patched)) {
+		if !patched[key] {
+			return nil, f.Errorf(key, "no object matches the patch; barrage fleet render shows the kinds and names, in clusters/REGION/CLUSTER/PART/objects.yaml")
 		}
 	}
 	return files, nil
+}
+
+func clusters(f *spec.Fleet) (list []*cluster) {
+	for _, c := range f.Clusters() {
+		region, _ := f.Cluster(c.Name)
+		list = append(list, &cluster{f: f, region: region, c: c})
+	}
+	return list
 }
 
 // object is a Kubernetes object, or a part of one.
@@ -61,6 +74,9 @@ type cluster struct {
 	region *spec.Region
 	c      *spec.Cluster
 	files  Files
+
+	patched map[string]bool // whether a patch of the user has matched an object, by its key
+	ids     []resid.ResId   // of the objects rendered so far
 }
 
 func (c *cluster) render(components Components) error {
@@ -90,12 +106,32 @@ func (c *cluster) render(components Components) error {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
+	if len(c.f.Objects)+len(c.c.Objects) > 0 {
+		p, err := c.extra()
+		if err != nil {
+			return err
+		}
+		parts = append(parts, p)
+	}
 	if c.watches() {
 		c.flux(parts, components.Images)
 	} else {
 		c.flux(parts, components.Usual)
 	}
 	return nil
+}
+
+// base is the namespace and the policies for everything in it.
+func (c *cluster) base() part {
+	p := part{name: "base"}
+	meta := object{"name": c.f.Namespace}
+	if c.f.Options.Istio {
+		meta["labels"] = object{"istio-injection": "enabled"}
+	}
+	if c.f.Namespace != "barrage" || c.f.Options.Istio {
+		p.patches = append(p.patches, patch{"Namespace", "barrage", object{"apiVersion": "v1", "kind": "Namespace", "metadata": meta}})
+	}
+	return p
 }
 
 // A part is a base of the manifests with patches and additional objects.
@@ -113,9 +149,19 @@ type patch struct {
 	of         object
 }
 
-// build runs Kustomize in memory and writes the part's folder.
+// workDir is the folder in memory in which Kustomize runs.
+const workDir = "/part"
+
+// kustomize runs Kustomize with k as the kustomization.yaml.
+func kustomize(mem filesys.FileSystem, k object) (resmap.ResMap, error) {
+	if err := mem.WriteFile(workDir+"/kustomization.yaml", text(k)); err != nil {
+		return nil, err
+	}
+	return krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(mem, workDir)
+}
+
+// build completes a base, and writes the part's folder.
 func (c *cluster) build(p part) error {
-	const at = "/part"
 	mem := filesys.MakeFsInMemory()
 	err := fs.WalkDir(manifests.Bases, p.name, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -139,7 +185,7 @@ func (c *cluster) build(p part) error {
 		}}},
 	}
 	if len(p.objects) > 0 {
-		if err := mem.WriteFile(at+"/objects.yaml", appendObjects(nil, p.objects)); err != nil {
+		if err := mem.WriteFile(workDir+"/objects.yaml", appendObjects(nil, p.objects)); err != nil {
 			return err
 		}
 		k["resources"] = append(k["resources"].(list), "objects.yaml")
@@ -147,7 +193,7 @@ func (c *cluster) build(p part) error {
 	var patches list
 	for i, q := range p.patches {
 		file := fmt.Sprintf("patch-%d.yaml", i)
-		if err := mem.WriteFile(at+"/"+file, text(q.of)); err != nil {
+		if err := mem.WriteFile(workDir+"/"+file, text(q.of)); err != nil {
 			return err
 		}
 		patches = append(patches, object{"path": file, "target": object{"kind": q.kind, "name": q.name}, "options": object{"allowNameChange": true}})
@@ -159,10 +205,7 @@ func (c *cluster) build(p part) error {
 	if len(patches) > 0 {
 		k["patches"] = patches
 	}
-	if err := mem.WriteFile(at+"/kustomization.yaml", text(k)); err != nil {
-		return err
-	}
-	built, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(mem, at)
+	built, err := kustomize(mem, k)
 	if err != nil {
 		return err
 	}
@@ -170,8 +213,18 @@ func (c *cluster) build(p part) error {
 	if err != nil {
 		return err
 	}
+	c.ids = append(c.ids, built.AllIds()...)
+	return c.write(p, appendObjects(y, p.outside))
+}
+
+// write applies the user's patches to a part's objects, and writes its folder.
+func (c *cluster) write(p part, objects []byte) error {
+	objects, err := c.applyPatches(objects)
+	if err != nil {
+		return err
+	}
 	dir := path.Join(Dir(c.region.Name, c.c.Name), p.name)
-	c.files[path.Join(dir, "objects.yaml")] = appendObjects(y, p.outside)
+	c.files[path.Join(dir, "objects.yaml")] = objects
 	names := list{"objects.yaml"}
 	for _, name := range slices.Sorted(maps.Keys(p.beside)) {
 		c.files[path.Join(dir, name)] = text(p.beside[name])

@@ -20,11 +20,3 @@ func (c *cluster) environment(memory int64) []corev1.EnvVar {
 	}
 	return env
 }
-
-// reachCollector allows a part's pods to connect to the collector, if there is one.
-func (c *cluster) reachCollector(name string) []object {
-	if c.f.Tracing.Share == 0 {
-		return nil
-	}
-	return reach(name, "collector", c.f.Tracing.Collector)
-}

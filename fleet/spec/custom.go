@@ -1,5 +1,18 @@
 package spec
 
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// Types of Services.
+const (
+	LoadBalancer = "LoadBalancer"
+	NodePort     = "NodePort"
+	ClusterIP    = "ClusterIP"
+)
+
 // A Process has the settings that every kind of process takes. A cluster's are added to the fleet's.
 type Process struct {
 	Config       map[string]any    `yaml:"config" help:"any keys of the process's own configuration; they override the rendered ones"`
@@ -55,4 +68,65 @@ type Target struct {
 	Group         string `yaml:"group" help:"API group"`
 	Version       string `yaml:"version" help:"API version"`
 	LabelSelector string `yaml:"labelSelector" help:"such as app.kubernetes.io/name=core"`
+}
+
+// byName returns the settings by the names of the parts.
+func (p Processes) byName() map[string]Process {
+	return map[string]Process{"core": p.Core, "edge": p.Edge, "federation": p.Federation, "predictor": p.Predictor}
+}
+
+func (f *Fleet) processes() Processes {
+	return Processes{f.Core.Process, f.Edge.Process, f.Federation.Process, f.Predictor.Process}
+}
+
+// Process returns the settings of a part's processes in a cluster.
+func (f *Fleet) Process(c *Cluster, part string) Process {
+	all, own := f.processes().byName()[part], c.Processes.byName()[part]
+	p := Process{
+		Config: Merge(all.Config, own.Config), Env: union(all.Env, own.Env), SecretEnv: union(all.SecretEnv, own.SecretEnv),
+		Secrets: slices.Concat(all.Secrets, own.Secrets), NodeSelector: union(all.NodeSelector, own.NodeSelector),
+		Tolerations: slices.Concat(all.Tolerations, own.Tolerations),
+	}
+	for name := range own.Env {
+		delete(p.SecretEnv, name)
+	}
+	for name := range own.SecretEnv {
+		delete(p.Env, name)
+	}
+	return p
+}
+
+// Service returns the settings of a Service in a cluster. names are its keys under services, from
+// the general to the particular.
+func (f *Fleet) Service(c *Cluster, names ...string) Service {
+	s := Service{Type: cmp.Or(map[string]string{"edge": f.Edge.Service, "edge-quic": f.Edge.Service, "core": LoadBalancer}[names[0]], ClusterIP)}
+	for _, name := range names {
+		for _, o := range []Service{f.Services[name], c.Services[name]} {
+			s.Type, s.Class, s.IP = cmp.Or(o.Type, s.Type), cmp.Or(o.Class, s.Class), cmp.Or(o.IP, s.IP)
+			s.Annotations = union(s.Annotations, o.Annotations)
+			if o.Sources != nil {
+				s.Sources = o.Sources
+			}
+		}
+	}
+	return s
+}
+
+// Merge returns base with the keys of over. Sections are merged; lists and other values are replaced.
+func Merge(base, over map[string]any) map[string]any {
+	merged := union(base, over)
+	for key, value := range over {
+		below, _ := base[key].(map[string]any)
+		if section, is := value.(map[string]any); is {
+			merged[key] = Merge(below, section)
+		}
+	}
+	return merged
+}
+
+func union[V any](base, over map[string]V) map[string]V {
+	m := map[string]V{}
+	maps.Copy(m, base)
+	maps.Copy(m, over)
+	return m
 }

@@ -2,8 +2,7 @@ package spec
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
-	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // Limits of a description.
@@ -68,10 +66,11 @@ func fill(f *Fleet) {
 	for i := range f.Regions {
 		for j := range f.Regions[i].Clusters {
 			c := &f.Regions[i].Clusters[j]
+			c.Key = fmt.Sprintf("regions[%d].clusters[%d]", i, j)
 			c.Context = cmp.Or(c.Context, c.Name)
 			c.StorageClass = cmp.Or(c.StorageClass, f.Core.StorageClass)
 			c.Autoscaler = cmp.Or(c.Autoscaler, f.Predictor.Autoscaler)
-			if _, set := f.lines[fmt.Sprintf("regions[%d].clusters[%d].flux.existing", i, j)]; !set {
+			if !f.Has(c.Key + ".flux.existing") {
 				c.Flux.Existing = f.Flux.Existing
 			}
 			if c.Flux.Existing {
@@ -92,19 +91,38 @@ type checker struct {
 	errs []error
 }
 
-// bad reports a mistake with the line of its key, or of the nearest key above it.
 func (c *checker) bad(key, format string, args ...any) {
+	c.errs = append(c.errs, c.f.Errorf(key, format, args...))
+}
+
+func (c *checker) warn(key, format string, args ...any) {
+	c.f.Warnings = append(c.f.Warnings, c.f.Errorf(key, format, args...))
+}
+
+// Has reports whether the description's text has a key, such as regions[0].name.
+func (f *Fleet) Has(key string) bool { return f.lines[key] > 0 }
+
+// Errorf returns a mistake with the line of its key, or of the nearest key above it.
+func (f *Fleet) Errorf(key, format string, args ...any) error {
 	line := 0
 	for at := key; at != "" && line == 0; {
-		line = c.f.lines[at]
+		line = f.lines[at]
 		i := strings.LastIndexAny(at, ".[")
 		at = at[:max(i, 0)]
 	}
-	where := c.f.file
+	where := f.file
 	if line > 0 {
-		where = fmt.Sprintf("%s:%d", c.f.file, line)
+		where = fmt.Sprintf("%s:%d", f.file, line)
 	}
-	c.errs = append(c.errs, fmt.Errorf("%s: %s: %s", where, key, fmt.Sprintf(format, args...)))
+	return fmt.Errorf("%s: %s: %s", where, key, fmt.Sprintf(format, args...))
+}
+
+func (c *checker) networks(key string, list []string) {
+	for i, p := range list {
+		if _, err := netip.ParsePrefix(p); err != nil {
+			c.bad(fmt.Sprintf("%s[%d]", key, i), "%q: want a network such as 10.1.0.0/16", p)
+		}
+	}
 }
 
 func (c *checker) fleet() {
@@ -121,11 +139,15 @@ func (c *checker) fleet() {
 	c.tracing()
 	if s := f.Secrets; s.Certificates != BySecret && s.Certificates != ByCertManager {
 		c.bad("secrets.certificates", "%q: use %s or %s", s.Certificates, BySecret, ByCertManager)
-	} else if s.Certificates == ByCertManager && (s.Issuer == "" || f.Edge.TLS && s.PublicIssuer == "") {
-		c.bad("secrets.issuer", "set issuer and, with edge.tls, public_issuer: the names of ClusterIssuers")
+	} else if s.Certificates == ByCertManager && s.Issuer == "" {
+		c.bad("secrets.issuer", "set the name of the ClusterIssuer of the fleet's own authority")
 	}
 	c.regions()
 	c.waves()
+	if len(c.errs) == 0 { // these need valid clusters
+		c.joined()
+		c.custom()
+	}
 }
 
 func (c *checker) name(key, value, hint string) {
@@ -175,8 +197,20 @@ func (c *checker) flux() {
 	if x.Images && x.Policy == "" {
 		c.bad("flux.images", "set flux.policy too: the range of versions to use, such as 1.x")
 	}
+	if x.Provider != "" && (!x.Images || !slices.Contains([]string{"aws", "gcp", "azure"}, x.Provider)) {
+		c.bad("flux.provider", "%q: use aws, gcp or azure, with flux.images", x.Provider)
+	}
+	x.Existing = slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return cl.Flux.Existing })
+	c.fluxInstall("flux", x.FluxInstall)
 	if x.Alerts != "" && x.AlertKey == "" {
 		c.bad("flux.alerts", "set flux.alert_key too: the name of the Secret with the key")
+	}
+}
+
+func (c *checker) fluxInstall(key string, x FluxInstall) {
+	c.name(key+".namespace", x.Namespace, "")
+	if !x.Existing && (x.Namespace != FluxSystem || x.ServiceAccount != "") {
+		c.bad(key, "namespace and service_account are for a Flux that is already installed: set existing: true, or remove them")
 	}
 }
 
@@ -218,11 +252,22 @@ func (c *checker) edge() {
 	if e.Drain < minDrain || e.Drain > maxDrain {
 		c.bad("edge.drain", "%s: use %s to %s", e.Drain, minDrain, maxDrain)
 	}
-	if len(e.Keys) == 0 && e.JWKS == "" {
+	if len(e.Keys) == 0 && e.JWKS == "" && len(e.Issuers) == 0 && e.Config["auth"] == nil {
 		c.bad("edge", "keys or jwks is missing: set one of them, to verify clients' tokens (barrage token new-key)")
 	}
-	c.keys("edge", e.Keys, e.JWKS)
-	if !slices.Contains([]string{"LoadBalancer", "NodePort", "ClusterIP"}, e.Service) {
+	c.tokens("edge", e.Tokens)
+	if e.BeforeDrain < minDrain || e.BeforeDrain > maxDrain || e.BeforeDrain%time.Second != 0 {
+		c.bad("edge.before_drain", "%s: use whole seconds, %s to %s", e.BeforeDrain, minDrain, maxDrain)
+	}
+	for i, k := range e.FilterKeys {
+		if _, is := publicKey(k).(ed25519.PublicKey); !is {
+			c.bad(fmt.Sprintf("edge.filter_keys[%d]", i), "want the contents of filter.pub, from barrage filter key")
+		}
+	}
+	if a := e.Admission; a != (Admission{}) && (a.Address == "" || !domain.MatchString(a.Secret)) {
+		c.bad("edge.admission", "set address to the service's URL, and secret to the name of a Secret (not to the secret itself)")
+	}
+	if !slices.Contains(serviceTypes, e.Service) {
 		c.bad("edge.service", "%q: use LoadBalancer, NodePort or ClusterIP", e.Service)
 	}
 	if e.Port != 0 && (e.Service != "NodePort" || e.Port < 30000 || e.Port > 32766) {
@@ -236,8 +281,8 @@ func (c *checker) federation() {
 	if f.Replicas < 0 || f.Replicas > maxFederation {
 		c.bad("federation.replicas", "%d: use 0 to %d", f.Replicas, maxFederation)
 	}
-	c.keys("federation", f.Keys, f.JWKS)
-	if f.Issuer != "" && len(f.Keys) == 0 && f.JWKS == "" {
+	c.tokens("federation", f.Tokens)
+	if f.Issuer != "" && len(f.Keys) == 0 && f.JWKS == "" && f.Config["auth"] == nil {
 		c.bad("federation.issuer", "an issuer without keys: give keys or jwks too")
 	}
 	switch f.Webhooks {
@@ -251,37 +296,14 @@ func (c *checker) federation() {
 	}
 }
 
-func (c *checker) keys(of string, keys []Key, jwks string) {
-	if u, err := url.Parse(jwks); jwks != "" && (err != nil || u.Scheme != "https" || u.Host == "") {
-		c.bad(of+".jwks", "%q: want https://…, where the issuer of tokens publishes its keys", jwks)
-	}
-	for i, k := range keys {
-		if !public(k.PEM) {
-			c.bad(fmt.Sprintf("%s.keys[%d].pem", of, i), "want a public key, PEM, and nothing else: everyone who may read the repository can see this file (barrage token new-key makes a pair)")
-		}
-		if k.Algorithm == "" || strings.HasPrefix(k.Algorithm, "HS") {
-			c.bad(fmt.Sprintf("%s.keys[%d]", of, i), "algorithm %q: want a public key's, such as EdDSA", k.Algorithm)
-		}
-	}
-}
-
-// public says that a text is one public key.
-func public(text string) bool {
-	block, rest := pem.Decode([]byte(text))
-	if block == nil || block.Type != "PUBLIC KEY" || strings.TrimSpace(string(rest)) != "" {
-		return false
-	}
-	_, err := x509.ParsePKIXPublicKey(block.Bytes)
-	return err == nil
-}
-
 func (c *checker) predictor() {
 	p := c.f.Predictor
 	if !slices.Contains([]string{Off, "forecast-only", "publish"}, p.Mode) {
 		c.bad("predictor.mode", "%q: use off, forecast-only or publish", p.Mode)
 	}
-	if p.Autoscaler != Adapter && p.Autoscaler != KEDA {
-		c.bad("predictor.autoscaler", "%q: use %s or %s", p.Autoscaler, Adapter, KEDA)
+	c.autoscaler("predictor.autoscaler", p.Autoscaler)
+	if p.Mode == "publish" && !slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return cl.Autoscaler != None }) {
+		c.bad("predictor.mode", "no autoscaler reads the forecast: set predictor.autoscaler to %s or %s", Adapter, KEDA)
 	}
 	if p.Lead < time.Second || p.Lead > 15*time.Minute {
 		c.bad("predictor.lead", "%s: use 1s to 15m", p.Lead)
@@ -308,6 +330,12 @@ func (c *checker) predictor() {
 	}
 }
 
+func (c *checker) autoscaler(key, value string) {
+	if c.f.Has(key) && !slices.Contains([]string{None, Adapter, KEDA}, value) {
+		c.bad(key, "%q: use %s, %s or %s", value, None, Adapter, KEDA)
+	}
+}
+
 func (c *checker) tracing() {
 	t := c.f.Tracing
 	if !(t.Share >= 0 && t.Share <= 1) {
@@ -324,171 +352,4 @@ func (c *checker) tracing() {
 	if t.Protocol != OverHTTP && t.Protocol != OverGRPC {
 		c.bad("tracing.protocol", "%q: use %s or %s", t.Protocol, OverHTTP, OverGRPC)
 	}
-}
-
-func (c *checker) regions() {
-	f := c.f
-	if len(f.Regions) == 0 || len(f.Regions) > maxRegions {
-		c.bad("regions", "%d: use 1 to %d", len(f.Regions), maxRegions)
-	}
-	regions, clusters, voters := map[string]int{}, map[string]string{}, 0
-	for i, r := range f.Regions {
-		key := fmt.Sprintf("regions[%d]", i)
-		c.name(key+".name", r.Name, "")
-		if first, twice := regions[r.Name]; twice {
-			c.bad(key+".name", "there is already a region %q, on line %d; choose another name", r.Name, f.lines[fmt.Sprintf("regions[%d].name", first)])
-		} else {
-			regions[r.Name] = i
-		}
-		if len(r.Clusters) == 0 || len(r.Clusters) > maxClusters {
-			c.bad(key, "region %s has %d clusters: name 1 to %d under clusters, or remove it", r.Name, len(r.Clusters), maxClusters)
-		}
-		for k, e := range r.Endpoints {
-			if transport.CheckURL(e) != nil {
-				c.bad(fmt.Sprintf("%s.endpoints[%d]", key, k), "%q: want wss://…, ws://…, tcps://…, tcp://…, quic://…, or https://… for WebTransport", e)
-			}
-		}
-		if r.OverUDP() && !c.f.Edge.TLS {
-			c.bad(key+".endpoints", "QUIC and WebTransport are always encrypted, to the edge itself: set edge.tls, or remove their endpoints")
-		}
-		for j, cl := range r.Clusters {
-			at := fmt.Sprintf("%s.clusters[%d]", key, j)
-			c.cluster(at, cl)
-			if other, twice := clusters[cl.Name]; twice {
-				c.bad(at+".name", "region %s already has a cluster %q; names must be unique in the whole fleet", other, cl.Name)
-			}
-			clusters[cl.Name] = r.Name
-			voters += cl.Voters
-		}
-	}
-	switch {
-	case len(f.Regions) == 0:
-	case voters == 0:
-		c.bad("regions", "no core node votes: give a cluster voters: 1 or more")
-	case voters > maxVoters || voters%2 == 0:
-		c.bad("regions", "%d core nodes vote: use an odd number up to %d; an even number is no safer than one voter less (learners replicate without a vote)", voters, maxVoters)
-	}
-}
-
-func (c *checker) cluster(key string, cl Cluster) {
-	c.name(key+".name", cl.Name, "")
-	if !domain.MatchString(cl.Domain) {
-		c.bad(key+".domain", "%q: want the domain of its services as the other clusters resolve it, such as eu-1.example.com (cluster.local is the same in all)", cl.Domain)
-	}
-	if cl.Voters < 0 || cl.Learner < 0 || cl.Voters+cl.Learner > maxNodes || cl.Voters+cl.Learner == 0 {
-		c.bad(key+".voters", "%d voters and %d learners: use 1 to %d core nodes; edges need one in their cluster", cl.Voters, cl.Learner, maxNodes)
-	}
-	if len(cl.Core) > 0 && len(cl.Core) != cl.Voters+cl.Learner {
-		c.bad(key+".core", "%d addresses for %d core nodes: give one for each, or none", len(cl.Core), cl.Voters+cl.Learner)
-	}
-	for i, a := range cl.Core {
-		if u, err := url.Parse("//" + a); err != nil || u.Host != a || u.Hostname() == "" || u.Port() == "" {
-			c.bad(fmt.Sprintf("%s.core[%d]", key, i), "%q: want host:port", a)
-		}
-	}
-	for i, p := range cl.Peers {
-		if _, err := netip.ParsePrefix(p); err != nil {
-			c.bad(fmt.Sprintf("%s.peers[%d]", key, i), "%q: want a network such as 10.1.0.0/16", p)
-		}
-	}
-	if cl.Min < 1 || cl.Max < cl.Min || cl.Max > maxEdges {
-		c.bad(key, "min %d, max %d: use at least 1 edge, at most %d", cl.Min, cl.Max, maxEdges)
-	}
-}
-
-// waves must contain every region once. No wave of several regions may contain a
-// majority of the votes.
-func (c *checker) waves() {
-	f := c.f
-	if len(f.Waves) == 0 && len(f.Regions) > 0 {
-		c.bad("waves", "no waves: list the regions in the order in which they get a new version, such as waves: [{regions: [%s], soak: 10m}, …]", f.Regions[0].Name)
-		return
-	}
-	in, votes := map[string]int{}, map[string]int{}
-	total := 0
-	for _, n := range f.Nodes() {
-		if n.Votes {
-			votes[n.Region]++
-			total++
-		}
-	}
-	for i, w := range f.Waves {
-		key := fmt.Sprintf("waves[%d]", i)
-		if len(w.Regions) == 0 {
-			c.bad(key, "it has no regions")
-		}
-		sum := 0
-		for j, r := range w.Regions {
-			at := fmt.Sprintf("%s.regions[%d]", key, j)
-			if f.Region(r) == nil {
-				c.bad(at, "there is no region %q%s", r, c.near(r))
-				continue
-			}
-			if first, twice := in[r]; twice {
-				c.bad(at, "region %s is in wave %d already", r, first+1)
-				continue
-			}
-			in[r] = i
-			sum += votes[r]
-		}
-		if len(w.Regions) > 1 && total > 0 && sum > (total-1)/2 {
-			c.bad(key+".regions", "%s hold %d of %d votes: a version that breaks core would take the majority with it; put them into waves of their own", strings.Join(w.Regions, ", "), sum, total)
-		}
-		if w.Soak < 0 || w.Soak > maxSoak {
-			c.bad(key+".soak", "%s: use 0s to %s", w.Soak, maxSoak)
-		}
-		if g := w.Gate; g.Errors < 0 || g.Errors > 100 || g.Reconnects < 0 || g.Reconnects > 100 || g.Latency < 0 {
-			c.bad(key+".gate", "errors and reconnects are percent, latency a duration")
-		}
-	}
-	for i, r := range f.Regions {
-		if _, is := in[r.Name]; !is && r.Name != "" {
-			c.bad(fmt.Sprintf("regions[%d].name", i), "region %s is in no wave: it would never get a new version", r.Name)
-		}
-	}
-}
-
-// near suggests a region with a similar name.
-func (c *checker) near(name string) string {
-	var names []string
-	for _, r := range c.f.Regions {
-		names = append(names, r.Name)
-	}
-	if n := config.Nearest(name, names); n != "" {
-		return fmt.Sprintf("; did you mean %s?", n)
-	}
-	return ""
-}
-
-// A Node is a core node.
-type Node struct {
-	Name, Region, Cluster string
-	Address               string // host:port for other clusters
-	Votes                 bool
-}
-
-// Nodes are all core nodes, in the order of the description.
-func (f *Fleet) Nodes() (list []Node) {
-	for _, r := range f.Regions {
-		for _, c := range r.Clusters {
-			for i := range max(c.Voters, 0) + max(c.Learner, 0) {
-				list = append(list, f.node(r, c, i))
-			}
-		}
-	}
-	return list
-}
-
-// node is node i of a cluster: the voters come first.
-func (f *Fleet) node(r Region, c Cluster, i int) Node {
-	set, ordinal := "core-"+c.Name, i
-	if i >= c.Voters {
-		set, ordinal = "learner-"+c.Name, i-c.Voters
-	}
-	n := Node{Name: fmt.Sprintf("%s-%d", set, ordinal), Region: r.Name, Cluster: c.Name, Votes: i < c.Voters}
-	n.Address = fmt.Sprintf("%s.core.%s.svc.%s:%d", n.Name, f.Namespace, c.Domain, CorePort)
-	if i < len(c.Core) {
-		n.Address = c.Core[i]
-	}
-	return n
 }

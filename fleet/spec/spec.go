@@ -171,7 +171,7 @@ type Predictor struct {
 	Prometheus string        `yaml:"prometheus" help:"URL in every cluster; empty: the predictor reads the edges"`
 	Autoscaler string        `yaml:"autoscaler" help:"none: edges scale by CPU alone; adapter: the predictor is the cluster's only external metrics API; keda: a ScaledObject"`
 	Lead       time.Duration `yaml:"lead" help:"time until a new edge accepts connections"`
-	Max        int           `yaml:"max" help:"highest load that a cluster's predictor publishes; 0: the cluster's max times edge.per_pod"`
+	Max        int           `yaml:"max" help:"highest load that a cluster's predictor publishes; 0: only the cluster's max limits the edges"`
 
 	Events []schedule.Event `yaml:"events" help:"announced events, besides those of the admin API"`
 
@@ -204,6 +204,8 @@ type Region struct {
 
 // A Cluster is one Kubernetes cluster.
 type Cluster struct {
+	Key string // its place in the description, such as regions[0].clusters[0]
+
 	Name    string   `yaml:"name" help:"such as eu-1; unique in the fleet"`
 	Context string   `yaml:"context" help:"in the kubeconfig of the user who runs barrage fleet; empty: the name"`
 	Domain  string   `yaml:"domain" help:"only for clusters that share a pod network, instead of core: the domain of its Services, as the other clusters resolve it"`
@@ -312,6 +314,16 @@ func (f *Fleet) Cluster(name string) (*Region, *Cluster) {
 		}
 	}
 	return nil, nil
+}
+
+// Clusters returns the clusters of all regions.
+func (f *Fleet) Clusters() (list []*Cluster) {
+	for _, r := range f.Regions {
+		for i := range r.Clusters {
+			list = append(list, &r.Clusters[i])
+		}
+	}
+	return list
 }
 
 // OverUDP reports whether any of the region's endpoints uses UDP.

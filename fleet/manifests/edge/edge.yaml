@@ -3,18 +3,6 @@ kind: ServiceAccount
 metadata: {name: edge}
 automountServiceAccountToken: false
 ---
-# Clients connect to this Service.
-apiVersion: v1
-kind: Service
-metadata:
-  name: edge
-  labels: {app.kubernetes.io/name: edge, app.kubernetes.io/part-of: barrage}
-spec:
-  type: LoadBalancer
-  externalTrafficPolicy: Local
-  selector: {app.kubernetes.io/name: edge}
-  ports: []
----
 # For a predictor without Prometheus: it reads the metrics of each edge.
 apiVersion: v1
 kind: Service
@@ -42,12 +30,16 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: edge, app.kubernetes.io/part-of: barrage}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "8090", prometheus.io/path: /metrics}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8090"
+        prometheus.io/path: /metrics
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true" # otherwise the emptyDir keeps its machine from being removed
     spec:
       serviceAccountName: edge
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 75
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -69,7 +61,7 @@ spec:
             - {name: GOMEMLIMIT, value: 1843MiB} # 90 % of the limit: the kernel's socket buffers count towards it too
           ports: [{name: ops, containerPort: 8090}]
           # Load balancers need this time to notice that the pod ends. Then it drains.
-          lifecycle: {preStop: {sleep: {seconds: 5}}}
+          lifecycle: {preStop: {sleep: {seconds: 25}}}
           startupProbe: {httpGet: {path: /healthz, port: ops}, periodSeconds: 1, failureThreshold: 60}
           livenessProbe: {httpGet: {path: /healthz, port: ops}, periodSeconds: 10, failureThreshold: 6}
           # Once a pod is not ready, the packets of its QUIC clients go to other pods. So it stays ready while it asks them to move.
@@ -101,8 +93,6 @@ metadata: {name: edge}
 spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: edge}}
   policyTypes: [Ingress, Egress]
-  ingress:
-    - ports: [] # from everywhere, to the public ports
   egress:
     - to:
         - podSelector: {matchLabels: {app.kubernetes.io/name: core}}

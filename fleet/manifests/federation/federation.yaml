@@ -3,17 +3,6 @@ kind: ServiceAccount
 metadata: {name: federation}
 automountServiceAccountToken: false
 ---
-# The admin API, the console, and the endpoints for clients. Put an Ingress or a
-# Gateway that terminates TLS in front of it.
-apiVersion: v1
-kind: Service
-metadata:
-  name: federation
-  labels: {app.kubernetes.io/name: federation, app.kubernetes.io/part-of: barrage}
-spec:
-  selector: {app.kubernetes.io/name: federation}
-  ports: [{name: http-admin, port: 80, targetPort: http-admin, protocol: TCP}]
----
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -43,10 +32,10 @@ spec:
           args: [federation, --config=/etc/barrage/federation/federation.yaml, --name=$(POD_NAME), --ops-listen=:8090]
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-          ports: [{name: http-admin, containerPort: 8070}, {name: ops, containerPort: 8090}]
+          ports: [{name: ops, containerPort: 8090}]
           livenessProbe: {httpGet: {path: /healthz, port: ops}, periodSeconds: 10, failureThreshold: 6}
           readinessProbe: {httpGet: {path: /readyz, port: ops}, periodSeconds: 5}
-          lifecycle: {preStop: {sleep: {seconds: 5}}} # until no proxy sends requests here
+          lifecycle: {preStop: {sleep: {seconds: 25}}} # until no proxy sends requests here
           resources:
             requests: {cpu: 50m, memory: 128Mi}
             limits: {memory: 256Mi}
@@ -65,17 +54,12 @@ spec:
   maxUnavailable: 1
   selector: {matchLabels: {app.kubernetes.io/name: federation}}
 ---
-# The proxy in front of it runs in a namespace with this label.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: federation}
 spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: federation}}
   policyTypes: [Ingress, Egress]
-  ingress:
-    - from:
-        - namespaceSelector: {matchLabels: {barrage.im/ingress: "true"}}
-      ports: [{protocol: TCP, port: 8070}]
   egress:
     - to:
         - podSelector: {matchLabels: {app.kubernetes.io/name: core}}

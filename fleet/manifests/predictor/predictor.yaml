@@ -3,15 +3,6 @@ kind: ServiceAccount
 metadata: {name: predictor}
 automountServiceAccountToken: false # the pod template asks for one
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  name: predictor
-  labels: {app.kubernetes.io/name: predictor, app.kubernetes.io/part-of: barrage}
-spec:
-  selector: {app.kubernetes.io/name: predictor}
-  ports: []
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: predictor}
@@ -37,7 +28,11 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: predictor, app.kubernetes.io/part-of: barrage}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "8090", prometheus.io/path: /metrics}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8090"
+        prometheus.io/path: /metrics
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true" # otherwise the emptyDir keeps its machine from being removed
     spec:
       serviceAccountName: predictor
       automountServiceAccountToken: true # for its Lease, the edges' pods, and to check who may read external metrics
@@ -80,13 +75,11 @@ metadata: {name: predictor}
 spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: predictor}}
   policyTypes: [Ingress, Egress]
-  ingress:
-    - ports: [{protocol: TCP, port: 6443}, {protocol: TCP, port: 8071}] # the API server or KEDA, which authenticate themselves
   egress:
     - to:
         - podSelector: {matchLabels: {app.kubernetes.io/name: edge}}
       ports: [{protocol: TCP, port: 8090}]
-    - ports: [{protocol: TCP, port: 443}, {protocol: TCP, port: 6443}, {protocol: TCP, port: 9090}] # the API server, Prometheus
+    - ports: [{protocol: TCP, port: 443}, {protocol: TCP, port: 6443}] # the API server
 ---
 # The predictor reads the deletion cost from each edge and, without Prometheus, the
 # load too.

@@ -67,6 +67,10 @@ spec:
   dependsOn:
   - name: barrage-core
   force: false
+  healthCheckExprs:
+  - apiVersion: v1
+    current: spec.type != 'LoadBalancer' || has(status.loadBalancer.ingress)
+    kind: Service
   interval: 10m0s
   path: ./clusters/eu/eu-1/edge
   prune: true

@@ -51,7 +51,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 07f65786ff684d02
+        barrage.im/config: b796291e58571bcd
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"
         prometheus.io/scrape: "true"
@@ -74,10 +74,10 @@ spec:
       containers:
       - args:
         - core
-        - --config=/etc/barrage/core/core.yaml
         - --node=$(POD_NAME)
         - --tls=/etc/barrage/tls/$(POD_NAME)
         - --ops-listen=:8090
+        - --config=/etc/barrage/core/core.yaml
         - --advertise=$(POD_NAME).core.barrage.svc.eu-1.example.com:7000
         env:
         - name: GOMEMLIMIT
@@ -277,7 +277,8 @@ metadata:
 spec:
   egress:
   - ports:
-    - protocol: TCP
+    - port: 7000
+      protocol: TCP
   ingress:
   - ports:
     - port: 7000

@@ -16,31 +16,6 @@ metadata:
     app.kubernetes.io/part-of: barrage
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: edge
-  namespace: barrage
-spec:
-  externalTrafficPolicy: Local
-  ports:
-  - name: https-ws
-    port: 443
-    protocol: TCP
-    targetPort: https-ws
-  - name: tls-barrage
-    port: 8444
-    protocol: TCP
-    targetPort: tls-barrage
-  selector:
-    app.kubernetes.io/name: edge
-  type: LoadBalancer
----
-apiVersion: v1
-kind: Service
-metadata:
-  labels:
-    app.kubernetes.io/name: edge
-    app.kubernetes.io/part-of: barrage
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
   name: edge-ops
   namespace: barrage
 spec:
@@ -79,6 +54,7 @@ spec:
     metadata:
       annotations:
         barrage.im/config: 5ba82cc1e0f659c2
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"
         prometheus.io/scrape: "true"
@@ -106,7 +82,7 @@ spec:
         lifecycle:
           preStop:
             sleep:
-              seconds: 5
+              seconds: 25
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -165,7 +141,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: edge
-      terminationGracePeriodSeconds: 55
+      terminationGracePeriodSeconds: 75
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:
@@ -294,16 +270,44 @@ metadata:
 spec:
   egress:
   - ports:
-    - protocol: TCP
+    - port: 7000
+      protocol: TCP
   podSelector:
     matchLabels:
       app.kubernetes.io/name: edge
   policyTypes:
   - Egress
 ---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: edge
+    app.kubernetes.io/part-of: barrage
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge
+  namespace: barrage
+spec:
+  externalTrafficPolicy: Local
+  ports:
+  - name: https-ws
+    port: 443
+    protocol: TCP
+    targetPort: https-ws
+  - name: tls-barrage
+    port: 8444
+    protocol: TCP
+    targetPort: tls-barrage
+  selector:
+    app.kubernetes.io/name: edge
+  type: LoadBalancer
+---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
+  annotations:
+    validations.keda.sh/hpa-ownership: "false"
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu

@@ -8,25 +8,6 @@ metadata:
   name: federation
   namespace: barrage
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  labels:
-    app.kubernetes.io/name: federation
-    app.kubernetes.io/part-of: barrage
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: federation
-  namespace: barrage
-spec:
-  ports:
-  - name: http-admin
-    port: 80
-    protocol: TCP
-    targetPort: http-admin
-  selector:
-    app.kubernetes.io/name: federation
----
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -76,7 +57,7 @@ spec:
         lifecycle:
           preStop:
             sleep:
-              seconds: 5
+              seconds: 25
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -122,6 +103,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: federation
+      terminationGracePeriodSeconds: 55
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:
@@ -219,9 +201,30 @@ metadata:
 spec:
   egress:
   - ports:
-    - protocol: TCP
+    - port: 7000
+      protocol: TCP
   podSelector:
     matchLabels:
       app.kubernetes.io/name: federation
   policyTypes:
   - Egress
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: federation
+    app.kubernetes.io/part-of: barrage
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation
+  namespace: barrage
+spec:
+  ports:
+  - name: http-admin
+    port: 80
+    protocol: TCP
+    targetPort: http-admin
+  selector:
+    app.kubernetes.io/name: federation
+  type: ClusterIP

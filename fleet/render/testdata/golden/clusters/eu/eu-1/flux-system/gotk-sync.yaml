@@ -20,6 +20,7 @@ metadata:
   name: flux-system
   namespace: flux-system
 spec:
+  force: false
   interval: 10m0s
   path: ./clusters/eu/eu-1
   prune: true

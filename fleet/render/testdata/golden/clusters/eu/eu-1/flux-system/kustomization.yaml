@@ -23,7 +23,7 @@ patches:
       value: --no-cross-namespace-refs=true
   target:
     kind: Deployment
-    name: notification-controller
+    name: (notification|image-reflector|image-automation)-controller
 resources:
 - gotk-components.yaml
 - gotk-sync.yaml

@@ -8,25 +8,6 @@ metadata:
   name: predictor
   namespace: barrage
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  labels:
-    app.kubernetes.io/name: predictor
-    app.kubernetes.io/part-of: barrage
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: predictor
-  namespace: barrage
-spec:
-  ports:
-  - name: https-metrics
-    port: 6443
-    protocol: TCP
-    targetPort: https-metrics
-  selector:
-    app.kubernetes.io/name: predictor
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -92,7 +73,8 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 2a9df6470e35c9ab
+        barrage.im/config: 5b9b9d5279d50a1a
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"
         prometheus.io/scrape: "true"
@@ -108,6 +90,9 @@ spec:
         - predictor
         - --config=/etc/barrage/predictor/predictor.yaml
         - --ops-listen=:8090
+        env:
+        - name: BARRAGE_EVENTS_URL
+          value: http://federation-ops.barrage.svc:8090/events
         image: registry.example.com/barrage@sha256:0f5a3b1c2d4e6f708192a3b4c5d6e7f80f5a3b1c2d4e6f708192a3b4c5d6e7f8
         livenessProbe:
           failureThreshold: 6
@@ -117,10 +102,10 @@ spec:
           periodSeconds: 10
         name: predictor
         ports:
+        - containerPort: 10250
+          name: https-metrics
         - containerPort: 8090
           name: ops
-        - containerPort: 6443
-          name: https-metrics
         readinessProbe:
           httpGet:
             path: /readyz
@@ -206,13 +191,9 @@ spec:
       protocol: TCP
     - port: 6443
       protocol: TCP
-    - port: 9090
-      protocol: TCP
   ingress:
   - ports:
-    - port: 6443
-      protocol: TCP
-    - port: 8071
+    - port: 10250
       protocol: TCP
   podSelector:
     matchLabels:
@@ -244,86 +225,19 @@ spec:
   policyTypes:
   - Ingress
 ---
-apiVersion: apiregistration.k8s.io/v1
-kind: APIService
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: v1beta1.external.metrics.k8s.io
-spec:
-  group: external.metrics.k8s.io
-  groupPriorityMinimum: 100
-  insecureSkipTLSVerify: true
-  service:
-    name: predictor
-    namespace: barrage
-    port: 6443
-  version: v1beta1
-  versionPriority: 100
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: barrage-predictor-delegator
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: system:auth-delegator
-subjects:
-- kind: ServiceAccount
-  name: predictor
-  namespace: barrage
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: barrage-external-metrics
-rules:
-- apiGroups:
-  - external.metrics.k8s.io
-  resources:
-  - '*'
-  verbs:
-  - get
-  - list
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: barrage-external-metrics
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: barrage-external-metrics
-subjects:
-- kind: ServiceAccount
-  name: horizontal-pod-autoscaler
-  namespace: kube-system
----
 apiVersion: v1
 data:
   events.yaml: |
     events: []
   predictor.yaml: |
     adapter:
-      listen: :6443
+      listen: :10250
     deletion_cost:
       pods: app.kubernetes.io/name=edge
       port: 8090
     demand:
       dns: edge-ops.barrage.svc:8090
     events: /etc/barrage/predictor/events.yaml
-    events_url: http://federation-ops.barrage.svc:8090/events
     lease:
       name: predictor
     log:
@@ -331,7 +245,6 @@ data:
     mode: forecast-only
     plan:
       lead: 1m30s
-      max: 1200000
       per_pod: 20000
     region: eu
     state: /var/lib/barrage/state
@@ -405,6 +318,94 @@ spec:
       app.kubernetes.io/name: federation
   policyTypes:
   - Ingress
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: predictor
+    app.kubernetes.io/part-of: barrage
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor
+  namespace: barrage
+spec:
+  ports:
+  - name: https-metrics
+    port: 6443
+    protocol: TCP
+    targetPort: https-metrics
+  selector:
+    app.kubernetes.io/name: predictor
+  type: ClusterIP
+---
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata:
+  annotations:
+    kustomize.toolkit.fluxcd.io/ssa: IfNotPresent
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: v1beta1.external.metrics.k8s.io
+spec:
+  group: external.metrics.k8s.io
+  groupPriorityMinimum: 100
+  insecureSkipTLSVerify: true
+  service:
+    name: predictor
+    namespace: barrage
+    port: 6443
+  version: v1beta1
+  versionPriority: 100
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: barrage-predictor-delegator
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: system:auth-delegator
+subjects:
+- kind: ServiceAccount
+  name: predictor
+  namespace: barrage
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: barrage-external-metrics
+rules:
+- apiGroups:
+  - external.metrics.k8s.io
+  resources:
+  - '*'
+  verbs:
+  - get
+  - list
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: barrage-external-metrics
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: barrage-external-metrics
+subjects:
+- kind: ServiceAccount
+  name: horizontal-pod-autoscaler
+  namespace: kube-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

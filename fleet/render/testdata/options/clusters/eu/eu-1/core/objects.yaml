@@ -51,7 +51,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 3b45accf4b34a5b5
+        barrage.im/config: b910b32de5a60608
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
@@ -73,10 +73,10 @@ spec:
       containers:
       - args:
         - core
-        - --config=/etc/barrage/core/core.yaml
         - --node=$(POD_NAME)
         - --tls=/etc/barrage/tls/$(POD_NAME)
         - --ops-listen=:8090
+        - --config=/etc/barrage/core/core.yaml
         - --advertise=$(POD_NAME).core.barrage.svc.eu-1.example.com:7000
         env:
         - name: GOMEMLIMIT
@@ -271,6 +271,31 @@ metadata:
   name: core
   namespace: barrage
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core-collector
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 4317
+      protocol: TCP
+  - ports:
+    - protocol: TCP
+    to:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: monitoring
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: core
+  policyTypes:
+  - Egress
+---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -310,7 +335,11 @@ metadata:
 spec:
   egress:
   - ports:
-    - protocol: TCP
+    - port: 7000
+      protocol: TCP
+  - ports:
+    - port: 7000
+      protocol: TCP
   ingress:
   - ports:
     - port: 7000
@@ -320,23 +349,4 @@ spec:
       app.kubernetes.io/name: core
   policyTypes:
   - Ingress
-  - Egress
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: core-collector
-  namespace: barrage
-spec:
-  egress:
-  - ports:
-    - port: 4317
-      protocol: TCP
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: core
-  policyTypes:
   - Egress

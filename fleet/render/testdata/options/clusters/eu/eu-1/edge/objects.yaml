@@ -16,31 +16,6 @@ metadata:
     app.kubernetes.io/part-of: barrage
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: edge
-  namespace: barrage
-spec:
-  externalTrafficPolicy: Local
-  ports:
-  - name: https-ws
-    port: 443
-    protocol: TCP
-    targetPort: https-ws
-  - name: tls-barrage
-    port: 8444
-    protocol: TCP
-    targetPort: tls-barrage
-  selector:
-    app.kubernetes.io/name: edge
-  type: LoadBalancer
----
-apiVersion: v1
-kind: Service
-metadata:
-  labels:
-    app.kubernetes.io/name: edge
-    app.kubernetes.io/part-of: barrage
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
   name: edge-ops
   namespace: barrage
 spec:
@@ -81,6 +56,7 @@ spec:
     metadata:
       annotations:
         barrage.im/config: 9cb99e4cf06b3568
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: 8443,8444,8090
       labels:
@@ -111,7 +87,7 @@ spec:
         lifecycle:
           preStop:
             sleep:
-              seconds: 5
+              seconds: 25
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -175,7 +151,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: edge
-      terminationGracePeriodSeconds: 55
+      terminationGracePeriodSeconds: 75
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:
@@ -302,6 +278,50 @@ metadata:
   name: edge
   namespace: barrage
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge-collector
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 4317
+      protocol: TCP
+  - ports:
+    - protocol: TCP
+    to:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: monitoring
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: edge
+  policyTypes:
+  - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge-keys
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 443
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: edge
+  policyTypes:
+  - Egress
+---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -330,6 +350,89 @@ spec:
   - server auth
   - client auth
 ---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge-public-tls
+  namespace: barrage
+spec:
+  dnsNames:
+  - eu.example.com
+  issuerRef:
+    group: cert-manager.io
+    kind: ClusterIssuer
+    name: letsencrypt
+  secretName: edge-public-tls
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: acme-solver
+  namespace: barrage
+spec:
+  ingress:
+  - ports:
+    - port: 8089
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      acme.cert-manager.io/http01-solver: "true"
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge-other-clusters
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 7000
+      protocol: TCP
+  - ports:
+    - port: 7000
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: edge
+  policyTypes:
+  - Egress
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: edge
+    app.kubernetes.io/part-of: barrage
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge
+  namespace: barrage
+spec:
+  externalTrafficPolicy: Local
+  ports:
+  - name: https-ws
+    port: 443
+    protocol: TCP
+    targetPort: https-ws
+  - name: tls-barrage
+    port: 8444
+    protocol: TCP
+    targetPort: tls-barrage
+  selector:
+    app.kubernetes.io/name: edge
+  type: LoadBalancer
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -354,79 +457,6 @@ spec:
     clientIP:
       timeoutSeconds: 3600
   type: LoadBalancer
----
-apiVersion: cert-manager.io/v1
-kind: Certificate
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: edge-public-tls
-  namespace: barrage
-spec:
-  dnsNames:
-  - eu.example.com
-  issuerRef:
-    group: cert-manager.io
-    kind: ClusterIssuer
-    name: letsencrypt
-  secretName: edge-public-tls
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: edge-other-clusters
-  namespace: barrage
-spec:
-  egress:
-  - ports:
-    - protocol: TCP
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: edge
-  policyTypes:
-  - Egress
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: edge-keys
-  namespace: barrage
-spec:
-  egress:
-  - ports:
-    - port: 443
-      protocol: TCP
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: edge
-  policyTypes:
-  - Egress
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: edge-collector
-  namespace: barrage
-spec:
-  egress:
-  - ports:
-    - port: 4317
-      protocol: TCP
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: edge
-  policyTypes:
-  - Egress
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -470,7 +500,8 @@ spec:
     metricType: Utilization
     type: cpu
   - metadata:
-      query: sum(barrage_edge_connections{namespace="barrage"})
+      ignoreNullValues: "false"
+      query: sum(barrage_edge_connections{namespace="barrage",region="eu"})
       serverAddress: http://prometheus.monitoring:9090
       threshold: "20000"
     type: prometheus

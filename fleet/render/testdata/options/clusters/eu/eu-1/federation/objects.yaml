@@ -8,25 +8,6 @@ metadata:
   name: federation
   namespace: barrage
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  labels:
-    app.kubernetes.io/name: federation
-    app.kubernetes.io/part-of: barrage
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: federation
-  namespace: barrage
-spec:
-  ports:
-  - name: http-admin
-    port: 80
-    protocol: TCP
-    targetPort: http-admin
-  selector:
-    app.kubernetes.io/name: federation
----
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -75,7 +56,7 @@ spec:
         lifecycle:
           preStop:
             sleep:
-              seconds: 5
+              seconds: 25
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -126,6 +107,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: federation
+      terminationGracePeriodSeconds: 55
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:
@@ -194,24 +176,6 @@ spec:
   - Ingress
   - Egress
 ---
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: federation-webhooks
-  namespace: barrage
-spec:
-  egress:
-  - ports:
-    - protocol: TCP
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: federation
-  policyTypes:
-  - Egress
----
 apiVersion: v1
 data:
   federation.yaml: |
@@ -272,6 +236,48 @@ metadata:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
   name: federation-other-clusters
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 7000
+      protocol: TCP
+  - ports:
+    - port: 7000
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: federation
+  policyTypes:
+  - Egress
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: federation
+    app.kubernetes.io/part-of: barrage
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation
+  namespace: barrage
+spec:
+  ports:
+  - name: http-admin
+    port: 80
+    protocol: TCP
+    targetPort: http-admin
+  selector:
+    app.kubernetes.io/name: federation
+  type: ClusterIP
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-webhooks
   namespace: barrage
 spec:
   egress:

@@ -20,6 +20,7 @@ metadata:
   name: flux-system
   namespace: flux-system
 spec:
+  force: false
   interval: 10m0s
   path: ./clusters/eu/eu-1
   prune: true
@@ -55,7 +56,7 @@ metadata:
 spec:
   ingress:
   - ports:
-    - port: http-webhook
+    - port: 9292
       protocol: TCP
   podSelector:
     matchLabels:
@@ -87,8 +88,12 @@ spec:
   eventSeverity: info
   eventSources:
   - kind: Kustomization
+    matchLabels:
+      kustomize.toolkit.fluxcd.io/name: flux-system
     name: '*'
   - kind: GitRepository
+    matchLabels:
+      kustomize.toolkit.fluxcd.io/name: flux-system
     name: '*'
   providerRef:
     name: fleet

@@ -8,25 +8,6 @@ metadata:
   name: predictor
   namespace: barrage
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  labels:
-    app.kubernetes.io/name: predictor
-    app.kubernetes.io/part-of: barrage
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: predictor
-  namespace: barrage
-spec:
-  ports:
-  - name: grpc-keda
-    port: 8071
-    protocol: TCP
-    targetPort: grpc-keda
-  selector:
-    app.kubernetes.io/name: predictor
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -92,9 +73,10 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: a24068912816a902
+        barrage.im/config: 023533f67f8df014
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         sidecar.istio.io/nativeSidecar: "true"
-        traffic.sidecar.istio.io/excludeInboundPorts: 8090,6443
+        traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
         app.kubernetes.io/name: predictor
         app.kubernetes.io/part-of: barrage
@@ -107,6 +89,9 @@ spec:
         - predictor
         - --config=/etc/barrage/predictor/predictor.yaml
         - --ops-listen=:8090
+        env:
+        - name: BARRAGE_EVENTS_URL
+          value: http://federation-ops.barrage.svc:8090/events
         image: registry.example.com/barrage@sha256:0f5a3b1c2d4e6f708192a3b4c5d6e7f80f5a3b1c2d4e6f708192a3b4c5d6e7f8
         livenessProbe:
           failureThreshold: 6
@@ -116,10 +101,10 @@ spec:
           periodSeconds: 10
         name: predictor
         ports:
-        - containerPort: 8090
-          name: ops
         - containerPort: 8071
           name: grpc-keda
+        - containerPort: 8090
+          name: ops
         readinessProbe:
           httpGet:
             path: /readyz
@@ -207,12 +192,8 @@ spec:
       protocol: TCP
     - port: 6443
       protocol: TCP
-    - port: 9090
-      protocol: TCP
   ingress:
   - ports:
-    - port: 6443
-      protocol: TCP
     - port: 8071
       protocol: TCP
   podSelector:
@@ -254,10 +235,11 @@ data:
       pods: app.kubernetes.io/name=edge
       port: 8090
     demand:
+      complete: min(up{namespace="barrage",region="eu",pod=~"edge-.*"} and on(pod) last_over_time(barrage_edge_connections{namespace="barrage",region="eu"}[5m]))
+        or vector(1)
       prometheus: http://prometheus.monitoring:9090
-      query: sum(barrage_edge_connections{namespace="barrage"})
+      query: sum(barrage_edge_connections{namespace="barrage",region="eu"})
     events: /etc/barrage/predictor/events.yaml
-    events_url: http://federation-ops.barrage.svc:8090/events
     keda:
       listen: :8071
     lease:
@@ -267,7 +249,6 @@ data:
     mode: publish
     plan:
       lead: 1m30s
-      max: 1200000
       per_pod: 20000
     region: eu
     state: /var/lib/barrage/state
@@ -278,6 +259,31 @@ metadata:
     barrage.im/region: eu
   name: predictor
   namespace: barrage
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-prometheus
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 9090
+      protocol: TCP
+  - ports:
+    - protocol: TCP
+    to:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: monitoring
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
+  policyTypes:
+  - Egress
 ---
 apiVersion: v1
 kind: Service
@@ -342,24 +348,25 @@ spec:
   policyTypes:
   - Ingress
 ---
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
+apiVersion: v1
+kind: Service
 metadata:
   labels:
+    app.kubernetes.io/name: predictor
+    app.kubernetes.io/part-of: barrage
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: predictor-prometheus
+  name: predictor
   namespace: barrage
 spec:
-  egress:
-  - ports:
-    - port: 9090
-      protocol: TCP
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: predictor
-  policyTypes:
-  - Egress
+  ports:
+  - name: grpc-keda
+    port: 8071
+    protocol: TCP
+    targetPort: grpc-keda
+  selector:
+    app.kubernetes.io/name: predictor
+  type: ClusterIP
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

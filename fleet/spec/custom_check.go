@@ -1,0 +1,123 @@
+package spec
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	serviceTypes = []string{LoadBalancer, NodePort, ClusterIP}
+	variable     = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+	secretEntry  = regexp.MustCompile(`^[\w.-]+$`)
+)
+
+// custom checks what users add to the processes and objects, of the fleet and of each cluster.
+func (c *checker) custom() {
+	c.processes("", c.f.processes())
+	c.additions("", c.f.Custom, c.f.Clusters()...)
+	for _, cl := range c.f.Clusters() {
+		c.processes(cl.Key+".processes.", cl.Processes)
+		c.additions(cl.Key+".", cl.Custom, cl)
+	}
+}
+
+func (c *checker) processes(prefix string, all Processes) {
+	parts := all.byName()
+	for _, part := range slices.Sorted(maps.Keys(parts)) {
+		key, p := prefix+part, parts[part]
+		if !reflect.ValueOf(p).IsZero() && (part == "federation" && c.f.Federation.Replicas == 0 || part == "predictor" && c.f.Predictor.Mode == Off) {
+			c.warn(key, "no %s runs, so these settings have no effect", part)
+		}
+		for _, name := range slices.Sorted(maps.Keys(union(p.Env, p.SecretEnv))) {
+			from, isSecret := p.SecretEnv[name]
+			secret, entry, _ := strings.Cut(from, "/")
+			switch _, isPlain := p.Env[name]; {
+			case !variable.MatchString(name) || name == "POD_NAME":
+				c.bad(key+".env."+name, "use a name of letters, digits and _, other than POD_NAME")
+			case isSecret && isPlain:
+				c.bad(key+".env."+name, "it is in secret_env too; keep one")
+			case isSecret && (!domain.MatchString(secret) || !secretEntry.MatchString(entry)):
+				c.bad(key+".secret_env."+name, "want the name of a Secret and of its entry, such as collector/headers")
+			}
+		}
+		for i, name := range p.Secrets {
+			if !domain.MatchString(name) {
+				c.bad(fmt.Sprintf("%s.secrets[%d]", key, i), "want the name of a Secret: small letters, digits, hyphens and dots")
+			}
+		}
+		for i, t := range p.Tolerations {
+			at := fmt.Sprintf("%s.tolerations[%d]", key, i)
+			if equal := t.Operator == "" || t.Operator == "Equal"; equal && t.Key == "" || !equal && (t.Operator != "Exists" || t.Value != "") {
+				c.bad(at, "use the operator Equal with a key, or Exists without a value")
+			}
+			if !slices.Contains([]string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}, t.Effect) {
+				c.bad(at+".effect", "%q: use NoSchedule, PreferNoSchedule or NoExecute", t.Effect)
+			}
+		}
+	}
+}
+
+// additions checks the Services and objects that apply to some clusters. Patches are checked when
+// they are applied.
+func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
+	types := map[string][]string{} // that a Service has in these clusters
+	for _, cl := range clusters {
+		for _, names := range c.f.services(cl) {
+			for _, name := range names {
+				types[name] = append(types[name], c.f.Service(cl, names...).Type)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(x.Services)) {
+		key, s := prefix+"services."+name, x.Services[name]
+		private := name == "edge-api" || name == "federation"
+		switch _, err := netip.ParseAddr(s.IP); {
+		case types[name] == nil:
+			c.bad(key, "there is no such Service here: remove the key, or use one of %s", strings.Join(slices.Sorted(maps.Keys(types)), ", "))
+		case s.Type != "" && !slices.Contains(serviceTypes, s.Type):
+			c.bad(key+".type", "%q: use LoadBalancer, NodePort or ClusterIP", s.Type)
+		case s.IP != "" && err != nil:
+			c.bad(key+".ip", "%q: want an IP address", s.IP)
+		case (s.Class != "" || s.IP != "" || s.Sources != nil && !private) && !slices.Contains(types[name], LoadBalancer):
+			c.bad(key, "class, ip and sources are for a load balancer: set type: LoadBalancer, or remove them")
+		case private && s.Type != "" && s.Type != ClusterIP && (name == "federation" || !c.f.Edge.TLS):
+			c.warn(key+".type", "it serves plain HTTP, so tokens leave the cluster unencrypted unless the load balancer terminates TLS")
+		}
+		c.networks(key+".sources", s.Sources)
+	}
+	for i, o := range x.Objects {
+		key := fmt.Sprintf("%sobjects[%d]", prefix, i)
+		meta, _ := o["metadata"].(map[string]any)
+		if slices.ContainsFunc([]any{o["apiVersion"], o["kind"], meta["name"]}, func(v any) bool { s, _ := v.(string); return s == "" }) {
+			c.bad(key, "want a Kubernetes object, with apiVersion, kind and metadata.name")
+		} else if o["kind"] == "Secret" && (o["data"] != nil || o["stringData"] != nil) {
+			c.bad(key, "everyone who may read the repository could read this Secret: create it in the cluster, or use secrets.decryption")
+		}
+	}
+}
+
+// services returns the keys of each Service of a cluster that takes settings.
+func (f *Fleet) services(c *Cluster) [][]string {
+	list := [][]string{{"edge"}}
+	listen, _ := f.Process(c, "edge").Config["listen"].(map[string]any)
+	if r, _ := f.Cluster(c.Name); r.OverUDP() || listen["quic"] != nil {
+		list = append(list, []string{"edge-quic"})
+	}
+	if f.Edge.API || listen["api"] != nil {
+		list = append(list, []string{"edge-api"})
+	}
+	if f.Federation.Replicas > 0 {
+		list = append(list, []string{"federation"})
+	}
+	for _, n := range f.Nodes() {
+		if n.Cluster == c.Name && n.Balanced {
+			list = append(list, []string{"core", n.Name})
+		}
+	}
+	return list
+}

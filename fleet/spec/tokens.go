@@ -1,0 +1,48 @@
+package spec
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net/url"
+	"strings"
+)
+
+func (c *checker) tokens(of string, t Tokens) {
+	c.keys(of, t.Keys, t.JWKS)
+	c.networks(of+".jwks_allow", t.JWKSAllow)
+	for i, s := range t.Issuers {
+		key := fmt.Sprintf("%s.issuers[%d]", of, i)
+		c.keys(key, s.Keys, s.JWKS)
+		if len(s.Keys) == 0 && s.JWKS == "" {
+			c.bad(key, "an issuer without keys: give keys or jwks too")
+		}
+	}
+}
+
+func (c *checker) keys(of string, keys []Key, jwks string) {
+	if u, err := url.Parse(jwks); jwks != "" && (err != nil || u.Scheme != "https" || u.Host == "") {
+		c.bad(of+".jwks", "%q: want https://…, where the issuer of tokens publishes its keys", jwks)
+	}
+	for i, k := range keys {
+		if publicKey(k.PEM) == nil {
+			c.bad(fmt.Sprintf("%s.keys[%d].pem", of, i), "want a public key, PEM, and nothing else: everyone who may read the repository can see this file (barrage token new-key makes a pair)")
+		}
+		if k.Algorithm == "" || strings.HasPrefix(k.Algorithm, "HS") {
+			c.bad(fmt.Sprintf("%s.keys[%d]", of, i), "algorithm %q: want a public key's, such as EdDSA", k.Algorithm)
+		}
+	}
+}
+
+// publicKey returns nil unless a text is one public key.
+func publicKey(text string) any {
+	block, rest := pem.Decode([]byte(text))
+	if block == nil || block.Type != "PUBLIC KEY" || strings.TrimSpace(string(rest)) != "" {
+		return nil
+	}
+	key, err := x509.ParsePKIXPublicKey(block.Bytes)
+	if err != nil {
+		return nil
+	}
+	return key
+}
