@@ -1,5 +1,6 @@
 # What this fleet runs, and where. Everything below clusters/ is made from it:
 #   barrage fleet render fleet/fleet.yaml --out .
+# These are the common keys. docs/reference/fleet.md and "barrage fleet schema" list them all.
 name: live                                    # as in: barrage cert init --cluster live
 
 version:
@@ -13,14 +14,33 @@ git:
   # secret: fleet-git                         # Secret in flux-system with the credentials
   # signers: fleet-signers                    # Secret in flux-system: commits must be signed by one of these keys
 
+flux:
+  # existing: true                            # SET THIS if the clusters have Flux already; a cluster can set it too
+  # pull: registry                            # Secret for a private registry
+  # timeout: 10m                              # for a part to become ready; allow for new machines
+
+secrets:
+  # public_issuer: letsencrypt                # cert-manager issues the certificate that clients see
+  # decryption: sops-age                      # Flux decrypts secrets/CLUSTER with SOPS
+
 core:
   survive: region                             # needs voters in three regions
-  home: eu                                    # preferred region of the leaders
-  bootstrap: core-eu-1-0                      # creates the cluster; remove this line afterwards
+  home: eu                                    # preferred region of the leaders; cannot be changed later
+  bootstrap: core-eu-1-0                      # creates the cluster, once
+  # shards: 1                                 # cannot be changed later
+  # storage_class: fast                       # needed if a cluster has no default; a cluster can set it too
+  # memory: 2GiB
 
 edge:
   per_pod: 20000                              # connections for one edge
   drain: 20s
+  api: true                                   # the server API, for back ends in the cluster
+  # origins: ["https://www.example.com"]      # web pages that may connect
+  # issuer: https://id.example.com            # the claims iss and aud of tokens
+  # audience: [chat]
+  # filter_keys: []                           # who may sign word lists: barrage filter key
+  # service: NodePort                         # without a load balancer; see also node_port
+  # config: {limits: {per_user: 10}}          # any other key of the process
   keys:                                       # they verify clients' tokens: barrage token new-key
     - algorithm: EdDSA
       pem: |
@@ -33,22 +53,41 @@ federation:                                   # admin API and console
   # jwks: https://id.example.com/keys         # the keys that verify operators' tokens; or keys, as above
 
 predictor:
-  mode: forecast-only                         # later: publish
-  autoscaler: adapter                         # or keda
+  mode: forecast-only                         # publish: edges are added before the load arrives
+  autoscaler: none                            # edges scale by CPU; keda or adapter: also by connections and forecast
+  # prometheus: http://prometheus.monitoring:9090
 
-regions:                                      # quic: and https: (WebTransport) need a Service for UDP, which is added
+# options: {service_monitor: true}            # for the Prometheus operator
+
+regions:                                      # UDP (quic:, https:) has a load balancer of its own, so it needs its own name
   - name: eu
-    endpoints: ["wss://eu.example.com/v1/ws", "quic://eu.example.com:443"]
+    endpoints: ["wss://eu.example.com/v1/ws", "quic://quic-eu.example.com:443"]
     clusters:
-      - {name: eu-1, context: eu-1, domain: eu-1.example.com, voters: 1, min: 2, max: 20}
+      - name: eu-1
+        context: eu-1
+        core: ["core-eu.example.com:7000"]    # the load balancer of each core node
+        # peers: [203.0.113.0/28]             # addresses from which this cluster calls the others
+        voters: 1                             # core nodes; learners are those without a vote
+        min: 2                                # edges
+        max: 20
   - name: us
-    endpoints: ["wss://us.example.com/v1/ws", "quic://us.example.com:443"]
+    endpoints: ["wss://us.example.com/v1/ws", "quic://quic-us.example.com:443"]
     clusters:
-      - {name: us-1, context: us-1, domain: us-1.example.com, voters: 1, min: 2, max: 20}
+      - name: us-1
+        context: us-1
+        core: ["core-us.example.com:7000"]
+        voters: 1
+        min: 2
+        max: 20
   - name: ap
-    endpoints: ["wss://ap.example.com/v1/ws", "quic://ap.example.com:443"]
+    endpoints: ["wss://ap.example.com/v1/ws", "quic://quic-ap.example.com:443"]
     clusters:
-      - {name: ap-1, context: ap-1, domain: ap-1.example.com, voters: 1, min: 2, max: 20}
+      - name: ap-1
+        context: ap-1
+        core: ["core-ap.example.com:7000"]
+        voters: 1
+        min: 2
+        max: 20
 
 waves:                                        # each waits until the previous one has been healthy for its soak
   - {regions: [eu], soak: 10m, gate: {errors: 0.5, latency: 500ms, canary: true}}

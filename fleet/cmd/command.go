@@ -24,8 +24,13 @@ func Command() *cli.Command {
 		Commands: []*cli.Command{
 			{
 				Name: "init", Summary: "Print an example description of a fleet",
-				Examples: "barrage fleet init --name live > fleet/fleet.yaml",
+				Examples: "barrage fleet init --name live > fleet/fleet.yaml\nbarrage fleet init --cloud eks,gke,aks > fleet/fleet.yaml",
 				Action:   cli.Do(func() initFlags { return initFlags{Name: "live"} }, initialise),
+			},
+			{
+				Name: "schema", Summary: "Print the JSON Schema of a description, for editors",
+				Examples: "barrage fleet schema > fleet/fleet.schema.json",
+				Action:   cli.Do(nil, schema),
 			},
 			{
 				Name: "validate", Args: "FILE", Summary: "Check a description",
@@ -97,12 +102,18 @@ func readText(c *cli.Call) (*spec.Fleet, []byte, error) {
 	if err != nil {
 		return nil, nil, &ops.UsageError{Err: err}
 	}
+	for _, w := range f.Warnings {
+		c.Warnf("%v", w)
+	}
 	return f, text, nil
 }
 
 func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 	f, err := read(call)
 	if err != nil {
+		return err
+	}
+	if _, err := files(f); err != nil {
 		return err
 	}
 	clusters, edges := 0, 0
@@ -133,6 +144,9 @@ type target struct {
 
 // files renders a description, including Flux's own components.
 func files(f *spec.Fleet) (render.Files, error) {
+	if err := checkProcesses(f); err != nil {
+		return nil, &ops.UsageError{Err: err}
+	}
 	o := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
 	usual, err := flux.Components(o)
 	if err != nil {
@@ -144,7 +158,11 @@ func files(f *spec.Fleet) (render.Files, error) {
 			return nil, err
 		}
 	}
-	return render.Render(f, components)
+	made, err := render.Render(f, components)
+	if err != nil {
+		return nil, &ops.UsageError{Err: err}
+	}
+	return made, nil
 }
 
 // compared renders the description, and compares the files with those in o.Out.
@@ -166,7 +184,7 @@ func write(_ context.Context, call *cli.Call, o *target) error {
 		return err
 	}
 	if len(c.stale) > 0 && !o.Prune {
-		return fmt.Errorf("%d files below %s do not belong to this description, such as %s, so nothing was written: remove them with --prune, or move your own files out of clusters", len(c.stale), o.Out, c.stale[0])
+		return fmt.Errorf("%d files below %s do not belong to this description, such as %s, so nothing was written: remove them with --prune, and list your own objects under objects in the description", len(c.stale), o.Out, c.stale[0])
 	}
 	if err := c.write(); err != nil {
 		return err

@@ -60,8 +60,8 @@ func TestARepositoryIsWritten(t *testing.T) {
 	if out := must(t, "diff", desc, "--out", dir); out != "0 files new, 0 changed, 0 not rendered any more\n" {
 		t.Error(out)
 	}
-	save(strings.Replace(text, "voters: 1, min: 2, max: 20}\n  - name: us", "voters: 1, min: 2, max: 21}\n  - name: us", 1))
-	if out := must(t, "diff", desc, "--out", dir); !strings.Contains(out, "-  maxReplicas: 20\n+  maxReplicas: 21\n") || !strings.Contains(out, "+      max: 420000\n") || !strings.Contains(out, "0 files new, 2 changed") {
+	save(strings.Replace(text, "max: 20", "max: 21", 1))
+	if out := must(t, "diff", desc, "--out", dir); !strings.Contains(out, "-  maxReplicas: 20\n+  maxReplicas: 21\n") || !strings.Contains(out, "0 files new, 1 changed") {
 		t.Error(out)
 	}
 	must(t, "render", desc, "--out", dir)

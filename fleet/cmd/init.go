@@ -2,9 +2,10 @@ package cmd
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"strings"
 
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
@@ -13,11 +14,35 @@ import (
 //go:embed beginning.yaml
 var beginning string
 
+// clouds has the keys that a cluster needs, in a file for each cloud.
+//
+//go:embed clouds
+var clouds embed.FS
+
+// endOfCluster is the last line of each cluster in beginning.
+const endOfCluster = "        max: 20\n"
+
 type initFlags struct {
-	Name string `yaml:"name" value:"NAME" help:"name of the fleet, as in barrage cert init --cluster"`
+	Name  string   `yaml:"name" value:"NAME" help:"name of the fleet, as in barrage cert init --cluster"`
+	Cloud []string `yaml:"cloud" value:"CLOUD" help:"add the settings for eks, gke, aks or ack: one for all three clusters, or one for each"`
 }
 
 func initialise(_ context.Context, c *cli.Call, o *initFlags) error {
-	text := strings.Replace(beginning, "name: live", "name: "+o.Name, 1)
+	pieces := strings.SplitAfter(strings.Replace(beginning, "name: live", "name: "+o.Name, 1), endOfCluster)
+	clusters := len(pieces) - 1
+	if n := len(o.Cloud); n > 1 && n != clusters {
+		return ops.Usagef("--cloud: %d clouds for %d clusters; name one, or one for each", n, clusters)
+	}
+	for i := 0; i < clusters && len(o.Cloud) > 0; i++ {
+		cloud := o.Cloud[i%len(o.Cloud)]
+		keys, err := clouds.ReadFile("clouds/" + strings.ToLower(cloud) + ".yaml")
+		if err != nil {
+			return ops.Usagef("--cloud %q: use eks, gke, aks or ack", cloud)
+		}
+		for line := range strings.Lines(string(keys)) {
+			pieces[i] += "        " + line
+		}
+	}
+	text := strings.Join(pieces, "")
 	return c.Printf(map[string]string{"description": text}, "%s", strings.TrimSuffix(text, "\n"))
 }

@@ -1,0 +1,92 @@
+package cmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/core"
+	edgenode "github.com/barrage-im/barrage/edge-node"
+	"github.com/barrage-im/barrage/federation"
+	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/predictor"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/config"
+)
+
+// processDefaults returns the configuration of each part's process, with the name that its pod gives it.
+func processDefaults() map[string]any {
+	c, e, f, p := core.Default(), edgenode.Default(), federation.Default(), predictor.Default()
+	c.Node, e.Name, f.Name = "pod", "pod", "pod"
+	return map[string]any{"core": &c, "edge": &e, "federation": &f, "predictor": &p}
+}
+
+// checkProcesses lets every process validate the settings that it would get.
+func checkProcesses(f *spec.Fleet) error {
+	var mistakes []error
+	for _, s := range render.AllSettings(f) {
+		err := checkProcess(s, f.Process(s.Cluster, s.Part))
+		if err == nil {
+			continue
+		}
+		for message := range strings.SplitSeq(err.Error(), "\n") {
+			m := locate(f, s, message)
+			if !slices.ContainsFunc(mistakes, func(o error) bool { return o.Error() == m.Error() }) { // the same in every cluster
+				mistakes = append(mistakes, m)
+			}
+		}
+	}
+	return errors.Join(mistakes...)
+}
+
+func checkProcess(s render.Settings, own spec.Process) error {
+	cfg, errs := processDefaults()[s.Part], s.Conflicts
+	var known, environ []string
+	for _, key := range config.Settings(cfg, nil) {
+		known = append(known, config.Variable(key.Key))
+	}
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(own.Env)), slices.Sorted(maps.Keys(own.SecretEnv))) {
+		if value, plain := own.Env[name]; strings.HasPrefix(name, "BARRAGE_") && !slices.Contains(known, name) {
+			errs = append(errs, fmt.Errorf("%s: the process has no such key; docs/reference/configuration.md lists its keys", name))
+		} else if plain {
+			environ = append(environ, name+"="+value)
+		}
+	}
+	return errors.Join(append(errs, config.Check(cfg, s.File, environ))...)
+}
+
+// locate finds the key in the description that a process's message begins with.
+func locate(f *spec.Fleet, s render.Settings, message string) error {
+	end := max(strings.IndexAny(message, " :,"), 0)
+	for _, section := range []string{s.Cluster.Key + ".processes." + s.Part, s.Part} {
+		for _, under := range []string{".config.", ".env.", ".secret_env.", "."} {
+			if key := section + under + message[:end]; f.Has(key) {
+				return f.Errorf(key, "%s", strings.TrimLeft(message[end:], " :,"))
+			}
+		}
+	}
+	return f.Errorf(s.Part, "in cluster %s: %s", s.Cluster.Name, message)
+}
+
+// schema prints the JSON Schema of a description, with the keys of each process under its config.
+func schema(_ context.Context, c *cli.Call, _ *cli.NoFlags) error {
+	s := config.SchemaOf(new(spec.Defaults()))
+	s.Dialect, s.Description = "http://json-schema.org/draft-07/schema#", "The description of a Barrage fleet"
+	ofCluster := s.Properties["regions"].Items.Properties["clusters"].Items.Properties["processes"]
+	for part, cfg := range processDefaults() {
+		keys := config.SchemaOf(reflect.New(reflect.TypeOf(cfg).Elem()).Interface()) // a fleet has other defaults
+		keys.Description = s.Properties[part].Properties["config"].Description
+		s.Properties[part].Properties["config"], ofCluster.Properties[part].Properties["config"] = keys, keys
+	}
+	text, err := json.MarshalIndent(s, "", "  ")
+	if err != nil {
+		return err
+	}
+	return c.Printf(s, "%s", text)
+}

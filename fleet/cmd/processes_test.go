@@ -1,0 +1,75 @@
+package cmd
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+)
+
+// validated runs validate on a new description, and returns its warnings and errors.
+func validated(t *testing.T, description string) (warnings string, err error) {
+	t.Helper()
+	description = strings.Replace(description, "replace this by tokens.pub.pem", "MCowBQYDK2VwAyEAGb9ECWmEzf6FQbrBZ9w7lshQhqowtrbLDFw4rXAxZuE=", 1)
+	var stderr bytes.Buffer
+	err = Command().Run(t.Context(), []string{"validate", gittest.Write(t, t.TempDir(), "fleet.yaml", description)}, io.Discard, &stderr)
+	return stderr.String(), err
+}
+
+func TestEveryCloudGivesAValidDescription(t *testing.T) {
+	for clouds, want := range map[string]string{"eks,gke,aks": "internet-facing", "ack": "zone-maps"} {
+		text := must(t, "init", "--cloud", clouds)
+		if warnings, err := validated(t, text); err != nil || warnings != "" || strings.Count(text, "\n        storage_class:") != 3 || !strings.Contains(text, want) {
+			t.Errorf("%s: %v %s", clouds, err, warnings)
+		}
+	}
+	for _, clouds := range []string{"aws", "eks,gke"} {
+		if _, err := run(t, "init", "--cloud", clouds); err == nil {
+			t.Errorf("%s is accepted", clouds)
+		}
+	}
+}
+
+func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
+	const top, edge, cluster = "\n\n", "\nedge:\n", "context: us-1\n"
+	for _, c := range []struct{ after, line, says string }{
+		{edge, "  config: {limits: {per_usr: 1}}", "edge.config.limits.per_usr: unknown key; did you mean per_user?"},
+		{edge, "  config: {lease: 1ms}", "edge.config.lease: 1ms: use"},
+		{edge, "  config: {region: mars}", "edge.config.region: the fleet sets this key"},
+		{edge, "  config: {listen: {api: '127.0.0.1:9000'}}", "a pod listens on all addresses"},
+		{edge, "  config: {listen: {api: ':8090'}}", "ops.listen has port 8090 too"},
+		{edge, "  config: {filter: {keys: [/etc/barrage/secrets/words/a.pub]}}", "the Secret words is not mounted"},
+		{edge, "  env: {BARRAGE_HOLD: '5'}", "edge.env.BARRAGE_HOLD: \"5\" has no unit"},
+		{edge, "  secret_env: {BARRAGE_HOLT: a/b}", "edge.secret_env.BARRAGE_HOLT: the process has no such key"},
+		{edge, "  env: {BARRAGE_LISTEN_API: ':9000'}", "set listen.api under config"},
+		{edge, "  secret_env: {A: b}", "want the name of a Secret and of its entry"},
+		{edge, "  admission: {address: 'https://example.com', secret: s, connect: maybe}", "edge.admission: connect"},
+		{edge, "  filter_keys: [filter.pub]", "want the contents of filter.pub"},
+		{cluster, "        processes: {core: {config: {heartbeat: 1h}}}", "regions[1].clusters[0].processes.core.config.heartbeat: 1h"},
+		{cluster, "        services: {core-eu-1-0: {class: x}}", "there is no such Service here"},
+		{cluster, "        flux: {namespace: other}", "set existing: true"},
+		{top, "services: {edge-api: {class: x}}", "set type: LoadBalancer"},
+		{top, "patches: [{target: {name: egde}, patch: {metadata: {labels: {a: b}}}}]", "fleet.yaml:6: patches[0]: no object matches"},
+		{top, "patches: [{target: {kind: Deployment}, patch: {spec: {replica: 1}}}]", `unknown field "spec.replica"`},
+		{top, "patches: [{patch: [{op: remove, path: /spec}]}]", "target is missing"},
+		{top, "objects: [{apiVersion: v1, kind: Service, metadata: {name: edge}}]", "there is already a Service edge"},
+		{top, "objects: [{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {a: b}}]", "could read this Secret"},
+	} {
+		_, err := validated(t, strings.Replace(beginning, c.after, c.after+c.line+"\n", 1))
+		if err == nil || strings.Count(err.Error(), c.says) != 1 {
+			t.Errorf("%s:\n%v\nwant once: %s", c.line, err, c.says)
+		}
+	}
+}
+
+func TestDescriptionsThatRarelyWorkGetAWarning(t *testing.T) {
+	warnings, err := validated(t, strings.NewReplacer(
+		`core: ["core-us.example.com:7000"]`, "domain: cluster.local", "quic-ap", "ap", "voters: 1\n", "learners: 1\n").Replace(beginning))
+	for _, want := range []string{"resolve cluster.local to their own Services", "ap.example.com is used for TCP and UDP", "its loss stops every room"} {
+		if err != nil || !strings.Contains(warnings, want) {
+			t.Errorf("%v, and no %q in:\n%s", err, want, warnings)
+		}
+	}
+}
