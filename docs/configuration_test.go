@@ -16,12 +16,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
-//go:generate go test -run ^TestConfigurationPageIsCurrent$ . -update
+//go:generate go test -run PageIsCurrent$ . -update
 
-var update = flag.Bool("update", false, "write the tables of configuration.md again")
+var update = flag.Bool("update", false, "write the generated tables again")
 
 const (
-	configurationPage = "reference/configuration.md"
 	// Everything after this line of the page is generated.
 	generatedBelow = "<!-- Generated from the configuration structs by: go generate ./docs -->\n"
 	hostName       = "the host's name"
@@ -30,24 +29,29 @@ const (
 // TestConfigurationPageIsCurrent compares the tables of configuration.md with the
 // structs that the processes read their configuration into.
 func TestConfigurationPageIsCurrent(t *testing.T) {
-	page, err := os.ReadFile(configurationPage)
+	generated(t, "reference/configuration.md", configurationTables())
+}
+
+// generated compares the end of a page with tables, or writes them.
+func generated(t *testing.T, path, tables string) {
+	t.Helper()
+	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	written, old, found := strings.Cut(string(page), generatedBelow)
 	if !found {
-		t.Fatalf("%s does not have the line %q", configurationPage, generatedBelow)
+		t.Fatalf("%s does not have the line %q", path, generatedBelow)
 	}
-	tables := configurationTables()
 	if *update {
-		if err := os.WriteFile(configurationPage, []byte(written+generatedBelow+tables), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(written+generatedBelow+tables), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
 	if old != tables {
-		t.Errorf("%s differs from the configuration of the processes, first here:\n%s\nrun: go generate ./docs",
-			configurationPage, firstDifference(old, tables))
+		t.Errorf("%s differs from the code, first here:\n%s\nrun: go generate ./docs",
+			path, firstDifference(old, tables))
 	}
 }
 

@@ -2,11 +2,20 @@ package cmd
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
+	openapi "k8s.io/kube-openapi/pkg/validation/spec"
+	"k8s.io/kube-openapi/pkg/validation/strfmt"
+	jsonschema "k8s.io/kube-openapi/pkg/validation/validate"
+	"sigs.k8s.io/yaml"
+
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/fleet/spec"
 )
 
 // validated runs validate on a new description, and returns its warnings and errors.
@@ -71,5 +80,42 @@ func TestDescriptionsThatRarelyWorkGetAWarning(t *testing.T) {
 		if err != nil || !strings.Contains(warnings, want) {
 			t.Errorf("%v, and no %q in:\n%s", err, want, warnings)
 		}
+	}
+}
+
+func TestTheGuidesExamplesAreValidAndFitTheSchema(t *testing.T) {
+	page, err := os.ReadFile("../../docs/guide/customising.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all map[string]any
+	add := func(text string) {
+		var keys map[string]any
+		if err := yaml.Unmarshal([]byte(text), &keys); err != nil {
+			t.Fatal(err)
+		}
+		all = spec.Merge(all, keys)
+	}
+	add(must(t, "init", "--cloud", "eks,gke,ack"))
+	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		add(example[1])
+	}
+	text, err := json.Marshal(all)
+	if err != nil || all["patches"] == nil {
+		t.Fatal("no examples:", err)
+	}
+	if warnings, err := validated(t, string(text)); err != nil || warnings != "" {
+		t.Error(warnings, err)
+	}
+	var s openapi.Schema
+	if err := json.Unmarshal([]byte(must(t, "schema")), &s); err != nil {
+		t.Fatal(err)
+	}
+	if err := jsonschema.AgainstSchema(&s, all, strfmt.Default); err != nil {
+		t.Error(err)
+	}
+	add("edge: {config: {limits: {per_usr: 1}}}")
+	if err := jsonschema.AgainstSchema(&s, all, strfmt.Default); err == nil || !strings.Contains(err.Error(), "per_usr") {
+		t.Errorf("a misspelt key: %v", err)
 	}
 }

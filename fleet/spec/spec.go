@@ -221,7 +221,7 @@ type Cluster struct {
 	Autoscaler   string      `yaml:"autoscaler" help:"empty: predictor.autoscaler"`
 	Flux         FluxInstall `yaml:"flux"`
 
-	Processes Processes `yaml:"processes"`
+	Processes Processes `yaml:"processes" help:"settings of this cluster's core, edge, federation and predictor"`
 	Custom    `yaml:",inline"`
 }
 

@@ -1,0 +1,51 @@
+package docs_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/config"
+)
+
+func TestFleetPageIsCurrent(t *testing.T) {
+	var b strings.Builder
+	process, custom, tokens := config.SchemaOf(&spec.Process{}), config.SchemaOf(&spec.Custom{}), config.SchemaOf(&spec.Tokens{})
+	var rows func(prefix string, s *config.Schema)
+	rows = func(prefix string, s *config.Schema) {
+		keys := slices.Clone(s.Keys)
+		for _, shared := range []*config.Schema{process, custom, tokens} { // these have tables of their own
+			if s != shared && !slices.ContainsFunc(shared.Keys, func(key string) bool { return s.Properties[key] == nil }) {
+				keys = slices.DeleteFunc(keys, func(key string) bool { return slices.Contains(shared.Keys, key) })
+			}
+		}
+		for _, name := range keys {
+			key, p, value := prefix+name, s.Properties[name], ""
+			if p.Default != nil {
+				value = fmt.Sprint(p.Default)
+			}
+			if p.Description != "" {
+				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", key, shownDefault(value), cell(p.Description))
+			} else if p.Keys == nil {
+				t.Errorf("%s has no help", key)
+			}
+			if each, is := p.Additional.(*config.Schema); is {
+				key, p = key+".NAME", each
+			} else if p.Items != nil {
+				key, p = key+"[]", p.Items
+			}
+			rows(key+".", p)
+		}
+	}
+	table := func(title, where string, s *config.Schema) {
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| key | default | meaning |\n|---|---|---|\n", title, where)
+		rows("", s)
+	}
+	table("The fleet", "`[]` stands for each item of a list.", config.SchemaOf(new(spec.Defaults())))
+	table("Tokens", "Under `edge` for clients and back ends, and under `federation` for operators.", tokens)
+	table("Every process", "Under `core`, `edge`, `federation` and `predictor`, and under the same names in a cluster's `processes`.", process)
+	table("Services, patches and objects", "At the top of the description, and in each cluster.", custom)
+	generated(t, "reference/fleet.md", b.String())
+}
