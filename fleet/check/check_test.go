@@ -155,7 +155,7 @@ func TestFindings(t *testing.T) {
 		api    answers
 		edit   change
 	}{
-		{"kubernetes", OK, "v1.30.0-gke.1", answers{"/version": `{"gitVersion":"v1.30.0-gke.1"}`}, nil},
+		{"kubernetes", Warning, "v1.30.0-gke.1 is not supported by the Flux", answers{"/version": `{"gitVersion":"v1.30.0-gke.1"}`}, nil},
 		{"kubernetes", Problem, "1.30 or later", answers{"/version": `{"gitVersion":"v1.29.9"}`}, nil},
 		{"kubernetes", Problem, "1.35 or later", nil, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ExactScaling = true }},
 		{"kubernetes", Note, "set options.exact_scaling", answers{"/version": `{"gitVersion":"v1.35.0"}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Predictor.Mode = "publish" }},
@@ -165,6 +165,8 @@ func TestFindings(t *testing.T) {
 			second.Name = "eu-2"
 			f.Regions[0].Clusters = append(f.Regions[0].Clusters, second)
 		}},
+		{"storage", OK, "creates the storage class own", answers{"/apis/storage.k8s.io/v1/csidrivers": items(`{"metadata":{"name":"disks"}}`)}, ownClass},
+		{"storage", Warning, "no CSI driver disks", answers{"/apis/storage.k8s.io/v1/csidrivers": items()}, ownClass},
 		{"storage", OK, "ssd", nil, nil},
 		{"storage", Problem, "one of: gp2, gp3", noDefault, nil},
 		{"storage", OK, "gp3", noDefault, func(_ *spec.Fleet, c *spec.Cluster) { c.StorageClass = "gp3" }},
@@ -238,4 +240,9 @@ func TestWhatCannotBeAskedIsUnknown(t *testing.T) {
 			}
 		}
 	}
+}
+
+func ownClass(_ *spec.Fleet, c *spec.Cluster) {
+	c.StorageClass = "own"
+	c.Objects = []map[string]any{{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": map[string]any{"name": "own"}, "provisioner": "disks"}}
 }

@@ -16,6 +16,7 @@ import (
 
 var (
 	oldestKubernetes = version.MajorMinor(1, 30) // has the preStop action sleep, and ValidatingAdmissionPolicy
+	oldestForFlux    = version.MajorMinor(1, 33) // that the Flux of package flux supports
 	exactScaling     = version.MajorMinor(1, 35) // has a tolerance for each autoscaler
 )
 
@@ -28,6 +29,8 @@ func (c *cluster) version(server string) {
 		c.add(Problem, server+" is too old", fmt.Sprintf("upgrade the cluster to %s or later", oldestKubernetes))
 	case exact && v.LessThan(exactScaling):
 		c.add(Problem, server+" is too old for options.exact_scaling", fmt.Sprintf("remove the option, or upgrade the cluster to %s or later", exactScaling))
+	case !c.Flux.Existing && v.LessThan(oldestForFlux):
+		c.add(Warning, server+" is not supported by the Flux that the fleet installs", fmt.Sprintf("upgrade the cluster to %s or later, or install an older Flux and set flux.existing", oldestForFlux))
 	case !exact && v.AtLeast(exactScaling) && c.fleet.Predictor.Mode == "publish" && c.Autoscaler != spec.None:
 		c.add(Note, server+"; the autoscaler ignores a forecast that needs less than 10 % more edges", fmt.Sprintf("set options.exact_scaling if all clusters run %s or later", exactScaling))
 	default:
@@ -57,6 +60,11 @@ func (c *cluster) storage(ctx context.Context) error {
 		}
 		names = append(names, class.GetName())
 	}
+	for _, o := range c.rendered {
+		if o.GetKind() == "StorageClass" && o.GetName() == c.StorageClass {
+			return c.driver(ctx, observe.Text(o, "provisioner"))
+		}
+	}
 	missing, remedy := "there is no storage class "+c.StorageClass, "set this cluster's storage_class to one of: "+strings.Join(names, ", ")
 	if c.StorageClass == "" {
 		missing = "there is no default storage class"
@@ -71,6 +79,21 @@ func (c *cluster) storage(ctx context.Context) error {
 		c.add(Warning, missing+"; the core nodes have volumes, but a lost one would not be replaced", "create such a class, or keep a spare volume")
 	default:
 		c.add(Problem, missing+", so core nodes get no volumes", remedy)
+	}
+	return nil
+}
+
+// driver checks the provisioner of a storage class that the fleet brings itself. Not every
+// provisioner registers as a CSI driver, so a missing one is only a warning.
+func (c *cluster) driver(ctx context.Context, name string) error {
+	drivers, err := c.list(ctx, "/apis/storage.k8s.io/v1/csidrivers")
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(drivers, func(d *object) bool { return d.GetName() == name }) {
+		c.add(OK, "the fleet creates the storage class "+c.StorageClass, "")
+	} else {
+		c.add(Warning, fmt.Sprintf("the fleet creates the storage class %s, but there is no CSI driver %s", c.StorageClass, name), "install it, or core nodes get no volumes")
 	}
 	return nil
 }

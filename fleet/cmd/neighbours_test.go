@@ -68,6 +68,12 @@ func TestAnExistingFlux(t *testing.T) {
 	w.status(false, "flux resume source git barrage -n gitops")
 }
 
+func TestARoleThatCannotListServicesStillWorks(t *testing.T) {
+	w := newWorld(t)
+	w.set("services", forbidden)
+	w.status(true, "not checked in eu-1: the addresses of load balancers")
+}
+
 func TestAForeignMetricsAPI(t *testing.T) {
 	w := newWorld(t)
 	w.set("apiservices", `{"spec":{"service":{"namespace":"barrage","name":"predictor"}}}`)

@@ -57,7 +57,7 @@ type Status struct {
 
 	Services  map[string]Service `json:"services,omitempty"`
 	Conflict  string             `json:"conflict,omitempty"`  // another Service has the external metrics API
-	Unchecked string             `json:"unchecked,omitempty"` // why it is not known whether there is such a conflict
+	Unchecked string             `json:"unchecked,omitempty"` // what could not be checked, and why
 }
 
 // Pods of a Deployment or StatefulSet.
@@ -127,7 +127,7 @@ func (c *Cluster) Status(ctx context.Context) Status {
 	if err := c.MetricsConflict(ctx); errors.As(err, new(*Conflict)) {
 		s.Conflict = err.Error()
 	} else if err != nil {
-		s.Unchecked = oneLine(err.Error())
+		s.Unchecked = strings.TrimPrefix(s.Unchecked+"; "+oneLine(err.Error()), "; ")
 	}
 	s.Known = true
 	return s
@@ -149,7 +149,9 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 	if err != nil {
 		return err
 	}
-	if s.Services, err = c.Services(ctx); err != nil {
+	if s.Services, err = c.Services(ctx); apierrors.IsForbidden(err) { // older roles lack this right, and Flux checks the edges' addresses too
+		s.Unchecked = "the addresses of load balancers: " + oneLine(err.Error())
+	} else if err != nil {
 		return err
 	}
 	for i := range list {
