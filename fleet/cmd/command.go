@@ -82,6 +82,12 @@ func Command() *cli.Command {
 				Examples: "barrage fleet history fleet/fleet.yaml",
 				Action:   cli.Do(nil, history),
 			},
+			{
+				Name: "secrets", Summary: "Create the keys of a Helm release, and renew its certificates",
+				About:    "The chart runs this as a Job. It creates only the Secrets that are missing, and never replaces the\nauthority or a signing key. Certificates last a year, and are renewed in their last 120 days.",
+				Examples: "barrage fleet secrets --namespace barrage --name barrage --core-nodes 3",
+				Action:   cli.Do(defaultSecrets, ensureSecrets),
+			},
 		},
 	}
 }

@@ -85,14 +85,15 @@ func LoadCA(dir string) (*CA, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load authority: %w", err)
 	}
-	ca, err := parseCA(certPEM, keyPEM)
+	ca, err := ParseCA(certPEM, keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("load authority %s: %w", dir, err)
 	}
 	return ca, nil
 }
 
-func parseCA(certPEM, keyPEM []byte) (*CA, error) {
+// ParseCA is LoadCA for the contents of the two files.
+func ParseCA(certPEM, keyPEM []byte) (*CA, error) {
 	all := authorities(certPEM)
 	if len(all) == 0 {
 		return nil, errors.New("no PEM certificate in " + FileCA)
@@ -150,9 +151,12 @@ func (ca *CA) Cluster() string { return ca.cluster }
 // other authorities of its ca.crt.
 func (ca *CA) CertPEM() []byte { return bundle(append([]*x509.Certificate{ca.cert}, ca.others...)) }
 
+// KeyPEM is the content of ca.key.
+func (ca *CA) KeyPEM() ([]byte, error) { return encodeKey(ca.key) }
+
 // Write stores ca.crt and ca.key in dir, readable by the owner only.
 func (ca *CA) Write(dir string) error {
-	keyPEM, err := encodeKey(ca.key)
+	keyPEM, err := ca.KeyPEM()
 	if err != nil {
 		return fmt.Errorf("write authority: %w", err)
 	}

@@ -1,0 +1,109 @@
+package secrets
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+)
+
+const (
+	certificateLife = 365 * 24 * time.Hour
+	renewBefore     = 120 * 24 * time.Hour // leaves months to notice that renewals fail
+)
+
+// A holder is a process or a person with a certificate, which is in the Secret NAME-tls.
+type holder struct {
+	role   pki.Role
+	name   string
+	secret *corev1.Secret // nil: it has none yet
+}
+
+// dueCertificates returns the Secrets to write, in order: the authority if it is new, then certificates.
+func (r Release) dueCertificates(ctx context.Context, store Store, now time.Time) (due []*corev1.Secret, err error) {
+	var holders []holder
+	for i := range r.CoreNodes {
+		holders = append(holders, holder{role: pki.Core, name: fmt.Sprintf("%s-core-%d", r.Name, i)})
+	}
+	for _, role := range []pki.Role{pki.Edge, pki.Federation, pki.Operator} {
+		holders = append(holders, holder{role: role, name: r.Name + "-" + string(role)})
+	}
+	for i, h := range holders {
+		if holders[i].secret, err = store.Get(ctx, h.name+"-tls"); err != nil {
+			return nil, err
+		}
+	}
+	authority, err := store.Get(ctx, r.Name+"-ca")
+	if err != nil {
+		return nil, err
+	}
+	if authority == nil {
+		if i := slices.IndexFunc(holders, func(h holder) bool { return h.secret != nil }); i >= 0 {
+			return nil, fmt.Errorf("the Secret %s-ca is missing, but %s exists, and a new authority would split the cluster; restore it, or delete the certificates' Secrets too and restart all pods", r.Name, holders[i].secret.Name)
+		}
+		if authority, err = r.newAuthority(now); err != nil {
+			return nil, err
+		}
+		due = append(due, authority)
+	}
+	ca, err := pki.ParseCA(authority.Data[pki.FileCA], authority.Data[pki.FileCAKey])
+	if err != nil {
+		return nil, fmt.Errorf("the Secret %s: %w; restore it from a backup", authority.Name, err)
+	}
+	for _, h := range holders {
+		s, err := r.renewed(h, ca, now)
+		if err != nil {
+			return nil, err
+		}
+		if s != nil {
+			due = append(due, s)
+		}
+	}
+	return due, nil
+}
+
+func (r Release) newAuthority(now time.Time) (*corev1.Secret, error) {
+	ca, err := pki.NewCA(r.Name, now)
+	if err != nil {
+		return nil, err
+	}
+	key, err := ca.KeyPEM()
+	return r.secret(r.Name+"-ca", entries{pki.FileCA: ca.CertPEM(), pki.FileCAKey: key}), err
+}
+
+// renewed returns the holder's Secret with a new certificate, or nil if the present one is good.
+// Certificates follow changes of the authority, as long as old and new ones accept each other.
+func (r Release) renewed(h holder, ca *pki.CA, now time.Time) (*corev1.Secret, error) {
+	fresh, err := ca.Issue(h.role, h.name, nil, certificateLife)
+	if err != nil {
+		return nil, err
+	}
+	data := entries{pki.FileCA: fresh.CA, pki.FileCert: fresh.Cert, pki.FileKey: fresh.Key}
+	if h.secret == nil {
+		return r.secret(h.name+"-tls", data), nil
+	}
+	old := pki.Certificate{CA: h.secret.Data[pki.FileCA], Cert: h.secret.Data[pki.FileCert], Key: h.secret.Data[pki.FileKey]}
+	credentials, err := old.Credentials()
+	valid := err == nil
+	if !trusted(*fresh, old.CA) || valid && !trusted(old, fresh.CA) {
+		return nil, fmt.Errorf("the Secrets %s and %s-ca have different authorities; restore the one that was changed, or delete the first to get a new certificate", h.secret.Name, r.Name)
+	}
+	if valid && bytes.Equal(old.CA, fresh.CA) && credentials.Expires().Sub(now) > renewBefore {
+		return nil, nil
+	}
+	maps.Copy(h.secret.Data, data)
+	return h.secret, nil
+}
+
+// trusted reports whether a process with these authorities accepts the certificate.
+func trusted(c pki.Certificate, authorities []byte) bool {
+	c.CA = authorities
+	_, err := c.Credentials()
+	return err == nil
+}

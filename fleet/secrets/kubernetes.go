@@ -1,0 +1,74 @@
+package secrets
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+const requestTimeout = 20 * time.Second
+
+type kubernetes struct{ secrets dynamic.ResourceInterface }
+
+// Connect returns the Secrets of a namespace. Empty arguments have the defaults of kubectl.
+func Connect(kubeconfig, namespace string) (Store, error) {
+	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{}
+	rules.ExplicitPath, overrides.Context.Namespace = kubeconfig, namespace
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
+	cfg, err := loader.ClientConfig()
+	if err == nil {
+		namespace, _, err = loader.Namespace()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the cluster: %w; run this in a pod, or pass --kubeconfig", err)
+	}
+	cfg.Timeout, cfg.QPS = requestTimeout, -1 // no rate limit: there are few requests, and pods wait for them
+	client, err := dynamic.NewForConfig(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return kubernetes{client.Resource(corev1.SchemeGroupVersion.WithResource("secrets")).Namespace(namespace)}, nil
+}
+
+func (k kubernetes) Get(ctx context.Context, name string) (*corev1.Secret, error) {
+	u, err := k.secrets.Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the Secret %s: %w", name, err)
+	}
+	s := &corev1.Secret{}
+	return s, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, s)
+}
+
+func (k kubernetes) Put(ctx context.Context, s *corev1.Secret) error {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(s)
+	if err != nil {
+		return err
+	}
+	u := &unstructured.Unstructured{Object: fields}
+	if s.ResourceVersion != "" {
+		_, err = k.secrets.Update(ctx, u, metav1.UpdateOptions{})
+	} else {
+		// A Role can limit server-side apply to certain names, but not a plain create. The manager is
+		// unique, so entries that another run has written meanwhile cause a conflict, and stay.
+		_, err = k.secrets.Apply(ctx, s.Name, u, metav1.ApplyOptions{FieldManager: "barrage-" + rand.Text()})
+	}
+	switch {
+	case apierrors.IsConflict(err):
+		return fmt.Errorf("another process has just written the Secret %s; run this again", s.Name)
+	case err != nil:
+		return fmt.Errorf("write the Secret %s: %w", s.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+// Package secrets creates the keys and certificates of a Helm release as Kubernetes Secrets, and
+// renews the certificates. It never replaces the authority or a signing key.
+package secrets
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// The chart has the same limits.
+const (
+	maxName      = 35 // with "-federation" and a pod's suffix, a name must fit into 63 characters
+	maxCoreNodes = 7
+)
+
+// A Store has the Secrets of one namespace.
+type Store interface {
+	// Get returns nil if the Secret does not exist.
+	Get(ctx context.Context, name string) (*corev1.Secret, error)
+	// Put creates a Secret, or updates one that came from Get. It fails if another writer was first.
+	Put(ctx context.Context, s *corev1.Secret) error
+}
+
+// A Release is one installation of the chart.
+type Release struct {
+	Name      string // prefix of its objects, and the cluster's name in its certificates
+	CoreNodes int
+}
+
+type entries = map[string][]byte
+
+// Validate checks the release against the chart's limits.
+func (r Release) Validate() error {
+	if len(r.Name) > maxName || len(validation.IsDNS1035Label(r.Name)) > 0 {
+		return fmt.Errorf("--name %q: want the prefix of the release's objects, such as barrage: up to %d lower-case letters, digits and hyphens", r.Name, maxName)
+	}
+	if r.CoreNodes < 1 || r.CoreNodes > maxCoreNodes {
+		return fmt.Errorf("--core-nodes %d: want 1 to %d", r.CoreNodes, maxCoreNodes)
+	}
+	return nil
+}
+
+// Ensure writes the Secrets that are missing or due for renewal, and returns their names. Each is
+// written whole, and the authority before its certificates. So after a run has been killed, or has
+// lost a race with another, the next run completes the work.
+func (r Release) Ensure(ctx context.Context, store Store, now time.Time) ([]string, error) {
+	keys, err := r.missingKeys(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	certificates, err := r.dueCertificates(ctx, store, now)
+	if err != nil {
+		return nil, err
+	}
+	written := []string{}
+	for _, s := range append(keys, certificates...) {
+		if err := store.Put(ctx, s); err != nil {
+			return nil, err
+		}
+		written = append(written, s.Name)
+	}
+	return written, nil
+}
+
+// missingKeys returns a new Secret for each key that has none.
+func (r Release) missingKeys(ctx context.Context, store Store) (missing []*corev1.Secret, err error) {
+	for _, k := range []struct {
+		suffix           string
+		private, mounted string // pods need only the second entry, so users may take the first away
+		generate         func() (private, mounted []byte, err error)
+	}{
+		{"-tokens", "tokens.pem", "tokens.pub.pem", tokenKey},
+		{"-admin", "admin.pem", "admin.pub.pem", tokenKey},
+		{"-filter", "filter.key", "filter.pub", filterKey},
+		{"-webhooks", "", "webhooks.secret", webhookSecret},
+	} {
+		s, err := store.Get(ctx, r.Name+k.suffix)
+		if err != nil {
+			return nil, err
+		}
+		if s != nil {
+			if len(s.Data[k.mounted]) == 0 {
+				return nil, fmt.Errorf("the Secret %s has no entry %s; add it, or delete the Secret to get a new key", s.Name, k.mounted)
+			}
+			continue
+		}
+		private, mounted, err := k.generate()
+		if err != nil {
+			return nil, err
+		}
+		s = r.secret(r.Name+k.suffix, entries{k.mounted: mounted})
+		if k.private != "" {
+			s.Data[k.private] = private
+		}
+		missing = append(missing, s)
+	}
+	return missing, nil
+}
+
+// secret returns a new Secret. It has no owner and no instance label, so that neither Helm nor
+// Argo CD deletes it with the release.
+func (r Release) secret(name string, data entries) *corev1.Secret {
+	return &corev1.Secret{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"barrage.im/release": r.Name}},
+		Data:       data,
+	}
+}
+
+func tokenKey() (private, public []byte, err error) { return token.NewKey(token.EdDSA) }
+
+func webhookSecret() (_, secret []byte, err error) {
+	secret, _, err = token.NewKey(token.HS256)
+	return nil, secret, err
+}
+
+func filterKey() (private, public []byte, err error) {
+	publicKey, privateKey, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	private, privateErr := bundle.MarshalPrivateKey(privateKey)
+	public, err = bundle.MarshalPublicKey(publicKey)
+	return private, public, errors.Join(privateErr, err)
+}
