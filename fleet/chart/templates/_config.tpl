@@ -1,0 +1,52 @@
+{{/* A process's configuration: its "barrage.PART.config", overridden by the user's. */}}
+{{- define "barrage.config" -}}
+{{- $config := include (print "barrage." .part ".config") .root | fromYaml }}
+{{- with $config.Error }}{{ fail . }}{{ end }}
+{{- $shared := dict "region" .root.Values.region "log" (dict "format" "json") }}
+{{- mergeOverwrite $shared $config ((get .root.Values .part).config | default dict) | toYaml }}
+{{- end }}
+
+{{/* The entries of a part's ConfigMap that its process reads when it starts. */}}
+{{- define "barrage.files" -}}
+{{- $values := get .root.Values .part -}}
+{{ .part }}.yaml: |
+  {{- include "barrage.config" . | nindent 2 }}
+{{- range $i, $key := ($values.auth).keys }}
+key-{{ $i }}.pem: {{ quote $key.pem }}
+{{- end }}
+{{- range $i, $pem := $values.filterKeys }}
+filter-{{ $i }}.pub: {{ quote $pem }}
+{{- end }}
+{{- end }}
+
+{{- define "barrage.configMap" -}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "barrage.metadata" . }}
+data:
+  {{- include "barrage.files" . | nindent 2 }}
+{{- end }}
+
+{{/* The addresses of the core nodes. They have no cluster domain, so they work with any. */}}
+{{- define "barrage.nodes" -}}
+{{- $name := include "barrage.name" . -}}
+[{{ range until (int .Values.core.replicas) }}"{{ $name }}-core-{{ . }}.{{ $name }}-core.{{ $.Release.Namespace }}.svc:7000", {{ end }}]
+{{- end }}
+
+{{/* Which tokens a part accepts. Takes part, auth (its values) and generated (the file of the generated key). */}}
+{{- define "barrage.auth" -}}
+auth:
+  {{- if .auth.keys }}
+  keys:
+    {{- range $i, $key := .auth.keys }}
+    - {{ printf "%s:/etc/barrage/%s/key-%d.pem" (list $key.algorithm $key.id | compact | join "@") $.part $i | quote }}
+    {{- end }}
+  {{- else if not .auth.jwks }}
+  keys: ["EdDSA:/etc/barrage/generated-key/{{ .generated }}"]
+  {{- end }}
+  {{- range $key, $value := dict "jwks_url" .auth.jwks "issuer" .auth.issuer "audience" .auth.audience }}
+  {{- if $value }}
+  {{ $key }}: {{ toJson $value }}
+  {{- end }}
+  {{- end }}
+{{- end }}

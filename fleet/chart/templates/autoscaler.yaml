@@ -1,0 +1,55 @@
+{{/* Edges are added at once and removed slowly, because the clients of a removed edge must reconnect. */}}
+{{- define "barrage.behavior" -}}
+{{- $publish := eq .Values.predictor.mode "publish" -}}
+behavior:
+  scaleUp:
+    stabilizationWindowSeconds: 0
+    selectPolicy: Max
+    policies:
+      - {type: Percent, value: 100, periodSeconds: {{ ternary 15 30 $publish }}}
+      - {type: Pods, value: {{ ternary .Values.edge.maxReplicas 4 $publish }}, periodSeconds: {{ ternary 15 30 $publish }}}
+  scaleDown:
+    stabilizationWindowSeconds: 300
+    selectPolicy: Min
+    policies: [{type: Percent, value: 10, periodSeconds: 60}, {type: Pods, value: 5, periodSeconds: 60}]
+{{- end }}
+
+{{- $name := include "barrage.name" . }}
+{{- $e := .Values.edge }}
+{{- if eq .Values.predictor.autoscaler "keda" }}
+{{- $scaler := dict "scalerAddress" (printf "%s-predictor.%s:8071" $name .Release.Namespace) "targetSize" (int $e.perPod | toString) "region" .Values.region }}
+apiVersion: keda.sh/v1alpha1
+kind: ScaledObject
+{{ include "barrage.metadata" (dict "root" $ "part" "edge") }}
+spec:
+  scaleTargetRef: {name: {{ $name }}-edge}
+  minReplicaCount: {{ $e.minReplicas }}
+  maxReplicaCount: {{ $e.maxReplicas }}
+  triggers:
+    - {type: cpu, metricType: Utilization, metadata: {value: "70"}}
+    - {type: external, metadata: {{ merge (dict "metric" "load") $scaler | toJson }}}
+    - {type: external, metadata: {{ toJson $scaler }}}
+  advanced:
+    horizontalPodAutoscalerConfig:
+      {{- include "barrage.behavior" . | nindent 6 }}
+{{- else if $e.autoscaling }}
+{{- /* Without the annotation, KEDA would refuse the ScaledObject that replaces this object. */}}
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+{{ include "barrage.metadata" (dict "root" $ "part" "edge" "annotations" (dict "validations.keda.sh/hpa-ownership" "false")) }}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: {{ $name }}-edge}
+  minReplicas: {{ $e.minReplicas }}
+  maxReplicas: {{ $e.maxReplicas }}
+  metrics:
+    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}}
+    {{- if eq .Values.predictor.autoscaler "adapter" }}
+    {{- range list "barrage_load" "barrage_predicted_load" }}
+    - type: External
+      external:
+        metric: {name: {{ . }}, selector: {matchLabels: {region: {{ quote $.Values.region }}}}}
+        target: {type: AverageValue, averageValue: {{ regexReplaceAll "000$" (int $e.perPod | toString) "k" | quote }}}
+    {{- end }}
+    {{- end }}
+  {{- include "barrage.behavior" . | nindent 2 }}
+{{- end }}

@@ -1,0 +1,53 @@
+{{/* Refuses values that cannot work together. values.schema.json checks single values. */}}
+{{- $v := .Values }}
+{{- $e := $v.edge }}
+{{- $p := $v.predictor }}
+{{- $name := include "barrage.name" . }}
+
+{{- if not $v.image.repository }}
+  {{- fail "image.repository is empty; push the image to your registry, and pass --set image.repository=registry.example.com/barrage" }}
+{{- else if and (eq .Chart.AppVersion "0.0.0") (not $v.image.tag) (not $v.image.digest) }}
+  {{- fail "a chart from a clone has no version; set image.tag or image.digest" }}
+{{- else if regexMatch "[:@][^/]*$" $v.image.repository }}
+  {{- fail "image.repository ends in a tag or a digest; move that to image.tag or image.digest" }}
+{{- else if not (regexMatch "^[a-z]([a-z0-9-]{0,33}[a-z0-9])?$" $name) }}
+  {{- fail (printf "names would begin with %q; set fullnameOverride to at most 35 lower-case letters, digits and hyphens, with a letter first" $name) }}
+{{- else if and $e.autoscaling (gt (int $e.minReplicas) (int $e.maxReplicas)) }}
+  {{- fail "edge.minReplicas is above edge.maxReplicas; raise edge.maxReplicas" }}
+{{- else if and $e.quic.enabled (not $e.tlsSecret) }}
+  {{- fail "QUIC needs a certificate; set edge.tlsSecret" }}
+{{- else if and (not $e.quic.enabled) (regexMatch `"(quic|https):` (toJson $e.endpoints)) }}
+  {{- fail "edge.endpoints has a URL of QUIC or WebTransport; set edge.quic.enabled, or use wss: for WebSocket" }}
+{{- else if and (ne $e.api.service.type "ClusterIP") (not $e.tlsSecret) }}
+  {{- fail "the server API would leave the cluster without TLS; set edge.tlsSecret, or use edge.api.ingress instead of edge.api.service.type" }}
+{{- else if and (not $e.api.enabled) (or $e.api.ingress $e.api.route) }}
+  {{- fail "edge.api has an ingress or a route, but is off; set edge.api.enabled" }}
+{{- else if and (not $v.federation.replicas) (or $v.federation.ingress $v.federation.route) }}
+  {{- fail "federation has an ingress or a route, but no pods; raise federation.replicas" }}
+{{- else if and (not $p.enabled) (or (eq $p.mode "publish") (ne $p.autoscaler "none") $p.events $p.prometheus $p.config) }}
+  {{- fail "the predictor has settings, but is off; set predictor.enabled" }}
+{{- else if and (eq $p.mode "publish") (eq $p.autoscaler "none") }}
+  {{- fail "no autoscaler would read the forecast; set predictor.autoscaler to adapter or keda" }}
+{{- else if and (ne $p.autoscaler "none") (not $e.autoscaling) }}
+  {{- fail "predictor.autoscaler has no effect on a fixed number of edges; set edge.autoscaling" }}
+{{- else if and (eq $p.autoscaler "adapter") (.Capabilities.APIVersions.Has "keda.sh/v1alpha1") }}
+  {{- fail "this cluster has KEDA, which owns the external metrics API; set predictor.autoscaler to keda" }}
+{{- end }}
+
+{{- range $part, $keys := dict
+  "core" "node data listen advertise join tls shards bootstrap"
+  "edge" "name tls drain listen.http listen.https listen.tcp listen.tcps listen.quic listen.api"
+  "federation" "name tls listen"
+  "predictor" "mode keda.listen adapter.listen lease.name" }}
+  {{- range $key := print $keys " region ops.listen" | splitList " " }}
+    {{- $at := (get $v $part).config }}
+    {{- range splitList "." $key }}{{ if kindIs "map" $at }}{{ $at = index $at . }}{{ end }}{{ end }}
+    {{- if not (kindIs "invalid" $at) }}
+      {{- fail (printf "%s.config.%s must match the chart's pods and Services; remove it, and see helm show values for the chart's own settings" $part $key) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- if contains "PRIVATE KEY" (list $e.auth $e.filterKeys $v.federation.auth | toJson) }}
+  {{- fail "auth.keys or filterKeys has a private key, which would be stored in a ConfigMap; give the public key" }}
+{{- end }}

@@ -1,0 +1,158 @@
+{{/* The URLs at which clients reach the edges. */}}
+{{- define "barrage.endpoints" }}
+{{- $e := .Values.edge }}
+{{- $service := printf "%s-edge.%s.svc" (include "barrage.name" .) .Release.Namespace }}
+{{- $host := $e.ingress.host | default $e.route.host }}
+{{- if $e.endpoints }}{{ toJson $e.endpoints }}
+{{- else if or $host $e.tlsSecret }}["wss://{{ $host | default $service }}/v1/ws"]
+{{- else }}["ws://{{ $service }}:8080/v1/ws"]
+{{- end }}
+{{- end }}
+
+{{- define "barrage.edge.config" }}
+{{- $e := .Values.edge }}
+core: {{ include "barrage.nodes" . }}
+tls: /etc/barrage/tls
+advertise: {{ include "barrage.endpoints" . }}
+drain: {{ $e.drainSeconds }}s
+listen:
+  {{- if $e.tlsSecret }}
+  http: ""
+  https: ":8443"
+  tcps: ":8444"
+  cert: /etc/barrage/public/tls.crt
+  key: /etc/barrage/public/tls.key
+  {{- else }}
+  http: ":8080"
+  tcp: ":8081"
+  {{- end }}
+  {{- if $e.quic.enabled }}
+  quic: ":8445"
+  {{- end }}
+  {{- if $e.api.enabled }}
+  api: ":8070"
+  {{- if eq $e.api.service.type "ClusterIP" }}
+  api_plain: true
+  {{- end }}
+  {{- end }}
+  {{- with $e.origins }}
+  origins: {{ toJson . }}
+  {{- end }}
+{{ include "barrage.auth" (dict "part" "edge" "auth" $e.auth "generated" "tokens.pub.pem") }}
+limits:
+  max_connections: {{ mul 2 $e.perPod }}
+  {{- if and (or (not $e.tlsSecret) $e.ingress.host $e.route.host) (not (($e.config).proxy).trusted) }}
+  per_address: 0 # behind a proxy, all clients seem to have its address
+  {{- end }}
+filter:
+  dir: /var/lib/barrage/filter
+  keys:
+    {{- range $i, $_ := $e.filterKeys }}
+    - /etc/barrage/edge/filter-{{ $i }}.pub
+    {{- else }}
+    - /etc/barrage/generated-filter-key/filter.pub
+    {{- end }}
+{{- end }}
+
+{{- define "barrage.edge.pod" }}
+{{- $name := include "barrage.name" . }}
+{{- $e := .Values.edge }}
+{{- $generated := not (or $e.auth.keys $e.auth.jwks) }}
+automountServiceAccountToken: false
+terminationGracePeriodSeconds: {{ add $e.beforeDrainSeconds $e.drainSeconds 30 }}
+spread: [kubernetes.io/hostname, topology.kubernetes.io/zone]
+container:
+  args: [edge-node, --config=/etc/barrage/edge/edge.yaml, --name=$(POD_NAME), "--ops-listen=:8090"]
+  env:
+    - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+    - {{ include "barrage.goMemory" $e }}
+  ports:
+    {{- if $e.tlsSecret }}
+    - {name: https-ws, containerPort: 8443}
+    - {name: tls-barrage, containerPort: 8444}
+    {{- else }}
+    - {name: http-ws, containerPort: 8080}
+    - {name: tcp-barrage, containerPort: 8081}
+    {{- end }}
+    {{- if $e.quic.enabled }}
+    - {name: quic, containerPort: 8445, protocol: UDP}
+    {{- end }}
+    {{- if $e.api.enabled }}
+    - {name: {{ include "barrage.apiScheme" . }}-api, containerPort: 8070}
+    {{- end }}
+    - {name: ops, containerPort: 8090}
+  lifecycle: {preStop: {sleep: {seconds: {{ $e.beforeDrainSeconds }}}}}
+  startupProbe: {httpGet: {path: /healthz, port: ops}, periodSeconds: 1, failureThreshold: 60}
+  readinessProbe: {httpGet: {path: "/readyz?draining=ok", port: ops}, periodSeconds: 1}
+  volumeMounts:
+    - {name: tls, mountPath: /etc/barrage/tls, readOnly: true}
+    - {name: filter, mountPath: /var/lib/barrage/filter}
+    {{- if $e.tlsSecret }}
+    - {name: public, mountPath: /etc/barrage/public, readOnly: true}
+    {{- end }}
+    {{- if $generated }}
+    - {name: generated-key, mountPath: /etc/barrage/generated-key, readOnly: true}
+    {{- end }}
+    {{- if not $e.filterKeys }}
+    - {name: generated-filter-key, mountPath: /etc/barrage/generated-filter-key, readOnly: true}
+    {{- end }}
+volumes: # of a signing key, only the public half is mounted
+  - {name: tls, secret: {secretName: {{ $name }}-edge-tls, defaultMode: 0440}}
+  - {name: filter, emptyDir: {sizeLimit: 256Mi}}
+  {{- with $e.tlsSecret }}
+  - {name: public, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+  {{- end }}
+  {{- if $generated }}
+  - {name: generated-key, secret: {secretName: {{ $name }}-tokens, items: [{key: tokens.pub.pem, path: tokens.pub.pem}]}}
+  {{- end }}
+  {{- if not $e.filterKeys }}
+  - {name: generated-filter-key, secret: {secretName: {{ $name }}-filter, items: [{key: filter.pub, path: filter.pub}]}}
+  {{- end }}
+{{- end }}
+
+{{- define "barrage.apiScheme" }}{{ ternary "http" "https" (eq .Values.edge.api.service.type "ClusterIP") }}{{ end }}
+
+{{- $part := dict "root" $ "part" "edge" }}
+{{- $e := .Values.edge }}
+{{ include "barrage.serviceAccount" $part }}
+---
+{{ include "barrage.configMap" $part }}
+---
+{{ include "barrage.budget" $part }}
+---
+{{- $ports := ternary (dict "http-ws" 8080 "tcp-barrage" 8081) (dict "https-ws" 443 "tls-barrage" 8444) (empty $e.tlsSecret) }}
+{{ include "barrage.service" (dict "root" $ "part" "edge" "service" $e.service "ports" $ports) }}
+{{- if $e.api.enabled }}
+---
+{{ include "barrage.service" (dict "root" $ "part" "edge" "name" "edge-api" "service" $e.api.service "ports" (dict (print (include "barrage.apiScheme" .) "-api") 8070)) }}
+{{- end }}
+{{- if $e.quic.enabled }}
+---
+{{ include "barrage.service" (dict "root" $ "part" "edge" "name" "edge-quic" "service" $e.quic.service "ports" (dict "quic" 443)) }}
+  sessionAffinity: ClientIP # a client's datagrams reach the same edge, even if its port changes
+  sessionAffinityConfig: {clientIP: {timeoutSeconds: 3600}}
+{{- end }}
+---
+apiVersion: v1
+kind: Service
+{{ include "barrage.metadata" (dict "root" $ "part" "edge" "name" "edge-ops") }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # an edge that drains still has connections
+  selector: {{ include "barrage.selector" $part }}
+  ports: [{name: http-ops, port: 8090, targetPort: ops}]
+---
+apiVersion: apps/v1
+kind: Deployment
+{{ include "barrage.metadata" $part }}
+spec:
+  {{- if not $e.autoscaling }}
+  replicas: {{ $e.minReplicas }}
+  {{- end }}
+  minReadySeconds: 5
+  progressDeadlineSeconds: 600
+  revisionHistoryLimit: 3
+  strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 25%, maxUnavailable: 0}}
+  selector: {matchLabels: {{ include "barrage.selector" $part }}}
+  template:
+    {{- include "barrage.pod" $part | nindent 4 }}

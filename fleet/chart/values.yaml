@@ -1,0 +1,116 @@
+# docs/guide/helm.md explains these values. Unknown keys are refused.
+
+image:
+  repository: "" # required, such as registry.example.com/barrage
+  tag: "" # empty: the chart's version; required for a chart from a clone
+  digest: "" # sha256:…; overrides the tag
+  pullPolicy: IfNotPresent
+imagePullSecrets: [] # [{name: registry}]
+
+# The prefix of all names. Empty: the release's name, followed by -barrage unless it contains that word.
+# Volumes and keys are found by this prefix, so another one starts an empty service.
+fullnameOverride: ""
+region: local # in metrics and in the console
+commonLabels: {} # on all objects and pods
+
+# For all pods.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+
+# core, edge, federation, predictor and keys also take these values:
+#   nodeSelector, tolerations, priorityClassName    replace the ones above
+#   affinity, topologySpreadConstraints             replace the default spread over machines and zones
+#   podLabels, podAnnotations, env, envFrom         as in a pod
+#   egress                                          further rules of the NetworkPolicy
+# All but keys also take:
+#   config     any keys of the process's own configuration; they override the chart's
+#   secrets    names of Secrets, which are mounted at /etc/barrage/secrets/NAME
+#
+# Each service takes type, annotations, labels, loadBalancerClass, loadBalancerIP,
+# loadBalancerSourceRanges and nodePort (of its first port).
+# Each ingress takes host, which turns it on, className, tlsSecret, annotations and labels.
+# Each route, an HTTPRoute of the Gateway API, takes host, which turns it on, parentRefs, annotations and labels.
+
+core:
+  replicas: 3 # 1, 3, 5 or 7. Before you lower it, run barrage core remove
+  # Kubernetes refuses to change these three later.
+  shards: 1
+  storage: 20Gi
+  storageClass: "" # empty: the cluster's default
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 2Gi} # in Mi or Gi; it also sizes the cache and Go's heap
+
+edge:
+  minReplicas: 2
+  maxReplicas: 10
+  autoscaling: true # false: always minReplicas
+  perPod: 20000 # connections that one edge is meant to carry; it accepts twice as many
+  resources:
+    requests: {cpu: 500m, memory: 512Mi}
+    limits: {memory: 2Gi}
+  beforeDrainSeconds: 25 # how long a stopping edge or federation pod still accepts connections, so that load balancers can notice
+  drainSeconds: 20 # time over which clients are then asked to move
+  origins: [] # web pages that may connect, such as https://www.example.com; empty: pages of the same host
+  endpoints: [] # URLs at which clients reach the edges; empty: that of the ingress or the route, or else of the Service
+  tlsSecret: "" # Secret with the certificate that clients see; empty: no TLS, for edges behind an ingress or a route
+  auth: # the tokens of clients and back ends. Without keys and jwks, the generated key verifies them
+    keys: [] # [{algorithm: EdDSA, id: optional, pem: the public key}]
+    jwks: "" # URL of a JSON Web Key Set
+    issuer: ""
+    audience: []
+  filterKeys: [] # public keys (PEM) that may sign word lists; empty: the generated key
+  service: {type: ClusterIP}
+  ingress: {}
+  route: {}
+  quic: # QUIC and WebTransport, over UDP; needs tlsSecret
+    enabled: false
+    service: {type: LoadBalancer}
+  api: # the server API
+    enabled: true
+    service: {type: ClusterIP} # ClusterIP serves HTTP. Other types serve HTTPS, and need tlsSecret
+    ingress: {}
+    route: {}
+    from: [] # NetworkPolicy peers that may connect, besides namespaces with the label barrage.im/api=true
+
+federation: # the console, the admin API and webhooks
+  replicas: 1 # 0: none
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 256Mi}
+  auth: {keys: [], jwks: "", issuer: "", audience: []} # the tokens of operators, as edge.auth
+  webhooks: public # where receivers may be: public, private (and public), or none
+  service: {type: ClusterIP}
+  ingress: {}
+  route: {}
+  from: [] # NetworkPolicy peers that may connect, besides namespaces with the label barrage.im/ingress=true
+
+predictor:
+  enabled: false # true also creates cluster-wide objects
+  mode: forecast-only # publish: the forecast scales the edges; needs an autoscaler
+  autoscaler: none # adapter: the predictor becomes the cluster's only external metrics API; keda: a ScaledObject
+  prometheus: "" # URL; empty: the predictor reads the edges
+  events: [] # announced events, besides those of the admin API
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 256Mi}
+
+keys: # the Job that creates keys and certificates, and the CronJob that renews certificates
+  create: true # false: you create and renew all Secrets
+  schedule: "17 3 * * *"
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+    limits: {memory: 128Mi}
+
+networkPolicy:
+  enabled: true
+  apiServerPorts: [443, 6443, 8443] # of the Kubernetes API server, behind its Service
+
+monitoring: # the labels are those by which your Prometheus operator and Grafana select objects
+  podMonitor: {enabled: false, labels: {}}
+  rules: {enabled: false, labels: {}}
+  dashboards: {enabled: false, labels: {grafana_dashboard: "1"}}
+
+extraObjects: [] # your own objects. One that is given as text is a template

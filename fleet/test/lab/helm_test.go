@@ -1,0 +1,194 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/test/lab/plan"
+)
+
+// Runs the commands of docs/guide/helm.md unchanged, with real Helm, on a lab of one region.
+func TestHelm(t *testing.T) {
+	if os.Getenv("BARRAGE_LAB") == "" || os.Geteuid() != 0 {
+		t.Skip("needs root and BARRAGE_LAB=1")
+	}
+	kinds := chartDefinitions(t)
+	c := newChartUser(t)
+	keys := ""
+	c.step("installed", func() {
+		c.follow("1. What you need")
+		c.follow("2. Install")
+		keys = c.secrets()
+	})
+	c.step("a first message and the console, as the notes say", c.followsNotes)
+	c.step("the first message is read", func() { c.says(c.follow("3. Send a message"), `"Hello"`) })
+	c.step("clients come through a load balancer", func() { c.follow("4. Let clients in") })
+	c.step("upgraded under load", c.upgrades)
+	c.step("uninstalled", func() {
+		c.follow("6. Uninstall")
+		c.within(2*time.Minute, "no pods", func() bool { return c.list("pods", "{.items[*].metadata.name}") == "" })
+	})
+	c.step("applied twice, with two more core nodes, the old keys and the old messages", func() {
+		c.sh("echo 'core: {replicas: 5, resources: {requests: {cpu: 50m}}}' >> values.yaml")
+		c.follow("Argo CD and kubectl")
+		c.sh(c.command("helm template"))
+		c.says(c.read("eu", "/apis/apps/v1/namespaces/barrage/statefulsets/barrage-core", "generation {.metadata.generation}."), "generation 1.")
+		c.says(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
+		now := c.secrets()
+		for secret := range strings.Lines(keys) {
+			c.says(now, secret)
+		}
+	})
+	c.step("an expired certificate is renewed, and an operator uses it", c.renews)
+	c.step("every option, with strict fields", func() {
+		c.sh("kubectl apply --server-side -f " + strings.Join(kinds, ",") + " && kubectl wait crd --all --for condition=established")
+		for _, autoscaler := range []string{"keda", "adapter"} {
+			c.sh("helm template all fleet/chart -n barrage -f " + c.root + "/fleet/test/chart/testdata/everything.yaml --set predictor.autoscaler=" + autoscaler +
+				" | kubectl apply --server-side --dry-run=server --validate=strict --warnings-as-errors -f - > /dev/null")
+		}
+	})
+	c.step("everything deleted", func() {
+		c.follow("Delete everything")
+		if left := c.sh("kubectl get -A -o name -l barrage.im/release deploy,sts,job,cronjob,svc,hpa,pdb,netpol,cm,sa,role,rolebinding,pvc,secret"); left != "" {
+			t.Errorf("left behind:\n%s", left)
+		}
+	})
+}
+
+// A chartUser is the reader of the guide, with a cluster.
+type chartUser struct{ *fleet }
+
+func newChartUser(t *testing.T) chartUser {
+	t.Helper()
+	if _, err := exec.LookPath("helm"); err != nil {
+		t.Fatalf("%v; make test-lab installs it", err)
+	}
+	h := newHarness(t)
+	t.Cleanup(func() {
+		if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
+			t.Errorf("down: %v", err)
+		}
+	})
+	h.step("up", func() { h.lab("up", "--regions", "eu", "--nodes", "2") })
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	built, err := h.located().built()
+	if err != nil {
+		t.Fatal(err)
+	}
+	state := t.TempDir()
+	if err := os.Symlink(built.Kube, filepath.Join(state, "kubectl")); err != nil {
+		t.Fatal(err)
+	}
+	c := chartUser{&fleet{harness: h, t: t, root: root, tutorial: tutorial{
+		t: t, commands: readTutorial(t, root+"/docs/guide/helm.md"), dir: t.TempDir(), state: state,
+		names: strings.NewReplacer(
+			"registry.example.com/", plan.Registry+"/", "chat.example.com", "10.200.1.254", " fleet/chart ", " "+root+"/fleet/chart ",
+			"make image ", "make -s --no-print-directory -C "+root+" image PLATFORMS=linux/amd64 ",
+		),
+		env: []string{"PATH=" + state + ":" + root + "/bin:" + os.Getenv("PATH"), "KUBECONFIG=" + strings.TrimSpace(h.lab("kubeconfig"))},
+	}}}
+	c.sh(`kubectl config use-context eu
+kubectl annotate --overwrite storageclass disk storageclass.kubernetes.io/is-default-class=true
+kubectl create namespace barrage
+kubectl label namespace barrage pod-security.kubernetes.io/{enforce,warn}=restricted`)
+	return c
+}
+
+// chartDefinitions returns the files that define the chart's optional kinds of objects.
+func chartDefinitions(t *testing.T) (paths []string) {
+	t.Helper()
+	modules := map[string][]string{"sigs.k8s.io/gateway-api@v1.6.0": {"config/crd/standard/gateway.networking.k8s.io_httproutes.yaml"}}
+	for module, files := range definitions {
+		if strings.Contains(module, "keda") || strings.Contains(module, "prometheus") {
+			modules[module] = files
+		}
+	}
+	for module, files := range modules {
+		download := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", module)
+		download.Dir = t.TempDir() // outside any module
+		out, err := download.Output()
+		var at struct{ Dir string }
+		if err != nil || json.Unmarshal(out, &at) != nil {
+			t.Fatalf("download %s: %v: %s", module, err, out)
+		}
+		for _, file := range files {
+			paths = append(paths, filepath.Join(at.Dir, file))
+		}
+	}
+	return paths
+}
+
+func (c chartUser) says(output, want string) {
+	c.t.Helper()
+	if !strings.Contains(output, want) {
+		c.t.Errorf("want %q in:\n%s", want, output)
+	}
+}
+
+// list formats the release's objects of one kind.
+func (c chartUser) list(resource, template string) string {
+	c.t.Helper()
+	return c.read("eu", "/api/v1/namespaces/barrage/"+resource+"?labelSelector=barrage.im/release", template)
+}
+
+// secrets has a line for each Secret, which changes when the Secret is written.
+func (c chartUser) secrets() string {
+	c.t.Helper()
+	lines := c.list("secrets", `{range .items[*]}{.metadata.name} {.metadata.resourceVersion}{"\n"}{end}`)
+	c.says(lines, "barrage-ca ")
+	return lines
+}
+
+// followsNotes runs the indented lines of the release's notes, and uses the console's token.
+func (c chartUser) followsNotes() {
+	script := "(trap 'kill $(jobs -p)' EXIT\n"
+	for line := range strings.Lines(c.sh("helm get notes barrage -n barrage")) {
+		if strings.HasPrefix(line, "  ") {
+			script += line
+		}
+	}
+	out := c.sh(script + `curl -fsS --retry 10 --retry-connrefused -H "Authorization: Bearer $ADMIN" http://127.0.0.1:8071/v1/nodes)`)
+	c.says(out, `"seq":`)
+	c.says(out, "barrage-core-2")
+}
+
+// upgrades replaces every pod while clients send messages, and checks all messages.
+func (c chartUser) upgrades() {
+	const servers = `{range .items[?(@.status.phase=="Running")]}{.spec.containers[0].image} {end}`
+	talkers := c.background(strings.NewReplacer("--duration 3s", "--duration 20m --rate 30", "soak.json", "load.json").Replace(c.command("barrage bench soak")))
+	c.follow("5. Upgrade")
+	c.within(3*time.Minute, "only the new version runs", func() bool {
+		images := c.list("pods", servers)
+		return !strings.Contains(images, ":1.0.0") && strings.Count(images, ":1.0.1") == 6
+	})
+	err := talkers.end()
+	r := c.report("load.json")
+	c.t.Logf("%+v", r)
+	if err != nil || r.Sent == 0 || r.Acknowledged != r.Sent || r.Delivered != 6*r.Sent || r.Moves == 0 {
+		c.t.Errorf("%v: %s", err, indent(talkers.log.String()))
+	}
+}
+
+// renews gives the operator a certificate that lasts a second, and runs the CronJob.
+func (c chartUser) renews() {
+	c.sh(`mkdir ca
+for f in crt key; do kubectl -n barrage get secret barrage-ca -o "jsonpath={.data.ca\.$f}" | base64 -d > ca/ca.$f; done
+barrage cert issue --dir ca --role operator --name barrage-operator --ttl 1s --out expired
+kubectl -n barrage create secret generic barrage-operator-tls --from-file expired --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -`)
+	c.says(c.follow("Keys and certificates"), "written now: barrage-operator-tls\n")
+	c.says(c.follow("Operators' commands"), "barrage-core-4")
+	c.sh("echo forbiddenword > words.txt")
+	c.sh(strings.Replace(c.command("kubectl -n barrage port-forward service/barrage-core"), "core status", "filter push words.txt", 1))
+}
