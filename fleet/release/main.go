@@ -1,6 +1,6 @@
 // Command release writes the files of a release into a folder: archives, images, the npm
-// package, the list of components, licence texts and checksums. The same commit and Go
-// version give the same bytes.
+// package, the Helm chart, the list of components, licence texts and checksums. The same
+// commit and Go version give the same bytes.
 //
 //	go run ./fleet/release --version 1.2.3
 //
@@ -46,7 +46,7 @@ const (
 var (
 	validVersion = regexp.MustCompile(`^` + semver + `$`)
 	// releaseFile matches the names that this command writes, of any version.
-	releaseFile = regexp.MustCompile(`^(` + checksumsName + `|barrage-im-client-` + semver + `\.tgz|barrage_` + semver +
+	releaseFile = regexp.MustCompile(`^(` + checksumsName + `|barrage-(im-client-)?` + semver + `\.tgz|barrage_` + semver +
 		`(\.spdx\.json|_licenses\.txt|_[a-z]+_[a-z0-9]+\.(tar\.gz|image\.tar)))$`)
 )
 
@@ -138,6 +138,9 @@ func build(ctx context.Context, source, version string, platforms []v1.Platform,
 	files[prefix+"_licenses.txt"] = pack.Licenses(programs)
 	var err error
 	if files[prefix+".spdx.json"], err = pack.SPDX(programs); err != nil {
+		return nil, err
+	}
+	if files["barrage-"+version+".tgz"], err = packChart(filepath.Join(source, "fleet/chart"), version, programs[0].Time()); err != nil {
 		return nil, err
 	}
 	// Last, because it changes the source, and Go would mark the programs as modified.

@@ -59,6 +59,9 @@ func tinyRepository(t *testing.T) {
 	} {
 		writeFile(t, path, text)
 	}
+	for _, pattern := range chartFiles {
+		writeFile(t, "fleet/chart/"+strings.Replace(pattern, "*", "file", 1), "version: 0.0.0\n")
+	}
 	git(t, "init")
 	commit(t)
 }
@@ -135,7 +138,7 @@ func TestWhatAReleaseHolds(t *testing.T) {
 	const prefix, forLinux = "barrage_1.2.3-rc.1", "barrage_1.2.3-rc.1_linux_" + runtime.GOARCH
 
 	want := []string{
-		"SHA256SUMS", "barrage-im-client-1.2.3-rc.1.tgz", prefix + ".spdx.json", prefix + "_darwin_arm64.tar.gz",
+		"SHA256SUMS", "barrage-1.2.3-rc.1.tgz", "barrage-im-client-1.2.3-rc.1.tgz", prefix + ".spdx.json", prefix + "_darwin_arm64.tar.gz",
 		prefix + "_licenses.txt", forLinux + ".image.tar", forLinux + ".tar.gz",
 	}
 	if got, err := earlierFiles("."); !slices.Equal(got, want) {
@@ -161,7 +164,7 @@ func TestWhatAReleaseHolds(t *testing.T) {
 	if !bytes.Equal(image["barrage"], program) {
 		t.Error("the image and the archive hold different programs")
 	}
-	if manifest := archive(t, want[1])["package/package.json"].Content; !bytes.Contains(manifest, []byte(`"1.2.3-rc.1"`)) {
+	if manifest := archive(t, want[2])["package/package.json"].Content; !bytes.Contains(manifest, []byte(`"1.2.3-rc.1"`)) {
 		t.Errorf("the npm package has another version: %s", manifest)
 	}
 

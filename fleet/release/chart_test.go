@@ -1,0 +1,30 @@
+package main
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
+
+func TestThePackedChartGivesTheSameObjectsAndKnowsItsVersion(t *testing.T) {
+	helm := need.Program(t, "helm")
+	content, err := packChart("../chart", "1.2.3-rc.1", time.Unix(0, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	packed := filepath.Join(t.TempDir(), "barrage-1.2.3-rc.1.tgz")
+	writeFile(t, packed, string(content))
+	run := func(args ...string) string {
+		out, err := command(t.Context(), "", helm, append(args, "--kube-version=1.30.0", "--values=../test/chart/testdata/everything.yaml")...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out
+	}
+	run("lint", "--strict", packed)
+	if run("template", packed, "--set=image.tag=") != run("template", "../chart", "--set=image.tag=1.2.3-rc.1") {
+		t.Error("the packed chart gives other objects than its source")
+	}
+}
