@@ -26,8 +26,8 @@ TIME   ?= 30s
 PKG    ?= ./...
 PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
 
-# Debian keeps haproxy there, outside the PATH of ordinary users.
-export PATH := $(PATH):/usr/sbin:/sbin
+# Debian keeps haproxy there, outside the PATH of ordinary users. .ci/programs puts Helm into TOOLS.
+export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin
 
 # The race detector runs the tests of packages that start goroutines or have locks. It makes
 # code ten times slower, so it does not watch arithmetic, YAML, or the schemas of others.
@@ -195,7 +195,7 @@ docker: ## the same for this machine, loaded into Docker or Podman
 	go run ./fleet/image --image "$(IMAGE)" --tag "$(TAG)" --platforms "linux/$$(go env GOARCH)" --load
 
 .PHONY: release
-release: ## the files of release VERSION, into bin/release: archives, image, npm package, checksums, components, licences
+release: ## the files of release VERSION, into bin/release: archives, image, Helm chart, npm package, checksums, components, licences
 	@go run ./fleet/release --version "$(VERSION)" --out bin/release --platforms "$(PLATFORMS)"
 
 # The lab is a module of its own and needs root; see fleet/test/lab/README.md.
@@ -219,7 +219,7 @@ test-lab: .lab-system bin/barrage .lab-programs .lint-wrappers ## the guides for
 
 # Kubernetes, Flux and istiod: the first time takes ten minutes.
 .PHONY: .lab-programs
-.lab-programs: bin/barrage-lab
+.lab-programs: .helm-system bin/barrage-lab
 	bin/barrage-lab build all istiod
 
 .PHONY: test-mesh
@@ -285,8 +285,8 @@ help: ## print this table
 		diff -I '^// .*protoc  *v[0-9]' "$$tmp/$$f" "$$f" >/dev/null || { echo "$$f is stale; run: make gen"; exit 1; }; \
 	done
 
-.PHONY: .test-system .lint-system .race-system
-.test-system .lint-system .race-system: .%-system:
+.PHONY: .test-system .lint-system .race-system .helm-system
+.test-system .lint-system .race-system .helm-system: .%-system:
 	@.ci/programs $*
 
 .PHONY: .gotestsum

@@ -31,6 +31,7 @@ func TestHelm(t *testing.T) {
 	})
 	c.step("a first message and the console, as the notes say", c.followsNotes)
 	c.step("the first message is read", func() { c.says(c.follow("3. Send a message"), `"Hello"`) })
+	c.step("a back end needs the label", c.admitsBackEnds)
 	c.step("clients come through a load balancer", func() { c.follow("4. Let clients in") })
 	c.step("upgraded under load", c.upgrades)
 	c.step("uninstalled", func() {
@@ -39,6 +40,7 @@ func TestHelm(t *testing.T) {
 	})
 	c.step("applied twice, with two more core nodes, the old keys and the old messages", func() {
 		c.sh("echo 'core: {replicas: 5, resources: {requests: {cpu: 50m}}}' >> values.yaml")
+		c.sh("echo 'predictor: {enabled: true, mode: publish, autoscaler: adapter}' >> values.yaml")
 		c.follow("Argo CD and kubectl")
 		c.sh(c.command("helm template"))
 		c.says(c.read("eu", "/apis/apps/v1/namespaces/barrage/statefulsets/barrage-core", "generation {.metadata.generation}."), "generation 1.")
@@ -49,6 +51,16 @@ func TestHelm(t *testing.T) {
 		}
 	})
 	c.step("an expired certificate is renewed, and an operator uses it", c.renews)
+	c.step("runs at the same time replace no key", c.races)
+	c.step("the predictor serves the load, and may annotate only edges", func() {
+		c.within(2*time.Minute, "the load", func() bool {
+			_, err := c.try("kubectl get --raw /apis/external.metrics.k8s.io/v1beta1/namespaces/barrage/barrage_load | grep value")
+			return err == nil
+		})
+		c.sh("kubectl --as system:serviceaccount:barrage:barrage-predictor -n barrage annotate pod -l app.kubernetes.io/name=edge seen=yes")
+		refusal, _ := c.try("kubectl --as system:serviceaccount:barrage:barrage-predictor -n barrage annotate pod -l app.kubernetes.io/name=core seen=yes")
+		c.says(refusal, "only the edges of its release")
+	})
 	c.step("every option, with strict fields", func() {
 		c.sh("kubectl apply --server-side -f " + strings.Join(kinds, ",") + " && kubectl wait crd --all --for condition=established")
 		for _, autoscaler := range []string{"keda", "adapter"} {
@@ -58,7 +70,7 @@ func TestHelm(t *testing.T) {
 	})
 	c.step("everything deleted", func() {
 		c.follow("Delete everything")
-		if left := c.sh("kubectl get -A -o name -l barrage.im/release deploy,sts,job,cronjob,svc,hpa,pdb,netpol,cm,sa,role,rolebinding,pvc,secret"); left != "" {
+		if left := c.sh("kubectl get -A -o name -l barrage.im/release deploy,sts,job,cronjob,svc,hpa,pdb,netpol,cm,sa,role,rolebinding,pvc,secret,apiservice,clusterrolebinding"); left != "" {
 			t.Errorf("left behind:\n%s", left)
 		}
 	})
@@ -162,6 +174,30 @@ func (c chartUser) followsNotes() {
 	out := c.sh(script + `curl -fsS --retry 10 --retry-connrefused -H "Authorization: Bearer $ADMIN" http://127.0.0.1:8071/v1/nodes)`)
 	c.says(out, `"seq":`)
 	c.says(out, "barrage-core-2")
+}
+
+// admitsBackEnds calls the server API from a pod of another namespace.
+func (c chartUser) admitsBackEnds() {
+	const api = "/fetch?url=http://barrage-edge-api.barrage.svc:8070/v1/openapi.json"
+	c.kubectl("eu", probes, "apply", "-f", "-")
+	backEnd := c.newest("eu")
+	if c.answers("eu", backEnd, api, `"components"`) {
+		c.t.Error("a namespace without the label reaches the server API")
+	}
+	c.sh("kubectl label namespace default barrage.im/api=true")
+	c.ask("eu", backEnd, api, `"components"`)
+	c.kubectl("eu", probes, "delete", "--wait=false", "-f", "-")
+}
+
+// races starts several first runs at once. Each Secret must have had one writer, and they must fit together.
+func (c chartUser) races() {
+	const run = "barrage fleet secrets --namespace default --name race"
+	c.sh("for i in 1 2 3 4 5 6; do " + run + " & done; wait; " + run)
+	writers := c.read("eu", "/api/v1/namespaces/default/secrets?labelSelector=barrage.im/release", "{.items[*].metadata.managedFields[*].operation}")
+	if n := len(strings.Fields(writers)); n != 11 {
+		c.t.Errorf("11 Secrets were written %d times", n)
+	}
+	c.sh("kubectl -n default delete secret -l barrage.im/release=race")
 }
 
 // upgrades replaces every pod while clients send messages, and checks all messages.
