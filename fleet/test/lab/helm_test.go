@@ -106,8 +106,10 @@ func newChartUser(t *testing.T) chartUser {
 	c := chartUser{&fleet{harness: h, t: t, root: root, tutorial: tutorial{
 		t: t, commands: readTutorial(t, root+"/docs/guide/helm.md"), dir: t.TempDir(), state: state,
 		names: strings.NewReplacer(
-			"registry.example.com/", plan.Registry+"/", "chat.example.com", "10.200.1.254", " fleet/chart ", " "+root+"/fleet/chart ",
+			"registry.example.com/", plan.Registry+"/", "chat.example.com", "10.200.1.101", " fleet/chart ", " "+root+"/fleet/chart ",
 			"make image ", "make -s --no-print-directory -C "+root+" image PLATFORMS=linux/amd64 ",
+			// If a command fails, the test must not wait for the output of its port-forward, which may also end by itself.
+			"> /dev/null &\n", "&> /dev/null &\n", "kill $!", "kill $! || true",
 		),
 		env: []string{"PATH=" + state + ":" + root + "/bin:" + os.Getenv("PATH"), "KUBECONFIG=" + strings.TrimSpace(h.lab("kubeconfig"))},
 	}}}
@@ -178,14 +180,14 @@ func (c chartUser) followsNotes() {
 
 // admitsBackEnds calls the server API from a pod of another namespace.
 func (c chartUser) admitsBackEnds() {
-	const api = "/fetch?url=http://barrage-edge-api.barrage.svc:8070/v1/openapi.json"
+	const api = "/fetch?url=http://barrage-edge-api.barrage.svc:8070/v1/rooms/lobby/messages" // answers that a token is missing
 	c.kubectl("eu", probes, "apply", "-f", "-")
 	backEnd := c.newest("eu")
-	if c.answers("eu", backEnd, api, `"components"`) {
+	if c.answers("eu", backEnd, api, "token") {
 		c.t.Error("a namespace without the label reaches the server API")
 	}
 	c.sh("kubectl label namespace default barrage.im/api=true")
-	c.ask("eu", backEnd, api, `"components"`)
+	c.ask("eu", backEnd, api, "token")
 	c.kubectl("eu", probes, "delete", "--wait=false", "-f", "-")
 }
 
@@ -225,6 +227,6 @@ barrage cert issue --dir ca --role operator --name barrage-operator --ttl 1s --o
 kubectl -n barrage create secret generic barrage-operator-tls --from-file expired --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -`)
 	c.says(c.follow("Keys and certificates"), "written now: barrage-operator-tls\n")
 	c.says(c.follow("Operators' commands"), "barrage-core-4")
-	c.sh("echo forbiddenword > words.txt")
+	c.sh(`printf '%%list 1\n%%language en\nforbiddenword\n' > words.txt`)
 	c.sh(strings.Replace(c.command("kubectl -n barrage port-forward service/barrage-core"), "core status", "filter push words.txt", 1))
 }
