@@ -27,7 +27,13 @@ spec:
   maxReplicaCount: {{ $e.maxReplicas }}
   triggers:
     - {type: cpu, metricType: Utilization, metadata: {value: "70"}}
+    {{- $demand := (include "barrage.config" (dict "root" $ "part" "predictor") | fromYaml).demand }}
+    {{- if and $demand.prometheus (not (omit $demand "prometheus" "query" "complete" "timeout")) }}{{/* KEDA has no credentials */}}
+    - type: prometheus
+      metadata: {{ dict "serverAddress" $demand.prometheus "query" $demand.query "threshold" $scaler.targetSize "ignoreNullValues" "false" | toJson }}
+    {{- else }}
     - {type: external, metadata: {{ merge (dict "metric" "load") $scaler | toJson }}}
+    {{- end }}
     - {type: external, metadata: {{ toJson $scaler }}}
   advanced:
     horizontalPodAutoscalerConfig:

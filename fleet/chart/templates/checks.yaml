@@ -38,7 +38,7 @@
   "core" "node data listen advertise join tls shards bootstrap"
   "edge" "name tls drain listen.http listen.https listen.tcp listen.tcps listen.quic listen.api"
   "federation" "name tls listen"
-  "predictor" "mode keda.listen adapter.listen lease.name" }}
+  "predictor" "mode demand.prometheus keda.listen adapter.listen lease.name" }}
   {{- range $key := print $keys " region ops.listen" | splitList " " }}
     {{- $at := (get $v $part).config }}
     {{- range splitList "." $key }}{{ if kindIs "map" $at }}{{ $at = index $at . }}{{ end }}{{ end }}

@@ -24,10 +24,10 @@ affinity:
 container:
   args:
     - core
-    - --config=/etc/barrage/core/core.yaml
     - --node=$(POD_NAME)
     - --tls=/etc/barrage/tls/$(POD_NAME)
     - --ops-listen=:8090
+    - --config=/etc/barrage/core/core.yaml
     - --advertise=$(POD_NAME).{{ $name }}-core.{{ .Release.Namespace }}.svc:7000
   env:
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

@@ -78,7 +78,7 @@ container:
     - {name: quic, containerPort: 8445, protocol: UDP}
     {{- end }}
     {{- if $e.api.enabled }}
-    - {name: {{ include "barrage.apiScheme" . }}-api, containerPort: 8070}
+    - {name: tcp-api, containerPort: 8070}
     {{- end }}
     - {name: ops, containerPort: 8090}
   lifecycle: {preStop: {sleep: {seconds: {{ $e.beforeDrainSeconds }}}}}
@@ -110,8 +110,6 @@ volumes: # of a signing key, only the public half is mounted
   {{- end }}
 {{- end }}
 
-{{- define "barrage.apiScheme" }}{{ ternary "http" "https" (eq .Values.edge.api.service.type "ClusterIP") }}{{ end }}
-
 {{- $part := dict "root" $ "part" "edge" }}
 {{- $e := .Values.edge }}
 {{ include "barrage.serviceAccount" $part }}
@@ -124,7 +122,7 @@ volumes: # of a signing key, only the public half is mounted
 {{ include "barrage.service" (dict "root" $ "part" "edge" "service" $e.service "ports" $ports) }}
 {{- if $e.api.enabled }}
 ---
-{{ include "barrage.service" (dict "root" $ "part" "edge" "name" "edge-api" "service" $e.api.service "ports" (dict (print (include "barrage.apiScheme" .) "-api") 8070)) }}
+{{ include "barrage.service" (dict "root" $ "part" "edge" "name" "edge-api" "service" $e.api.service "ports" (dict "tcp-api" 8070)) }}
 {{- end }}
 {{- if $e.quic.enabled }}
 ---

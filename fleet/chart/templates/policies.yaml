@@ -4,15 +4,15 @@ namespace.
 */}}
 
 {{/*
-Rules that let a process reach a list of URLs or host:port. A policy cannot name hosts, so only ports
-are limited. It sees the port behind a Service, which a URL does not tell, so for a host that ends in
-.svc the rule names the namespace instead.
+Rules that let a process reach addresses (URLs or host:port) from a namespace. A policy cannot name
+hosts, so only ports are limited. It sees the port behind a Service, which is not known here. So if the
+host can be a Service, all TCP ports of its namespace are allowed too.
 */}}
 {{- define "barrage.reach" }}
-{{- range compact . | uniq }}
+{{- range compact .addresses | uniq }}
 {{- $url := ternary . (print "tcp://" .) (contains "://" .) | urlParse }}
-{{- with regexFind `[^.]+\.svc(\.|$)` $url.hostname }}
-- to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ splitList "." . | first | quote }}}}}]
+{{- if regexMatch `^[a-z0-9-]+(\.[a-z0-9-]+(\.svc(\..*)?)?)?$` $url.hostname }}
+- to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ splitList "." $url.hostname | rest | first | default $.namespace | quote }}}}}]
   ports: [{protocol: TCP}]
 {{- end }}
 - ports: [{protocol: TCP, port: {{ regexFind ":[0-9]+$" $url.host | trimPrefix ":" | default (ternary 80 443 (eq $url.scheme "http")) }}}]
@@ -102,7 +102,7 @@ spec:
     {{- $urls := list ($c.auth).jwks_url ($c.admission).address (($c.filter).hook).address ($c.demand).prometheus }}
     {{- range ($c.auth).issuers }}{{ $urls = append $urls .jwks_url }}{{ end }}
     {{- range $values.env }}{{ if regexMatch "^OTEL_.*_ENDPOINT$" .name }}{{ $urls = append $urls .value }}{{ end }}{{ end }}
-    {{- with include "barrage.reach" $urls }}{{ trim . | nindent 4 }}{{ end }}
+    {{- with include "barrage.reach" (dict "addresses" $urls "namespace" $.Release.Namespace) }}{{ trim . | nindent 4 }}{{ end }}
     {{- end }}
     {{- range $values.egress }}
     - {{ toJson . }}

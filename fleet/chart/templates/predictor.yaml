@@ -5,10 +5,12 @@ mode: {{ $p.mode }}
 state: /var/lib/barrage/state
 demand:
   {{- if $p.prometheus }}
-  {{- $edges := printf `{namespace="%s",pod=~"%s-edge-.*"}` .Release.Namespace $name }}
+  {{- $edges := printf `namespace="%s",pod=~"%s-edge-.*"` .Release.Namespace $name }}
+  {{- if .Values.monitoring.podMonitor.enabled }}{{ $edges = printf `%s,region="%s"` $edges .Values.region }}{{ end }}
+  {{- $edges = print "{" $edges "}" }}
   prometheus: {{ quote $p.prometheus }}
   query: sum(barrage_edge_connections{{ $edges }})
-  complete: min(up{{ $edges }})
+  complete: min(up{{ $edges }} and on(pod) last_over_time(barrage_edge_connections{{ $edges }}[5m])) or vector(1)
   {{- else }}
   dns: {{ $name }}-edge-ops.{{ .Release.Namespace }}.svc:8090
   {{- end }}

@@ -50,6 +50,10 @@ func TestHelm(t *testing.T) {
 			c.says(now, secret)
 		}
 	})
+	c.step("another number of shards is refused", func() {
+		refusal, _ := c.try("helm template barrage fleet/chart -n barrage -f values.yaml --set core.shards=2 -s templates/core.yaml | kubectl apply --dry-run=server -f -")
+		c.says(refusal, `"barrage-core" is invalid`)
+	})
 	c.step("an expired certificate is renewed, and an operator uses it", c.renews)
 	c.step("runs at the same time replace no key", c.races)
 	c.step("the predictor serves the load, and may annotate only edges", func() {

@@ -32,6 +32,7 @@ edge:
   podAnnotations: {example.com/logs: json}
   egress: [{ports: [{protocol: TCP, port: 3128}]}]
   config:
+    filter: {hook: {address: "hook:9000", tls: /etc/barrage/tls}}
     limits: {max_connections: 0}
     admission: {address: "https://shop.shop.svc/admit", secret: /etc/barrage/secrets/admission/secret}
 federation:

@@ -1,0 +1,139 @@
+package chart_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// differences match the facts that only the chart has, or only a fleet, on purpose.
+var differences = map[string]string{
+	"Flux and rollouts":                  `^fleet (Namespace|.*(fluxcd\.io|rollout|LEVEL_HOLD))`,
+	"labels and hashes":                  `\.metadata\.(labels\.(barrage\.im/(cluster|region)|app\.kubernetes\.io/)|annotations\.barrage\.im/config)`,
+	"the namespace may be shared":        `^chart .*(barrage\.im/release=|Policy/predictor\.spec\.validations\.1)|Role/predictor\.rules|^\w+ core ingress 7000/TCP pods`,
+	"Helm users expect these values":     `^chart .*(imagePullPolicy=IfNotPresent|spec\.type=ClusterIP)`,
+	"the chart pins the shards":          `^chart .*volumeClaimTemplates\.0\.(apiVersion|kind|metadata\.annotations)`,
+	"older versions need these from env": `^fleet .*predictor\.env\.BARRAGE_|^chart .*predictor\.yaml\.(events_url|plan\.max)`,
+}
+
+// The chart's names have a prefix, and a fleet's nodes are named after their cluster.
+var sameNames = strings.NewReplacer(
+	`, pod=~"barrage-.*"`, "", `,pod=~"barrage-edge-.*"`, "", `,pod=~"edge-.*"`, "", ",barrage.im/release=barrage", "",
+	`namespace="barrage"`, `namespace="chat"`, "federation-webhooks", "webhooks",
+	"barrage-monitoring", "barrage", "barrage.chat-", "", "barrage-", "", "core-one", "core", ".cluster.local", "",
+)
+
+func TestTheChartEqualsAFleetOfOneCluster(t *testing.T) {
+	_, key, err := token.NewKey(token.EdDSA)
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := map[string]bool{}
+	for _, c := range []struct{ autoscaler, mode, prometheus, monitors, tlsSecret, scheme string }{
+		{"none", "forecast-only", "", "false", "", "wss"},
+		{"adapter", "publish", "", "false", "edge-public-tls", "quic"},
+		{"keda", "forecast-only", "", "false", "", "wss"},
+		{"keda", "publish", "http://prometheus.monitoring:9090", "true", "edge-public-tls", "quic"},
+	} {
+		fill := strings.NewReplacer(
+			"$AUTOSCALER", c.autoscaler, "$MODE", c.mode, "$PROMETHEUS", c.prometheus, "$MONITORS", c.monitors, "$SECRET", c.tlsSecret, "$SCHEME", c.scheme,
+			"$TLS", strconv.FormatBool(c.tlsSecret != ""), "$KEY", strconv.Quote(string(key)), "$DIGEST", "sha256:"+strings.Repeat("1", 64),
+		)
+		description, values, _ := strings.Cut(fill.Replace(read(t, "testdata/equal.yaml")), "\n---\n")
+		sides := map[string][]string{"fleet": normalised(t, fleet(t, description)), "chart": normalised(t, template(t, values))}
+		for side, other := range map[string]string{"fleet": "chart", "chart": "fleet"} {
+			for _, fact := range sides[side] {
+				if _, found := slices.BinarySearch(sides[other], fact); found {
+					continue
+				}
+				intended := false
+				for reason, pattern := range differences {
+					if regexp.MustCompile(pattern).MatchString(side + " " + fact) {
+						intended, used[reason] = true, true
+					}
+				}
+				if !intended {
+					t.Errorf("autoscaler %s: only the %s has %s", c.autoscaler, side, fact)
+				}
+			}
+		}
+	}
+	for reason := range differences {
+		if !used[reason] {
+			t.Errorf("the difference %q is gone; remove it from the list", reason)
+		}
+	}
+}
+
+// fleet returns the objects of all parts of a description.
+func fleet(t *testing.T, description string) (stream string) {
+	t.Helper()
+	f, err := spec.Parse("equal.yaml", []byte(description))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := render.Render(f, render.Components{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, content := range files {
+		if strings.HasSuffix(name, "/objects.yaml") {
+			stream += string(content) + "---\n"
+		}
+	}
+	return stream
+}
+
+// normalised returns the sorted facts of all objects. Policies count by what they allow.
+func normalised(t *testing.T, stream string) (lines []string) {
+	t.Helper()
+	for name, o := range objects(t, stream) {
+		if o["kind"] == "NetworkPolicy" {
+			lines = append(lines, allowed(o["spec"])...)
+			continue
+		}
+		for _, fact := range facts(name, o) {
+			lines = append(lines, sameNames.Replace(fact))
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// allowed returns a line for each direction in which a policy isolates a part, and for each peer and port that it allows.
+func allowed(policy any) (lines []string) {
+	each := func(v any) []any { // a missing list stands for all
+		if list, _ := v.([]any); len(list) > 0 {
+			return list
+		}
+		return []any{nil}
+	}
+	parts := []any{"core", "edge", "federation", "predictor"}
+	if one := at(policy, "podSelector", "matchLabels", "app.kubernetes.io/name"); one != nil {
+		parts = []any{one}
+	}
+	for _, part := range parts {
+		for _, direction := range each(at(policy, "policyTypes")) {
+			lines = append(lines, fmt.Sprint(part, " limits ", direction))
+		}
+		for direction, peers := range map[string]string{"ingress": "from", "egress": "to"} {
+			rules, _ := at(policy, direction).([]any)
+			for _, rule := range rules {
+				for _, peer := range each(at(rule, peers)) {
+					who := strings.NewReplacer(" barrage.im/release:barrage", "", "map[podSelector", "pods").Replace(fmt.Sprint(peer))
+					for _, port := range each(at(rule, "ports")) {
+						lines = append(lines, fmt.Sprintf("%s %s %v/%v %s", part, direction, at(port, "port"), at(port, "protocol"), who))
+					}
+				}
+			}
+		}
+	}
+	return lines
+}
