@@ -86,6 +86,7 @@ func TestAListThatWouldFindNothingIsTold(t *testing.T) {
 		"<w>zounds</w>\n<w>egad</w>\n":                        "look like rows or code",
 		"zounds egad gadzooks forsooth marry prithee alack\n": "look like rows or code",
 		"zounds\n2. gadzooks\negad\n":                         `:3: warning: "2. gadzooks" is found only with its number`,
+		"zounds\negad\nアホ\u3000match=exact\n":                 "options need a tab",
 		"word\nzounds\n":                                      "if it is a header, remove it",
 		"!zounds\n":                                           "all entries are exceptions",
 	} {

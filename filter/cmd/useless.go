@@ -16,11 +16,15 @@ import (
 // or a remark beside the word, or many words in one line.
 var leftovers = regexp.MustCompile(`[,;，；、：<>"={}(\[]|:[^/]|\s[-–]\s|\S\s+\d+$|^\d+[.)]\s|^/.+/[a-z]*$|(\S+\s+){5}`)
 
+// wideOption finds an option behind a full-width or no-break space. The parser accepts that as a
+// phrase, and must go on doing so for rules that are in force.
+var wideOption = regexp.MustCompile(`[^\PZ ][a-z]+=\S`)
+
 // useless warns of a list that is valid, but would not find what its author means.
 func (s *set) useless(path string, l *filter.List) {
 	s.idleMarks(path, l)
 	var odd []*filter.Entry
-	numbered := 0
+	numbered, options := 0, 0
 	for i := range l.Entries {
 		e := &l.Entries[i]
 		if !strings.ContainsFunc(e.Word, func(r rune) bool { return !unicode.IsLetter(r) }) || !strings.ContainsFunc(e.Word, unicode.IsLetter) {
@@ -28,6 +32,11 @@ func (s *set) useless(path string, l *filter.List) {
 		}
 		if leftovers.MatchString(strings.Trim(e.Word, plainEnds)) {
 			odd = append(odd, e)
+		}
+		if wideOption.MatchString(e.Word) {
+			if options++; options <= maxReported {
+				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is searched as one phrase; options need a tab before them", clip(e.Word, 40))})
+			}
 		}
 		if m := rowNumber.FindStringSubmatch(e.Word); m != nil && m[2] != "" && strings.Contains(m[0], m[2]+" ") {
 			if numbered++; numbered <= maxReported {
@@ -37,7 +46,7 @@ func (s *set) useless(path string, l *filter.List) {
 	}
 	if len(odd)*2 > len(l.Entries) {
 		s.problem(path, filter.Problem{Line: odd[0].Line, Message: fmt.Sprintf("%d of %d entries look like rows or code, such as %q. Each is searched as one phrase, "+
-			"so the list may find nothing; write one word per line", len(odd), len(l.Entries), clip(odd[0].Word, 40))})
+			"so the list may find nothing; write one word per line, or call a table's column with the words \"word\"", len(odd), len(l.Entries), clip(odd[0].Word, 40))})
 	}
 	if len(l.Entries) > 1 && named([]string{l.Entries[0].Word}, wordNames) == 0 {
 		s.problem(path, filter.Problem{Line: l.Entries[0].Line, Message: fmt.Sprintf("%q is read as an entry; if it is a header, remove it", l.Entries[0].Word)})

@@ -22,8 +22,8 @@ const evidence = 20
 //
 // East Asian encodings write a character as two bytes, and the frequent characters of
 // each encoding are in a different range. Otherwise, if whole words consist of letters
-// beyond ASCII, the text is Cyrillic; if such letters occur one by one, it is Western
-// European.
+// beyond ASCII, the text is Cyrillic or Arabic; if such letters occur one by one, it is
+// Western European.
 func CodePage(raw []byte) (text []byte, name string) {
 	text, _, name = codePage(raw)
 	return text, name
@@ -52,7 +52,10 @@ func codePage(raw []byte) (text []byte, page encoding.Encoding, name string) {
 		case p.frequent > p.all*6/10 && try(simplifiedchinese.GB18030, "GB 18030"):
 		}
 	case wordsBeyondASCII(raw):
-		if try(charmap.Windows1251, "Windows-1251") && !mostlyLetters(text, unicode.Cyrillic) {
+		if mixesCases(raw) && try(charmap.Windows1256, "Windows-1256") && mostlyLetters(text, unicode.Arabic) {
+			break
+		}
+		if !try(charmap.Windows1251, "Windows-1251") || !mostlyLetters(text, unicode.Cyrillic) {
 			return nil, nil, ""
 		}
 	default:
@@ -122,6 +125,21 @@ func wordsBeyondASCII(raw []byte) bool {
 		}
 	}
 	return together*2 > all
+}
+
+// mixesCases reports whether, read as Windows-1251, capitals often follow small letters. The
+// Arabic alphabet has the bytes of both.
+func mixesCases(raw []byte) bool {
+	mixed, small := 0, 0
+	for i := 1; i < len(raw); i++ {
+		if raw[i-1] >= 0xE0 {
+			small++
+			if raw[i] >= 0xC0 && raw[i] < 0xE0 {
+				mixed++
+			}
+		}
+	}
+	return mixed*5 > small
 }
 
 // mostlyLetters reports whether the characters beyond ASCII are mostly letters of a

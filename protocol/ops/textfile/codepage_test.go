@@ -25,6 +25,8 @@ var texts = []struct {
 	{"EUC-JP", japanese.EUCJP, "今日はとても良い天気です\nみんなで公園へ行きましょう\nコーヒーを飲む\n"},
 	{"EUC-KR", korean.EUCKR, "오늘은 날씨가 아주 좋습니다\n우리 같이 공원에 갑시다\n저녁에 영화를 보자\n"},
 	{"Windows-1251", charmap.Windows1251, "сегодня очень хорошая погода\nпойдём вместе в парк\nвечером посмотрим кино\n"},
+	{"Windows-1251", charmap.Windows1251, "СЕГОДНЯ ОЧЕНЬ ХОРОШАЯ ПОГОДА\nВечером Посмотрим Кино\n"},
+	{"Windows-1256", charmap.Windows1256, "الطقس جميل اليوم\nنذهب معا إلى الحديقة\nثم نشاهد فيلما\n"},
 	{"Windows-1252", charmap.Windows1252, strings.Repeat("größer\nübermütig\ncafé crème\nmañana\nçà et là\n", 3)},
 }
 
