@@ -105,7 +105,7 @@ func CheckModerate(action, user string, seq, durationMS uint64, reason string) e
 	case !ofUser && !ofMessage && action != Slow:
 		return Errorf(BadArgument, "the action must be retract, mute, unmute, ban, unban, slow, approve or purge")
 	case ofUser && CheckUser(user) != nil:
-		return Errorf(BadArgument, "%s needs a user id, as in the claim sub of a token", action)
+		return Errorf(BadArgument, "%s needs a user id, as in the claim sub of a token, not %.70q", action, user)
 	case !ofUser && user != "":
 		return Errorf(BadArgument, "%s takes no user", action)
 	case ofMessage != (seq != 0) && action != Purge:

@@ -149,6 +149,9 @@ func (o *historyOptions) sinceMS(now time.Time) (uint64, error) {
 		return 0, errors.New("give either --from or --since, not both")
 	}
 	at, err := time.Parse(time.RFC3339, o.Since)
+	if err != nil {
+		at, err = time.Parse("2006-01-02T15:04Z07:00", o.Since) // without seconds
+	}
 	if ago, notDuration := time.ParseDuration(o.Since); notDuration == nil && ago >= 0 {
 		at, err = now.Add(-ago), nil
 	}

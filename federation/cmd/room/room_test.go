@@ -197,6 +197,7 @@ func TestHistoryIsPrintable(t *testing.T) {
 func TestHistoryRefusals(t *testing.T) {
 	for args, want := range map[string]string{
 		"--since 1h": "once the core nodes are upgraded", "--since 1h --from 1": "not both", "--since noon": "or a duration",
+		"--since 2026-05-01T20:00Z": "once the core nodes are upgraded",
 	} {
 		if _, err := run(t, operatortest.Serve(t, &operator{}), strings.Fields("history lobby "+args)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", args, err, want)
