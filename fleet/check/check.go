@@ -87,7 +87,7 @@ func (c *cluster) run(ctx context.Context, files render.Files) {
 	c.check = "kubernetes"
 	server, err := c.connect(ctx)
 	if err != nil {
-		c.add(Problem, "nothing was checked, because the API server cannot be asked: "+err.Error(), "make this command work: kubectl --context "+c.Context+" version")
+		c.add(Problem, "nothing was checked, because the API server cannot be asked: "+err.Error(), "make this command work: kubectl --context "+c.Context+" version; or set this cluster's context")
 		return
 	}
 	if c.rendered, err = objectsIn(files, c.folder()); err != nil {

@@ -181,7 +181,14 @@ func (o *target) compared(call *cli.Call) (*comparison, error) {
 	if err != nil {
 		return nil, err
 	}
-	return compare(o.Out, made)
+	c, err := compare(o.Out, made)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range c.changedFlux() {
+		call.Warnf("flux.existing has changed for %s. Commit this only if the fleet has not been started there: otherwise it deletes or takes over that cluster's Flux", dir)
+	}
+	return c, nil
 }
 
 func write(_ context.Context, call *cli.Call, o *target) error {

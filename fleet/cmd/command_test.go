@@ -77,6 +77,12 @@ func TestARepositoryIsWritten(t *testing.T) {
 	if _, err := os.Stat(mine); err == nil {
 		t.Error("--prune did not remove the file")
 	}
+
+	save(strings.Replace(text, "# existing: true", "existing: true", 1))
+	var stderr bytes.Buffer
+	if err := Command().Run(t.Context(), []string{"diff", desc, "--out", dir}, io.Discard, &stderr); err != nil || !strings.Contains(stderr.String(), "flux.existing has changed for clusters/eu/eu-1") {
+		t.Error(err, stderr.String())
+	}
 }
 
 func TestInvalidArguments(t *testing.T) {

@@ -70,6 +70,17 @@ func compare(dir string, made render.Files) (*comparison, error) {
 	return c, nil
 }
 
+// changedFlux returns the folders of the clusters that gain or lose a Flux of their own.
+func (c *comparison) changedFlux() (dirs []string) {
+	for _, name := range slices.Concat(c.added, c.stale) {
+		dir, is := strings.CutSuffix(name, "/flux-system/gotk-components.yaml")
+		if is && slices.Contains(c.changed, dir+"/flux-system/gotk-sync.yaml") {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
 // write makes the directory equal to the rendered files. Each file is replaced as a
 // whole, so no file is ever half written.
 func (c *comparison) write() error {

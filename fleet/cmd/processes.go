@@ -71,7 +71,10 @@ func locate(f *spec.Fleet, s render.Settings, message string) error {
 			}
 		}
 	}
-	return f.Errorf(s.Part, "in cluster %s: %s", s.Cluster.Name, message)
+	if f.Has(s.Cluster.Key + ".processes." + s.Part) {
+		return f.Errorf(s.Part, "in cluster %s: %s", s.Cluster.Name, message)
+	}
+	return f.Errorf(s.Part, "%s", message)
 }
 
 // schema prints the JSON Schema of a description, with the keys of each process under its config.

@@ -59,6 +59,11 @@ func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
 		{cluster, "        processes: {core: {config: {heartbeat: 1h}}}", "regions[1].clusters[0].processes.core.config.heartbeat: 1h"},
 		{cluster, "        services: {core-eu-1-0: {class: x}}", "there is no such Service here"},
 		{cluster, "        flux: {namespace: other}", "set existing: true"},
+		{edge, "  tolerations: [{key: 'pool=chat:NoSchedule'}]", "Kubernetes refuses the key"},
+		{edge, "  origins: ['https://www.example.com/']", "listen.origins"},
+		{edge, "  memory: 127Mi", "use 128MiB or more"},
+		{top, "namespace: kube-system", "cut off all other pods"},
+		{top, "patches: [{target: {kind: Deployment}, patch: {spec: {template: {spec: {containers: [{name: barrage}]}}}}}]", "the container barrage has no image"},
 		{top, "services: {edge-api: {class: x}}", "set type: LoadBalancer"},
 		{top, "patches: [{target: {name: egde}, patch: {metadata: {labels: {a: b}}}}]", "fleet.yaml:6: patches[0]: no object matches"},
 		{top, "patches: [{target: {kind: Deployment}, patch: {spec: {replica: 1}}}]", `unknown field "spec.replica"`},
@@ -75,8 +80,13 @@ func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
 
 func TestDescriptionsThatRarelyWorkGetAWarning(t *testing.T) {
 	warnings, err := validated(t, strings.NewReplacer(
-		`core: ["core-us.example.com:7000"]`, "domain: cluster.local", "quic-ap", "ap", "voters: 1\n", "learners: 1\n").Replace(beginning))
-	for _, want := range []string{"resolve cluster.local to their own Services", "ap.example.com is used for TCP and UDP", "its loss stops every room"} {
+		`core: ["core-us.example.com:7000"]`, "domain: cluster.local", "quic-ap", "ap", "voters: 1\n", "learners: 1\n", "quic-us.example.com:443", "quic-us.example.com:8445",
+		"\nedge:\n", "\nservices: {core: {sources: [192.0.2.0/24]}, edge: {annotations: {a/proxy-protocol: '*'}}}\nedge:\n  jwks: https://id.auth.svc/keys\n",
+	).Replace(beginning))
+	for _, want := range []string{
+		"resolve cluster.local to their own Services", "ap.example.com is used for TCP and UDP", "its loss stops every room",
+		"serves quic on port 443", "from which ap-1 calls them", "refuse every connection", "edge.jwks_allow",
+	} {
 		if err != nil || !strings.Contains(warnings, want) {
 			t.Errorf("%v, and no %q in:\n%s", err, want, warnings)
 		}

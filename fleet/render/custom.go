@@ -1,6 +1,7 @@
 package render
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -10,7 +11,7 @@ import (
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	"k8s.io/apimachinery/pkg/runtime"
+	strictjson "sigs.k8s.io/json"
 	"sigs.k8s.io/kustomize/api/provider"
 	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/api/types"
@@ -156,10 +157,28 @@ func checkFields(objects resmap.ResMap) error {
 		}
 		fields, err := r.Map()
 		if err == nil {
-			err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(fields, typed, true)
+			err = checkObject(fields, typed)
 		}
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", r.GetKind(), r.GetName(), err)
+		}
+	}
+	return nil
+}
+
+func checkObject(fields object, typed any) error {
+	raw, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	unknown, err := strictjson.UnmarshalStrict(raw, typed)
+	if err := errors.Join(append(unknown, err)...); err != nil {
+		return err
+	}
+	containers, _ := lookUp(fields, "spec.template.spec.containers").(list)
+	for _, c := range containers {
+		if lookUp(c, "image") == nil {
+			return fmt.Errorf("the container %v has no image; Barrage's own are called core, edge, federation and predictor", lookUp(c, "name"))
 		}
 	}
 	return nil

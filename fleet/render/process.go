@@ -133,8 +133,11 @@ func (p *process) pod(pod corev1.PodSpec) any {
 	for i, name := range slices.Compact(slices.Sorted(slices.Values(p.own.Secrets))) {
 		mount(&pod, fmt.Sprint("secret-", i), name, secretsDir+name)
 	}
-	for _, t := range p.own.Tolerations {
+	for i, t := range p.own.Tolerations {
 		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOperator(t.Operator), Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
+		if t.Seconds > 0 {
+			pod.Tolerations[i].TolerationSeconds = &t.Seconds
+		}
 	}
 	return plain(pod)
 }

@@ -29,6 +29,7 @@ type Toleration struct {
 	Operator string `yaml:"operator" help:"Equal or Exists; empty: Equal"`
 	Value    string `yaml:"value" help:"of the taint, with Equal"`
 	Effect   string `yaml:"effect" help:"NoSchedule, PreferNoSchedule or NoExecute; empty: all"`
+	Seconds  int64  `yaml:"tolerationSeconds" help:"how long a pod stays, with NoExecute; 0: for ever"`
 }
 
 // Processes has the settings of one cluster's processes.

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
 )
 
 var (
@@ -50,8 +52,14 @@ func (c *checker) processes(prefix string, all Processes) {
 				c.bad(fmt.Sprintf("%s.secrets[%d]", key, i), "want the name of a Secret: small letters, digits, hyphens and dots")
 			}
 		}
+		for _, name := range slices.Sorted(maps.Keys(p.NodeSelector)) {
+			c.label(key+".node_selector."+name, name, p.NodeSelector[name])
+		}
 		for i, t := range p.Tolerations {
 			at := fmt.Sprintf("%s.tolerations[%d]", key, i)
+			if t.Key != "" {
+				c.label(at, t.Key, t.Value)
+			}
 			if equal := t.Operator == "" || t.Operator == "Equal"; equal && t.Key == "" || !equal && (t.Operator != "Exists" || t.Value != "") {
 				c.bad(at, "use the operator Equal with a key, or Exists without a value")
 			}
@@ -59,6 +67,13 @@ func (c *checker) processes(prefix string, all Processes) {
 				c.bad(at+".effect", "%q: use NoSchedule, PreferNoSchedule or NoExecute", t.Effect)
 			}
 		}
+	}
+}
+
+// label checks the key and value of a label or taint.
+func (c *checker) label(key, name, value string) {
+	if len(validation.IsQualifiedName(name))+len(validation.IsValidLabelValue(value)) > 0 {
+		c.bad(key, "Kubernetes refuses the key %q with the value %q: use letters, digits, -, _ and ., as in example.com/pool and chat", name, value)
 	}
 }
 

@@ -129,6 +129,13 @@ func (c *checker) fleet() {
 	f := c.f
 	c.name("name", f.Name, "name the fleet as in barrage cert init --cluster")
 	c.name("namespace", f.Namespace, "")
+	if n := f.Namespace; n == "default" || n == FluxSystem || n == f.Flux.Namespace || strings.HasPrefix(n, "kube-") {
+		report := c.warn
+		if n == "kube-system" {
+			report = c.bad
+		}
+		report("namespace", "the fleet's policies cut off all other pods in %s: use a namespace of its own, such as barrage", n)
+	}
 	c.version()
 	c.git()
 	c.flux()
@@ -146,6 +153,7 @@ func (c *checker) fleet() {
 	c.waves()
 	if len(c.errs) == 0 { // these need valid clusters
 		c.joined()
+		c.balancers()
 		c.custom()
 	}
 }
@@ -256,6 +264,11 @@ func (c *checker) edge() {
 		c.bad("edge", "keys or jwks is missing: set one of them, to verify clients' tokens (barrage token new-key)")
 	}
 	c.tokens("edge", e.Tokens)
+	for _, s := range append([]Signer{e.Signer}, e.Issuers...) {
+		if isPrivate(s.JWKS) && len(e.JWKSAllow) == 0 && e.Config["auth"] == nil {
+			c.warn("edge.jwks_allow", "edges fetch no keys from private addresses: list the network of %s", s.JWKS)
+		}
+	}
 	if e.BeforeDrain < minDrain || e.BeforeDrain > maxDrain || e.BeforeDrain%time.Second != 0 {
 		c.bad("edge.before_drain", "%s: use whole seconds, %s to %s", e.BeforeDrain, minDrain, maxDrain)
 	}

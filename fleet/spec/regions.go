@@ -2,7 +2,7 @@ package spec
 
 import (
 	"fmt"
-	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
@@ -82,11 +82,14 @@ func (c *checker) cluster(key string, cl Cluster) {
 	}
 }
 
-// joined checks that clusters can reach each other, and that clients can reach them. Mistakes that
-// work in a few networks are warnings.
+// joined checks that clusters can reach each other. Mistakes that work in a few networks are warnings.
 func (c *checker) joined() {
 	f := c.f
 	clusters, domains, addresses := f.Clusters(), map[string]bool{"cluster.local": true}, map[string]bool{}
+	restricted := slices.ContainsFunc(f.Nodes(), func(n Node) bool {
+		_, cl := f.Cluster(n.Cluster)
+		return n.Balanced && f.Service(cl, "core", n.Name).Sources != nil
+	})
 	for _, cl := range clusters {
 		const remedy = "list an address for each core node, such as core: [core-eu.example.com:7000]"
 		switch {
@@ -97,6 +100,9 @@ func (c *checker) joined() {
 			c.warn(cl.Key+".domain", "other clusters resolve %s to their own Services, unless a mesh joins them: %s", cl.Domain, remedy)
 		}
 		domains[cl.Domain] = true
+		if restricted && len(cl.Peers) == 0 {
+			c.warn(cl.Key+".peers", "only the sources of their Services may reach core nodes: list the addresses from which %s calls them", cl.Name)
+		}
 		for i, a := range cl.Core {
 			if addresses[a] {
 				c.bad(fmt.Sprintf("%s.core[%d]", cl.Key, i), "another node has the address %s: give each core node its own", a)
@@ -105,29 +111,11 @@ func (c *checker) joined() {
 		}
 	}
 	votes, total := f.votes()
-	for i, r := range f.Regions {
+	for _, r := range f.Regions {
 		if f.Core.Survive == "region" && 2*votes[r.Name] > total {
 			c.warn("core.survive", "region %s has %d of %d votes, so its loss stops every room: spread the voters over three regions, or use survive: zone", r.Name, votes[r.Name], total)
 		}
-		tcp, udp := f.Service(&r.Clusters[0], "edge"), f.Service(&r.Clusters[0], "edge-quic")
-		if host := r.hostOfBoth(); host != "" && udp.Type == LoadBalancer && (udp.IP == "" || udp.IP != tcp.IP) {
-			c.warn(fmt.Sprintf("regions[%d].endpoints", i), "%s is used for TCP and UDP, which have separate load balancers: use another name for UDP, or give both services the same ip", host)
-		}
 	}
-}
-
-// hostOfBoth returns a host that is in endpoints of TCP and of UDP; empty if there is none.
-func (r *Region) hostOfBoth() string {
-	overUDP := map[string]bool{}
-	for _, e := range r.Endpoints {
-		if u, err := url.Parse(e); err == nil {
-			if was, seen := overUDP[u.Hostname()]; seen && was != transport.OverUDP(e) {
-				return u.Hostname()
-			}
-			overUDP[u.Hostname()] = transport.OverUDP(e)
-		}
-	}
-	return ""
 }
 
 // votes counts the voters of each region.

@@ -14,7 +14,7 @@ import (
 // A Fleet is the whole description.
 type Fleet struct {
 	Name      string  `yaml:"name" help:"name of the cluster in the processes' certificates"`
-	Namespace string  `yaml:"namespace" help:"Kubernetes namespace of everything, in every cluster"`
+	Namespace string  `yaml:"namespace" help:"Kubernetes namespace in every cluster; the fleet needs it for itself"`
 	Version   Version `yaml:"version"`
 	Git       Git     `yaml:"git"`
 	Flux      Flux    `yaml:"flux"`
@@ -72,7 +72,7 @@ type Flux struct {
 // FluxInstall says whose Flux applies the fleet. Parse copies the fleet's into clusters.
 type FluxInstall struct {
 	Existing       bool   `yaml:"existing" help:"use the Flux that is already installed (2.5 or later), and leave its own objects alone"`
-	Namespace      string `yaml:"namespace" help:"namespace of the fleet's GitRepository and Kustomizations; with existing"`
+	Namespace      string `yaml:"namespace" help:"namespace of the fleet's GitRepository and Kustomizations, with existing; for images, name it in the $imagepolicy comments too"`
 	ServiceAccount string `yaml:"service_account" help:"ServiceAccount in that namespace that applies the fleet, if the existing Flux restricts tenants"`
 }
 
@@ -96,9 +96,9 @@ type Secrets struct {
 type Core struct {
 	Shards       int          `yaml:"shards" help:"number of shards for rooms; it can never be changed"`
 	Survive      string       `yaml:"survive" help:"failure that the fleet must survive: region or zone"`
-	Home         string       `yaml:"home" help:"preferred region of the leaders; empty: none"`
+	Home         string       `yaml:"home" help:"preferred region of the leaders; it cannot be changed later; empty: none"`
 	Bootstrap    string       `yaml:"bootstrap" help:"node that creates the cluster, such as core-eu-1-0; empty: the cluster exists"`
-	Storage      config.Bytes `yaml:"storage" help:"of each node"`
+	Storage      config.Bytes `yaml:"storage" help:"of each node; Kubernetes refuses a change on a running fleet"`
 	StorageClass string       `yaml:"storage_class" help:"empty: the cluster's default"`
 	CPU          string       `yaml:"cpu" help:"request of each node"`
 	Memory       config.Bytes `yaml:"memory" help:"of each node: request and limit"`

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"strings"
 )
@@ -45,4 +46,14 @@ func publicKey(text string) any {
 		return nil
 	}
 	return key
+}
+
+// isPrivate reports whether a URL obviously leads to a private network.
+func isPrivate(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	ip, _ := netip.ParseAddr(u.Hostname())
+	return ip.IsPrivate() || strings.HasSuffix(strings.TrimSuffix(u.Hostname(), ".cluster.local"), ".svc")
 }

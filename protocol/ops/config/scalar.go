@@ -28,6 +28,10 @@ var byteUnits = []struct {
 	{"MB", 1e6},
 	{"KB", 1e3},
 	{"B", 1},
+	{"Ti", 1 << 40}, // as Kubernetes writes them
+	{"Gi", 1 << 30},
+	{"Mi", 1 << 20},
+	{"Ki", 1 << 10},
 }
 
 // UnmarshalText parses a size.
