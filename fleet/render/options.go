@@ -19,7 +19,8 @@ import (
 // also fires for one that has never started.
 func (c *cluster) monitoring(running []part) (part, error) {
 	var rules struct{ Groups list }
-	if err := yaml.Unmarshal(manifests.Alerts, &rules); err != nil {
+	alerts := strings.ReplaceAll(string(manifests.Alerts), `namespace="barrage"`, fmt.Sprintf("namespace=%q", c.f.Namespace))
+	if err := yaml.Unmarshal([]byte(alerts), &rules); err != nil {
 		return part{}, fmt.Errorf("alerts: %w", err)
 	}
 	var expected list

@@ -26,7 +26,7 @@ var differences = map[string]string{
 // The chart's names have a prefix, and a fleet's nodes are named after their cluster.
 var sameNames = strings.NewReplacer(
 	`, pod=~"barrage-.*"`, "", `,pod=~"barrage-edge-.*"`, "", `,pod=~"edge-.*"`, "", ",barrage.im/release=barrage", "",
-	`namespace="barrage"`, `namespace="chat"`, "federation-webhooks", "webhooks",
+	"federation-webhooks", "webhooks",
 	"barrage-monitoring", "barrage", "barrage.chat-", "", "barrage-", "", "core-one", "core", ".cluster.local", "",
 )
 
