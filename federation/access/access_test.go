@@ -344,8 +344,11 @@ func TestEachIssuerHasItsOwnKeysAndAudience(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	done := make(chan error, 1)
-	go func() { done <- v.Run(t.Context()) }()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = v.Run(t.Context()) // ends with the test
+	}()
 	t.Cleanup(func() { <-done })
 	accepted := func(s signer, claims jwt.MapClaims) bool {
 		_, err := v.Verify(s.sign(t, "k1", func(c jwt.MapClaims) { maps.Copy(c, claims) }))

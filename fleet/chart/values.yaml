@@ -10,7 +10,7 @@ imagePullSecrets: [] # [{name: registry}]
 # The prefix of all names. Empty: the release's name, followed by -barrage unless it contains that word.
 # Volumes and keys are found by this prefix, so another one starts an empty service.
 fullnameOverride: ""
-region: local # in metrics and in the console
+region: local # in metrics and in the console. Alerts tell releases apart by it, so give each its own
 commonLabels: {} # on all objects and pods
 
 # For all pods.
@@ -21,7 +21,8 @@ podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fs
 
 # core, edge, federation, predictor and keys also take these values:
 #   nodeSelector, tolerations, priorityClassName    replace the ones above
-#   affinity, topologySpreadConstraints             replace the default spread over machines and zones
+#   topologySpreadConstraints                       replaces the default spread over machines and zones
+#   affinity                                        core's default podAntiAffinity stays, unless you set your own
 #   podLabels, podAnnotations, env, envFrom         as in a pod
 #   egress                                          further rules of the NetworkPolicy
 # All but keys also take:
@@ -59,6 +60,7 @@ edge:
   auth: # the tokens of clients and back ends. Without keys and jwks, the generated key verifies them
     keys: [] # [{algorithm: EdDSA, id: optional, pem: the public key}]
     jwks: "" # URL of a JSON Web Key Set
+    jwksAllow: [] # networks (CIDR), if that URL has a private address
     issuer: ""
     audience: []
   filterKeys: [] # public keys (PEM) that may sign word lists; empty: the generated key
@@ -91,8 +93,8 @@ predictor:
   enabled: false # true also creates cluster-wide objects
   mode: forecast-only # publish: the forecast scales the edges; needs an autoscaler
   autoscaler: none # adapter: the predictor becomes the cluster's only external metrics API; keda: a ScaledObject
-  prometheus: "" # URL; empty: the predictor reads the edges
-  events: [] # announced events, besides those of the admin API
+  prometheus: "" # URL; empty: the predictor reads the edges, and loses its history at every upgrade
+  events: [] # announced events, besides those of the admin API: [{start: 2030-07-21 20:00, end: "23:00", timezone: Europe/Berlin, size: 80000}]
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 256Mi}

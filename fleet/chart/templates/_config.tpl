@@ -44,7 +44,7 @@ auth:
   {{- else if not .auth.jwks }}
   keys: ["EdDSA:/etc/barrage/generated-key/{{ .generated }}"]
   {{- end }}
-  {{- range $key, $value := dict "jwks_url" .auth.jwks "issuer" .auth.issuer "audience" .auth.audience }}
+  {{- range $key, $value := dict "jwks_url" .auth.jwks "jwks_allow" .auth.jwksAllow "issuer" .auth.issuer "audience" .auth.audience }}
   {{- if $value }}
   {{ $key }}: {{ toJson $value }}
   {{- end }}

@@ -13,7 +13,7 @@ Most helpers take (dict "root" $ "part" "edge"). A part is also the key of its v
 
 {{- define "barrage.labels" -}}
 {{- $own := dict "app.kubernetes.io/part-of" "barrage" "app.kubernetes.io/instance" .root.Release.Name "barrage.im/region" .root.Values.region -}}
-{{ merge (include "barrage.selector" . | fromJson) $own (.labels | default dict) .root.Values.commonLabels | toJson }}
+{{ merge (include "barrage.selector" . | fromJson) $own (.labels | default dict) (.root.Values.commonLabels | default dict) | toJson }}
 {{- end }}
 
 {{/* The metadata of an object of a part. Optional: name (without the prefix), labels, annotations. */}}

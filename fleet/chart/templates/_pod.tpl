@@ -35,9 +35,12 @@ values. The part's template is a pod's spec, with one "container" instead of "co
   {{- $_ := set $spec "topologySpreadConstraints" $spread }}
 {{- end }}
 {{- range $from := list $v $values }}
-  {{- range $key, $value := pick $from "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "affinity" "topologySpreadConstraints" }}
+  {{- range $key, $value := pick $from "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "topologySpreadConstraints" }}
     {{- if $value }}{{ $_ := set $spec $key $value }}{{ else }}{{ $_ := unset $spec $key }}{{ end }}
   {{- end }}
+{{- end }}
+{{- range $key, $value := $values.affinity }}
+  {{- $_ := set $spec "affinity" (set ($spec.affinity | default dict) $key $value) }}
 {{- end }}
 {{- $_ := set $spec "securityContext" (mergeOverwrite ($own.securityContext | default dict) ($v.podSecurityContext | default dict)) }}
 

@@ -20,18 +20,42 @@
   {{- fail "edge.endpoints has a URL of QUIC or WebTransport; set edge.quic.enabled, or use wss: for WebSocket" }}
 {{- else if and (ne $e.api.service.type "ClusterIP") (not $e.tlsSecret) }}
   {{- fail "the server API would leave the cluster without TLS; set edge.tlsSecret, or use edge.api.ingress instead of edge.api.service.type" }}
+{{- else if and (ne $v.federation.service.type "ClusterIP") (not $v.federation.service.annotations) (not ($v.federation.config).cert) }}
+  {{- fail "the console would leave the cluster without TLS; use federation.ingress, or give federation.service the annotations with which your balancer terminates TLS or stays private" }}
+{{- else if and $e.tlsSecret $e.ingress (not ($e.ingress).annotations) (not $e.service.annotations) }}
+  {{- fail "the ingress would send plain HTTP to the edges' TLS port; empty edge.tlsSecret, or add your controller's annotation for a TLS back end" }}
+{{- else if and (regexMatch `^https://([^/]*\.svc([:/]|\.cluster\.local)|(10\.\d+|192\.168|172\.(1[6-9]|2\d|3[01]))\.\d+\.\d+)` ($e.auth.jwks | default "")) (not $e.auth.jwksAllow) (not (($e.config).auth).jwks_allow) }}
+  {{- fail "edges fetch no keys from private addresses; put the network of edge.auth.jwks into edge.auth.jwksAllow" }}
+{{- else if and $e.autoscaling (not ($e.resources.requests).cpu) (not $e.resources.limits.cpu) }}
+  {{- fail "the autoscaler needs a CPU request; set edge.resources.requests.cpu" }}
 {{- else if and (not $e.api.enabled) (or $e.api.ingress $e.api.route) }}
   {{- fail "edge.api has an ingress or a route, but is off; set edge.api.enabled" }}
 {{- else if and (not $v.federation.replicas) (or $v.federation.ingress $v.federation.route) }}
   {{- fail "federation has an ingress or a route, but no pods; raise federation.replicas" }}
 {{- else if and (not $p.enabled) (or (eq $p.mode "publish") (ne $p.autoscaler "none") $p.events $p.prometheus $p.config) }}
-  {{- fail "the predictor has settings, but is off; set predictor.enabled" }}
+  {{- fail "the predictor has settings, but is off; set predictor.enabled, or remove its other values" }}
 {{- else if and (eq $p.mode "publish") (eq $p.autoscaler "none") }}
   {{- fail "no autoscaler would read the forecast; set predictor.autoscaler to adapter or keda" }}
 {{- else if and (ne $p.autoscaler "none") (not $e.autoscaling) }}
   {{- fail "predictor.autoscaler has no effect on a fixed number of edges; set edge.autoscaling" }}
 {{- else if and (eq $p.autoscaler "adapter") (.Capabilities.APIVersions.Has "keda.sh/v1alpha1") }}
   {{- fail "this cluster has KEDA, which owns the external metrics API; set predictor.autoscaler to keda" }}
+{{- end }}
+
+{{- range $key, $s := dict "edge" $e.service "edge.quic" $e.quic.service "edge.api" $e.api.service "federation" $v.federation.service }}
+  {{- if or (and $s.nodePort (eq $s.type "ClusterIP")) (and (or $s.loadBalancerClass $s.loadBalancerIP $s.loadBalancerSourceRanges) (ne $s.type "LoadBalancer")) }}
+    {{- fail (printf "%s.service has settings that the type %s does not take; set its type to LoadBalancer, or remove them" $key $s.type) }}
+  {{- end }}
+{{- end }}
+
+{{- range $part := list "core" "edge" }}
+  {{- $values := get $v $part }}
+  {{- if regexMatch "^[0-9]+[MG]i$" (toString ($values.resources.requests).memory) }}
+    {{- $request := include "barrage.memory" (dict "resources" (dict "limits" $values.resources.requests)) }}
+    {{- if gt (int $request) (include "barrage.memory" $values | int) }}
+      {{- fail (printf "the request for memory is above the limit; raise %s.resources.limits.memory" $part) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 
 {{- range $part, $keys := dict

@@ -2,7 +2,7 @@
 {{- define "barrage.endpoints" }}
 {{- $e := .Values.edge }}
 {{- $service := printf "%s-edge.%s.svc" (include "barrage.name" .) .Release.Namespace }}
-{{- $host := $e.ingress.host | default $e.route.host }}
+{{- $host := ($e.ingress).host | default ($e.route).host }}
 {{- if $e.endpoints }}{{ toJson $e.endpoints }}
 {{- else if or $host $e.tlsSecret }}["wss://{{ $host | default $service }}/v1/ws"]
 {{- else }}["ws://{{ $service }}:8080/v1/ws"]
@@ -41,7 +41,7 @@ listen:
 {{ include "barrage.auth" (dict "part" "edge" "auth" $e.auth "generated" "tokens.pub.pem") }}
 limits:
   max_connections: {{ mul 2 $e.perPod }}
-  {{- if and (or (not $e.tlsSecret) $e.ingress.host $e.route.host) (not (($e.config).proxy).trusted) }}
+  {{- if and (or (not $e.tlsSecret) $e.ingress $e.route) (not (($e.config).proxy).trusted) }}
   per_address: 0 # behind a proxy, all clients seem to have its address
   {{- end }}
 filter:

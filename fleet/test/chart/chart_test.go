@@ -253,6 +253,17 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"core.config.node=c1":                       "core.config.node must match",
 		"edge.filterKeys[0]=-----BEGIN PRIVATE KEY": "give the public key",
 		"predictor.autoscaler=keda":                 "set predictor.enabled",
+		"core.replicas=null":                        "replicas",
+		"networkPolicy.apiServerPorts=null":         "apiServerPorts",
+		"edge.resources.requests.cpu=null":          "needs a CPU request",
+		"core.resources.requests.memory=4Gi":        "raise core.resources.limits.memory",
+		"edge.service.nodePort=30080":               "set its type",
+		"federation.service.type=LoadBalancer":      "without TLS",
+		"edge.tlsSecret=t,edge.ingress.host=a.b":    "plain HTTP",
+		"edge.auth.jwks=https://id.auth.svc/keys":   "jwksAllow",
+		"image.repository=https://example.com/b":    "repository",
+
+		"predictor.events[0].start=20:00,predictor.events[0].end=22:00,predictor.events[0].size=1": "timezone",
 
 		"predictor.enabled=true,predictor.mode=publish":       "set predictor.autoscaler",
 		"predictor.enabled=true,predictor.autoscaler=adapter": "this cluster has KEDA",
@@ -260,5 +271,11 @@ func TestBadValuesAreRefused(t *testing.T) {
 		if _, err := helm(t, "", "--set="+set, "--api-versions=keda.sh/v1alpha1"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want %q", set, err, want)
 		}
+	}
+}
+
+func TestNullTurnsOptionalValuesOff(t *testing.T) {
+	if _, err := helm(t, "", "--set=edge.ingress=null,edge.route=null,federation.ingress=null,commonLabels=null"); err != nil {
+		t.Error(err)
 	}
 }

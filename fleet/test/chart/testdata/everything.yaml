@@ -9,7 +9,7 @@ core:
   replicas: 5
   storageClass: fast
   nodeSelector: {pool: disks}
-  affinity: {}
+  affinity: {podAntiAffinity: {}}
   env: [{name: GOMEMLIMIT, value: 1GiB}]
   config: {storage: {snapshot_entries: 2000000}}
 edge:
