@@ -53,7 +53,7 @@ waves: [{regions: [eu], %s}]
 	}
 	f.point("eu.example.com", "eu", "barrage", "edge")
 	f.sh(old.Replace(f.command("barrage fleet status")))
-	f.sh(f.released + " bench soak --duration 2s --room kept --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
+	f.sh(f.released + " bench soak --duration 2s --room kept- --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
 	history := func() string {
 		core := f.read("eu", "/api/v1/namespaces/barrage/pods/core-eu-1-0", "{.status.podIP}")
 		return f.sh("barrage room history kept-0 -o json --tls ../keys/operator --server " + core + ":7000")
