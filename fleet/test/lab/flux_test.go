@@ -250,7 +250,11 @@ func (f *fleet) hooks() string {
 	f.t.Helper()
 	script := "#!/bin/sh\n"
 	for _, r := range f.regions() {
-		path := f.sh(strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", r+"-1", 1))
+		ask := strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", r+"-1", 1)
+		if r == shared {
+			ask = strings.Replace(ask, "fleet", "barrage", 1)
+		}
+		path := f.sh(ask)
 		ip := f.kubectl(r, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
 		script += "curl --silent --show-error --max-time 5 --request POST http://" + ip + ":9292" + path + "\n"
 	}

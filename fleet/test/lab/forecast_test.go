@@ -97,6 +97,7 @@ func (f *fleet) crowds() {
 	f.step("edges come with a crowd", func() {
 		f.within(2*time.Minute, "there are more edges", func() bool { return f.edges("us") >= fewest+2 })
 	})
+	f.pause(5 * time.Second) // until the nodes route to them
 	// The clients that send messages connect now, to old and new edges, and stay when the
 	// crowd leaves.
 	f.clients = 30

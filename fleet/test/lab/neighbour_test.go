@@ -43,6 +43,12 @@ kind: Kustomization
 metadata: {name: flux-system, namespace: flux-system}
 spec: {path: ./, prune: true, interval: 1h, retryInterval: 5s, sourceRef: {kind: GitRepository, name: flux-system}}
 END
+cat > webhooks.yaml <<END
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: git-server, namespace: flux-system}
+spec: {podSelector: {matchLabels: {app: notification-controller}}, ingress: [{ports: [{protocol: TCP, port: 9292}]}]}
+END
 kubectl create namespace shop --dry-run=client -o yaml > shop.yaml
 kubectl create configmap prices -n shop --from-literal=ticket=10 --dry-run=client -o yaml > shop-prices.yaml
 git add . && git commit --quiet -m 'the shop' && git push --quiet origin HEAD:main

@@ -32,6 +32,8 @@ mv "$2.part" "$2"`, lastRelease, t.TempDir(), program)
 // upgrades starts a fleet of one cluster with the last release's program, description and image.
 // Today's program then rolls out today's image. The cluster eu must be empty.
 func (f *fleet) upgrades() {
+	f.lab("power-off", "us") // the others would only take processor time
+	f.lab("power-off", "ap")
 	url := strings.TrimSpace(f.lab("repository", "released"))
 	f.sh("cd " + f.dir + " && git clone --quiet " + url + " released && cd released && mkdir fleet && " + f.released + " fleet init --name live | sed '/^regions:/,$d' > fleet/fleet.yaml")
 	f.changes = []string{small, version("0.2.0", f.pack(f.released, "0.2.0")), fmt.Sprintf(`
