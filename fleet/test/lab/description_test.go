@@ -19,7 +19,7 @@ import (
 // small makes a fleet fit into the lab.
 const small = `
 git: {interval: 5s}
-flux: {registry: "` + plan.Registry + `/fluxcd", timeout: 90s}
+flux: {registry: "` + plan.Registry + `/fluxcd", timeout: 1m}
 core: {storage: 1GiB, cpu: 50m, memory: 512MiB}
 edge: {cpu: 50m, memory: 256MiB, drain: 5s}
 `

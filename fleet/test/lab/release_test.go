@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -57,8 +58,8 @@ waves: [{regions: [eu], %s}]
 	f.sh(old.Replace(f.command("barrage fleet status")))
 	f.sh(f.released + " bench soak --duration 2s --room kept- --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
 	history := func() string {
-		core := f.read("eu", "/api/v1/namespaces/barrage/pods/core-eu-1-0", "{.status.podIP}")
-		return f.sh("barrage room history kept-0 -o json --tls ../keys/operator --server " + core + ":7000")
+		core := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(f.serve("kubectl --context eu-1 -n barrage port-forward core-eu-1-0 :7000")())
+		return f.sh("barrage room history kept-0 -o json --tls ../keys/operator --server " + core)
 	}
 	volume, messages := f.volume("eu"), history()
 	if n := strings.Count(messages, `"text"`); volume == "" || n == 0 || n != f.report("soak.json").Acknowledged {
