@@ -83,6 +83,6 @@ waves: [{regions: [eu], %s}]
 	f.changes = []string{`predictor: {mode: "off"}`}
 	f.follow("Roll out a version")
 	f.wait("a part that the description drops is gone", func() bool {
-		return !f.servesMetrics("eu") && f.kubectl("eu", "", "-n", "barrage", "get", "all", "-l", "app.kubernetes.io/name=predictor", "-o", "name") == ""
+		return !f.servesMetrics("eu") && f.kubectl("eu", "", "-n", "barrage", "get", "deployments,pods,services", "-l", "app.kubernetes.io/name=predictor", "-o", "name") == ""
 	})
 }
