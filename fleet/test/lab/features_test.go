@@ -75,7 +75,7 @@ func (f *fleet) seesAddresses() {
 			f.t.Fatal(err)
 		}
 		client := &http.Client{Timeout: 3 * time.Minute, Transport: &http.Transport{DialContext: dialer(from), TLSClientConfig: config}}
-		resp, err := client.Do(req) //nolint:bodyclose // at the end of the test
+		resp, err := client.Do(req)
 		if err != nil {
 			f.t.Fatal(err)
 		}
