@@ -19,6 +19,8 @@ const longToken = 3600;
 export const maxDelay = 59_000;
 /** A player that goes back by no more than this many milliseconds jitters: `follow` does not take it for a seek. */
 const jitter = 2000;
+/** The longest that an edge may take to deliver a message that it has acknowledged, in milliseconds. */
+const edgeLag = 5000;
 
 /** A page's way to the edge. */
 class Network {
@@ -26,6 +28,8 @@ class Network {
   /** Frames from the server are lost. */
   deaf = false;
   connections = 0;
+  /** The head in the newest reply to a join, by room. */
+  heads = new Map();
   #sockets = new Set();
 
   constructor() {
@@ -40,7 +44,14 @@ class Network {
         network.#sockets.add(this);
         this.real = new WebSocket(url, protocols);
         this.real.onopen = (event) => this.onopen?.(event);
-        this.real.onmessage = (event) => network.deaf || this.onmessage?.(event);
+        this.real.onmessage = (event) => {
+          if (network.deaf) return;
+          for (const line of event.data.split("\n")) {
+            const joined = line.includes('"joined":') && JSON.parse(line).joined;
+            if (joined) network.heads.set(joined.room, joined.head ?? 0);
+          }
+          this.onmessage?.(event);
+        };
         this.real.onclose = (event) => network.#sockets.delete(this) && this.onclose?.(event);
       }
       get readyState() {
@@ -96,6 +107,7 @@ class View {
   /** Begins the record of events, for a user who enters when the room has this head. */
   forget(head) {
     this.enteredAt = head;
+    this.enteredTime = Date.now();
     this.joinedAt = undefined;
     // A page may join just before the edge hears of a ban, and be lost again before anything looks at it.
     this.hasJoined = this.room.state.phase === "joined" && this.room.state.user === this.page.who.user;
@@ -118,13 +130,19 @@ class View {
     return this.video && sender !== this.page.who.user && time > this.video.reached && time > Date.now() - maxDelay;
   }
 
+  /** Whether a message is from before the join. One that was just acknowledged may still be on its way, or wait for a flush. */
+  #isOld({ seq, time }) {
+    const onItsWay = seq > this.page.network.heads.get(this.name) && time > this.enteredTime - edgeLag;
+    return seq <= this.enteredAt && !onItsWay;
+  }
+
   #onMessage(message) {
     const { seq, live } = message;
     if (this.delivered.has(seq)) this.faults.push(`event twice: message ${seq}`);
     if (this.isEarly(message))
       this.faults.push(`event early: message ${seq}, ${message.time - this.video.date} ms before the video`);
     // Under `follow`, a message is live when the video reaches it.
-    if (live && seq <= this.enteredAt && !this.video) this.faults.push(`event live: message ${seq} is older than the page`);
+    if (live && !this.video && this.#isOld(message)) this.faults.push(`event live: message ${seq} is older than the page`);
     this.delivered.set(seq, message);
   }
 
