@@ -37,6 +37,7 @@ type Config struct {
 	LevelHold  string        `yaml:"level_hold" help:"file with the reason why the new formats must not be used yet, for example a rollout; empty or missing: they may"`
 
 	Storage Storage       `yaml:"storage"`
+	Backup  Backup        `yaml:"backup"`
 	Ops     ops.Config    `yaml:"ops"`
 	Log     ops.LogConfig `yaml:"log"`
 }
@@ -48,6 +49,12 @@ type Storage struct {
 	Ballast         config.Bytes  `yaml:"ballast" help:"size of a reserve file that is deleted when the disk is nearly full"`
 	LogBytes        config.Bytes  `yaml:"log_bytes" help:"disk space for older log entries, so that a node that was away needs no snapshot; at most a tenth of the disk is used; 0 means the default"`
 	SnapshotEntries uint64        `yaml:"snapshot_entries" help:"log entries after which the log is truncated"`
+}
+
+// Backup says how often backups are expected. The node takes none by itself.
+type Backup struct {
+	MaxAge         time.Duration `yaml:"max_age" help:"the alert BarrageBackupTooOld fires if the last backup of everything is older; 0: never"`
+	SettingsMaxAge time.Duration `yaml:"settings_max_age" help:"the same for the last backup that has the settings"`
 }
 
 // Limits of the configuration.
@@ -117,6 +124,9 @@ func (c Config) Validate() error {
 	}
 	if c.LevelAfter < 0 {
 		bad("level_after %s: use 0 or more", c.LevelAfter)
+	}
+	if c.Backup.MaxAge < 0 || c.Backup.SettingsMaxAge < 0 {
+		bad("backup.max_age, backup.settings_max_age: use 0 or more")
 	}
 	if c.bootstraps() && c.Learner {
 		bad("bootstrap, learner: the first node of a cluster must be a voter")

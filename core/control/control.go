@@ -75,6 +75,8 @@ type Control struct {
 
 	disconnects   disconnects
 	announcements map[string]*rpc.Announcement // by name; each is replaced, never changed
+	backups       Backups
+	erasures      uint64 // number of the newest one
 
 	// Derived.
 	state       *rpc.ControlState
@@ -215,6 +217,10 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return c.announce(cmd.Actor, op.Announce)
 	case *rpc.ControlCommand_RemoveAnnouncement:
 		return c.removeAnnouncement(cmd.Actor, op.RemoveAnnouncement.GetName())
+	case *rpc.ControlCommand_BackupStored:
+		return c.noteBackup(cmd.Actor, op.BackupStored)
+	case *rpc.ControlCommand_Erasure:
+		return c.noteErasure(op.Erasure)
 	case *rpc.ControlCommand_Tick:
 		return nil // a tick only moves the time, which Apply has done
 	default:

@@ -28,6 +28,8 @@ import (
 //	u user         rpc.Disconnect
 //	s              rpc.PatternSanctions
 //	v name         rpc.Announcement
+//	k              the times of the last backups, of everything and of the settings (8 bytes each)
+//	x number       rpc.Erasure; big endian
 //	b digest       a bundle: its size, received bytes, time of the last chunk (uvarints)
 //	c digest offset a bundle's chunk; big endian, so that the chunks are in order. Load
 //	               does not read them
@@ -48,6 +50,8 @@ const (
 	keySanction = 's'
 
 	keyAnnouncement = 'v'
+	keyBackups      = 'k'
+	keyErasure      = 'x'
 )
 
 func edgeKey(incarnation uint64) []byte {
@@ -221,6 +225,10 @@ func (c *Control) load(key, content []byte) bool {
 		return proto.Unmarshal(content, c.sanctions) == nil
 	case keyAnnouncement:
 		return c.loadAnnouncement(key, content)
+	case keyBackups:
+		return c.loadBackups(content)
+	case keyErasure:
+		return c.loadErasure(key)
 	case keyBundle:
 		return c.loadBundle(key, content)
 	case keyAudit:

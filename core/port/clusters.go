@@ -56,7 +56,7 @@ var errReplaced = errors.New("replaced by")
 
 // CheckCall refuses a call from a process that belongs to another cluster, or may do so.
 func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) error {
-	if from.Role == pki.Operator {
+	if from.Role == pki.Operator || from.Role == pki.Backup {
 		return nil // an operator's command keeps nothing from one call to the next
 	}
 	named := metadata.ValueFromIncomingContext(ctx, clusterid.Key)

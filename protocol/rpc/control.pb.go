@@ -107,6 +107,8 @@ type ControlCommand struct {
 	//	*ControlCommand_Moderate
 	//	*ControlCommand_Announce
 	//	*ControlCommand_RemoveAnnouncement
+	//	*ControlCommand_BackupStored
+	//	*ControlCommand_Erasure
 	Op            isControlCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -327,6 +329,24 @@ func (x *ControlCommand) GetRemoveAnnouncement() *RemoveAnnouncement {
 	return nil
 }
 
+func (x *ControlCommand) GetBackupStored() *BackupStored {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_BackupStored); ok {
+			return x.BackupStored
+		}
+	}
+	return nil
+}
+
+func (x *ControlCommand) GetErasure() *Erasure {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_Erasure); ok {
+			return x.Erasure
+		}
+	}
+	return nil
+}
+
 type isControlCommand_Op interface {
 	isControlCommand_Op()
 }
@@ -409,6 +429,14 @@ type ControlCommand_RemoveAnnouncement struct {
 	RemoveAnnouncement *RemoveAnnouncement `protobuf:"bytes,22,opt,name=remove_announcement,json=removeAnnouncement,proto3,oneof"`
 }
 
+type ControlCommand_BackupStored struct {
+	BackupStored *BackupStored `protobuf:"bytes,30,opt,name=backup_stored,json=backupStored,proto3,oneof"`
+}
+
+type ControlCommand_Erasure struct {
+	Erasure *Erasure `protobuf:"bytes,31,opt,name=erasure,proto3,oneof"`
+}
+
 func (*ControlCommand_Init) isControlCommand_Op() {}
 
 func (*ControlCommand_PutNode) isControlCommand_Op() {}
@@ -446,6 +474,10 @@ func (*ControlCommand_Moderate) isControlCommand_Op() {}
 func (*ControlCommand_Announce) isControlCommand_Op() {}
 
 func (*ControlCommand_RemoveAnnouncement) isControlCommand_Op() {}
+
+func (*ControlCommand_BackupStored) isControlCommand_Op() {}
+
+func (*ControlCommand_Erasure) isControlCommand_Op() {}
 
 // Init is the first command of a cluster, once.
 type Init struct {
@@ -2728,6 +2760,120 @@ func (x *Announcements) GetAnnouncements() []*Announcement {
 	return nil
 }
 
+// BackupStored records a backup that has reached its target.
+type BackupStored struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SettingsOnly  bool                   `protobuf:"varint,1,opt,name=settings_only,json=settingsOnly,proto3" json:"settings_only,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupStored) Reset() {
+	*x = BackupStored{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupStored) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupStored) ProtoMessage() {}
+
+func (x *BackupStored) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupStored.ProtoReflect.Descriptor instead.
+func (*BackupStored) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *BackupStored) GetSettingsOnly() bool {
+	if x != nil {
+		return x.SettingsOnly
+	}
+	return false
+}
+
+func (x *BackupStored) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// Erasure records that a user was erased, so that a restore can repeat it on older data.
+type Erasure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Rooms         string                 `protobuf:"bytes,2,opt,name=rooms,proto3" json:"rooms,omitempty"`                  // pattern
+	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of day; set by core
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Erasure) Reset() {
+	*x = Erasure{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Erasure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Erasure) ProtoMessage() {}
+
+func (x *Erasure) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
+func (*Erasure) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Erasure) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Erasure) GetRooms() string {
+	if x != nil {
+		return x.Rooms
+	}
+	return ""
+}
+
+func (x *Erasure) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 var File_protocol_rpc_control_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_control_proto_rawDesc = "" +
@@ -2736,7 +2882,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xbe\t\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xb8\n" +
+	"\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -2764,7 +2911,9 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x0fdisconnect_user\x18\x11 \x01(\v2\x1e.barrage.rpc.v1.DisconnectUserH\x00R\x0edisconnectUser\x126\n" +
 	"\bmoderate\x18\x14 \x01(\v2\x18.barrage.rpc.v1.ModerateH\x00R\bmoderate\x126\n" +
 	"\bannounce\x18\x15 \x01(\v2\x18.barrage.rpc.v1.AnnounceH\x00R\bannounce\x12U\n" +
-	"\x13remove_announcement\x18\x16 \x01(\v2\".barrage.rpc.v1.RemoveAnnouncementH\x00R\x12removeAnnouncementB\x04\n" +
+	"\x13remove_announcement\x18\x16 \x01(\v2\".barrage.rpc.v1.RemoveAnnouncementH\x00R\x12removeAnnouncement\x12C\n" +
+	"\rbackup_stored\x18\x1e \x01(\v2\x1c.barrage.rpc.v1.BackupStoredH\x00R\fbackupStored\x123\n" +
+	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasureB\x04\n" +
 	"\x02op\"\x94\x01\n" +
 	"\x04Init\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x129\n" +
@@ -2942,7 +3091,14 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"definition\x12\x19\n" +
 	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\"S\n" +
 	"\rAnnouncements\x12B\n" +
-	"\rannouncements\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.AnnouncementR\rannouncementsB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
+	"\rannouncements\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.AnnouncementR\rannouncements\"I\n" +
+	"\fBackupStored\x12#\n" +
+	"\rsettings_only\x18\x01 \x01(\bR\fsettingsOnly\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"L\n" +
+	"\aErasure\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
+	"\x05rooms\x18\x02 \x01(\tR\x05rooms\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMsB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
 var (
 	file_protocol_rpc_control_proto_rawDescOnce sync.Once
@@ -2956,7 +3112,7 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_control_proto_rawDescData
 }
 
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_protocol_rpc_control_proto_goTypes = []any{
 	(*ControlEntry)(nil),       // 0: barrage.rpc.v1.ControlEntry
 	(*ControlCommand)(nil),     // 1: barrage.rpc.v1.ControlCommand
@@ -2994,14 +3150,16 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*RemoveAnnouncement)(nil), // 33: barrage.rpc.v1.RemoveAnnouncement
 	(*Announcement)(nil),       // 34: barrage.rpc.v1.Announcement
 	(*Announcements)(nil),      // 35: barrage.rpc.v1.Announcements
-	(*RaiseLevel)(nil),         // 36: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 37: barrage.rpc.v1.Moderate
-	(*Policy)(nil),             // 38: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 39: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 40: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 41: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 42: barrage.rpc.v1.PatternSanctions
-	(*Sanction)(nil),           // 43: barrage.rpc.v1.Sanction
+	(*BackupStored)(nil),       // 36: barrage.rpc.v1.BackupStored
+	(*Erasure)(nil),            // 37: barrage.rpc.v1.Erasure
+	(*RaiseLevel)(nil),         // 38: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 39: barrage.rpc.v1.Moderate
+	(*Policy)(nil),             // 40: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 41: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 42: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 43: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 44: barrage.rpc.v1.PatternSanctions
+	(*Sanction)(nil),           // 45: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	1,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
@@ -3017,45 +3175,47 @@ var file_protocol_rpc_control_proto_depIdxs = []int32{
 	16, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
 	19, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
 	21, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	36, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	38, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
 	22, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
 	23, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
 	24, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	37, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	39, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
 	32, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
 	33, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	3,  // 20: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	5,  // 21: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	4,  // 22: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	38, // 23: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	17, // 24: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	9,  // 25: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	14, // 26: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	14, // 27: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	18, // 28: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	20, // 29: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	39, // 30: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	25, // 31: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	3,  // 32: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	4,  // 33: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	40, // 34: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	9,  // 35: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	13, // 36: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	18, // 37: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	20, // 38: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	41, // 39: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	42, // 40: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	29, // 41: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	9,  // 42: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	9,  // 43: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	43, // 44: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	43, // 45: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	34, // 46: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	36, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	37, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	3,  // 22: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	5,  // 23: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	4,  // 24: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	40, // 25: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	17, // 26: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	9,  // 27: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	14, // 28: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	14, // 29: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	18, // 30: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	20, // 31: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	41, // 32: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	25, // 33: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	3,  // 34: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	4,  // 35: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	42, // 36: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	9,  // 37: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	13, // 38: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	18, // 39: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	20, // 40: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	43, // 41: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	44, // 42: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	29, // 43: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	9,  // 44: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	9,  // 45: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	45, // 46: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	45, // 47: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	34, // 48: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -3084,6 +3244,8 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_Moderate)(nil),
 		(*ControlCommand_Announce)(nil),
 		(*ControlCommand_RemoveAnnouncement)(nil),
+		(*ControlCommand_BackupStored)(nil),
+		(*ControlCommand_Erasure)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3091,7 +3253,7 @@ func file_protocol_rpc_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

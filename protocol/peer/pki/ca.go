@@ -198,7 +198,7 @@ func (ca *CA) Issue(role Role, name string, hosts []string, ttl time.Duration) (
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	case Public:
 		template.URIs, template.ExtKeyUsage = nil, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
-	case Edge, Operator, Federation:
+	case Edge, Operator, Federation, Backup:
 	}
 	for _, h := range hosts {
 		if ip := net.ParseIP(h); ip != nil {

@@ -25,6 +25,7 @@ const (
 	// Federation calls core on behalf of users whom it has authenticated, and passes
 	// their names on.
 	Federation Role = "federation"
+	Backup     Role = "backup" // may take backups, and nothing else
 )
 
 // Public is not an identity but a certificate for host names, for browsers in trials that
@@ -54,9 +55,9 @@ func (id Identity) uri() *url.URL {
 
 func (id Identity) check() error {
 	switch id.Role {
-	case Core, Edge, Operator, Hook, Federation:
+	case Core, Edge, Operator, Hook, Federation, Backup:
 	default:
-		return fmt.Errorf("role %q: use core, edge, operator, hook or federation", id.Role)
+		return fmt.Errorf("role %q: use core, edge, operator, backup, hook or federation", id.Role)
 	}
 	if err := checkName("cluster", id.Cluster); err != nil {
 		return err

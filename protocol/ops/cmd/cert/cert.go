@@ -71,7 +71,7 @@ func initialise(_ context.Context, c *cli.Call, o *initOptions) error {
 
 type issueOptions struct {
 	Dir  string        `yaml:"dir" value:"DIR" help:"directory of the CA"`
-	Role string        `yaml:"role" value:"ROLE" help:"core, edge, federation, operator, hook or public; required"`
+	Role string        `yaml:"role" value:"ROLE" help:"core, edge, federation, operator, backup, hook or public; required"`
 	Name string        `yaml:"name" value:"NAME" help:"name of the process or person; required"`
 	Host []string      `yaml:"host" value:"HOST,..." help:"DNS names or IP addresses for the certificate"`
 	TTL  time.Duration `yaml:"ttl" help:"how long the certificate is valid"`
@@ -83,7 +83,7 @@ func issue(_ context.Context, c *cli.Call, o *issueOptions) error {
 	case o.TTL == 0:
 		return ops.Usagef("--ttl must be greater than 0")
 	case o.Role == "":
-		return ops.Usagef("--role is missing: use core, edge, federation, operator, hook or public")
+		return ops.Usagef("--role is missing: use core, edge, federation, operator, backup, hook or public")
 	case o.Name == "":
 		return ops.Usagef("--name is missing: use the --node or --name of the process, or the name of the person")
 	}

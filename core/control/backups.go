@@ -1,0 +1,92 @@
+package control
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// MaxErasures bounds the recorded erasures; the oldest are deleted. They are only on disk.
+const MaxErasures = 100_000
+
+// Backups has the times of day of the last good backups, in Unix milliseconds; 0: there was none.
+type Backups struct{ All, Settings int64 }
+
+// Backups returns when the last good backups were stored.
+func (c *Control) Backups() Backups { return c.backups }
+
+// BackupRecordsAllowed returns the error for a cluster whose level does not allow records of backups and erasures, or nil.
+func BackupRecordsAllowed(level uint32) *protocol.Error {
+	if level >= rpc.LevelBackups {
+		return nil
+	}
+	return protocol.Errorf(protocol.Forbidden, "that needs level %d of the cluster, which uses level %d: see barrage core level", rpc.LevelBackups, level)
+}
+
+func (c *Control) noteBackup(actor string, in *rpc.BackupStored) *protocol.Error {
+	if err := BackupRecordsAllowed(c.Level()); err != nil {
+		return err
+	}
+	c.backups.Settings = c.day.Of(c.time)
+	if !in.GetSettingsOnly() { // hourly backups of the settings would fill the audit log
+		c.backups.All = c.backups.Settings
+		c.record(actor, "backup", fmt.Sprintf("%d bytes", in.GetBytes()))
+	}
+	c.put([]byte{keyBackups}, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(c.backups.All)), uint64(c.backups.Settings)))
+	return nil
+}
+
+func (c *Control) loadBackups(content []byte) bool {
+	if len(content) != 16 {
+		return false
+	}
+	c.backups = Backups{int64(binary.BigEndian.Uint64(content)), int64(binary.BigEndian.Uint64(content[8:]))}
+	return true
+}
+
+func erasureKey(number uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{keyErasure}, number)
+}
+
+func (c *Control) noteErasure(in *rpc.Erasure) *protocol.Error {
+	if err := BackupRecordsAllowed(c.Level()); err != nil {
+		return err
+	}
+	if in.GetUser() == "" || len(in.User) > protocol.MaxUser || len(in.Rooms) > rpc.MaxPattern {
+		return protocol.Errorf(protocol.BadArgument, "an erasure needs a user of at most %d bytes, and a pattern of at most %d", protocol.MaxUser, rpc.MaxPattern)
+	}
+	c.erasures++
+	c.putMessage(erasureKey(c.erasures), &rpc.Erasure{User: in.User, Rooms: in.Rooms, TimeMs: c.day.Of(c.time)})
+	if c.erasures > MaxErasures {
+		c.batch.Delete(erasureKey(c.erasures - MaxErasures))
+	}
+	return nil
+}
+
+func (c *Control) loadErasure(key []byte) bool {
+	if len(key) != 9 {
+		return false
+	}
+	c.erasures = binary.BigEndian.Uint64(key[1:])
+	return true
+}
+
+// Erasures reads the recorded erasures, the oldest first.
+func Erasures(r machine.Reader) (list []*rpc.Erasure, err error) {
+	var bad error
+	err = r.Scan([]byte{keyErasure}, []byte{keyErasure + 1}, false, func(key, value []byte) bool {
+		var content []byte
+		if content, bad = machine.OpenValue(key, value); bad == nil {
+			list = append(list, &rpc.Erasure{})
+			bad = proto.Unmarshal(content, list[len(list)-1])
+		}
+		return bad == nil
+	})
+	return list, cmp.Or(err, bad)
+}
