@@ -83,6 +83,12 @@ func Command() *cli.Command {
 				Action:   cli.Do(nil, history),
 			},
 			{
+				Name: "connect", Args: "[FILE]", Summary: "Forward a local port to core, for the operator's commands",
+				About:    "Each connection goes through the Kubernetes API to a core pod that answers, even if none is ready.\nThe commands still need the operator's certificate.",
+				Examples: "barrage fleet connect fleet/fleet.yaml\nbarrage fleet connect --release barrage --namespace barrage",
+				Action:   cli.Do(defaultConnect, forwardCore),
+			},
+			{
 				Name: "secrets", Summary: "Create the keys of a Helm release, and renew its certificates",
 				About:    "The chart runs this as a Job. It creates only the Secrets that are missing, and never replaces the\nauthority or a signing key. Certificates last a year, and are renewed in their last 120 days.",
 				Examples: "barrage fleet secrets --namespace barrage --name barrage --core-nodes 3",

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/rest"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 )
@@ -64,10 +63,6 @@ func (c *Cluster) Levels(ctx context.Context, port int) (all rollout.Levels) {
 func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod string, page []byte, err error) error) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	api, _, err := rest.DefaultServerUrlFor(c.cfg)
-	if err != nil {
-		return err
-	}
 	if _, err := c.Applied(ctx); err != nil { // fails if this is the wrong cluster
 		return errors.New(c.explain(err))
 	}
@@ -82,7 +77,7 @@ func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod
 			continue
 		}
 		group.Go(func() error {
-			page, err := c.get(ctx, api.JoinPath("api/v1/namespaces", c.place.Namespace, "pods", p.GetName(), "portforward"), port, "/metrics")
+			page, err := c.get(ctx, p.GetName(), port, "/metrics")
 			if err != nil {
 				err = errors.New(c.explain(err))
 			}

@@ -4,10 +4,12 @@ package observetest
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"io"
+	"net"
 	"net/http"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/streaming/pkg/httpstream"
 	"k8s.io/streaming/pkg/httpstream/spdy"
@@ -17,6 +19,39 @@ import (
 // answers every path with the output of page. If page is nil, connections are
 // refused. It does not support WebSocket.
 func Forward(w http.ResponseWriter, r *http.Request, page func(io.Writer)) {
+	serve(w, r, func(s io.ReadWriter) error {
+		if page == nil {
+			return errors.New("dial tcp4 127.0.0.1:8090: connection refused")
+		}
+		if _, err := http.ReadRequest(bufio.NewReader(s)); err != nil {
+			return err
+		}
+		_, _ = io.WriteString(s, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n")
+		page(s)
+		return nil
+	})
+}
+
+// ForwardTo answers a request for port forwarding with a connection to a TCP address.
+func ForwardTo(w http.ResponseWriter, r *http.Request, address string) {
+	ctx := r.Context()
+	serve(w, r, func(s io.ReadWriter) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+		go func() { // ends with the stream
+			defer conn.Close()
+			_, _ = io.Copy(conn, s)
+		}()
+		_, err = io.Copy(s, conn)
+		return err
+	})
+}
+
+// serve passes one connection to handle, and reports its error as a kubelet does.
+func serve(w http.ResponseWriter, r *http.Request, handle func(io.ReadWriter) error) {
 	if r.Method != http.MethodPost {
 		http.Error(w, "no WebSocket here", http.StatusBadRequest)
 		return
@@ -33,28 +68,17 @@ func Forward(w http.ResponseWriter, r *http.Request, page func(io.Writer)) {
 		return // the error has been sent
 	}
 	defer conn.Close()
-	for {
+	var pair [2]httpstream.Stream // for errors, and for data
+	for i := range pair {
 		select {
-		case s := <-streams:
-			if s.Headers().Get(corev1.StreamType) != corev1.StreamTypeData {
-				if page == nil {
-					_, _ = io.WriteString(s, "dial tcp4 127.0.0.1:8090: connection refused")
-				}
-				_ = s.Close()
-				continue
-			}
-			if page == nil {
-				_ = s.Close()
-				continue
-			}
-			if _, err := http.ReadRequest(bufio.NewReader(s)); err != nil {
-				return
-			}
-			_, _ = io.WriteString(s, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n")
-			page(s)
-			_ = s.Close()
+		case pair[i] = <-streams:
 		case <-conn.CloseChan():
 			return
 		}
 	}
+	if err := handle(pair[1]); err != nil {
+		_, _ = io.WriteString(pair[0], err.Error())
+	}
+	_, _ = pair[0].Close(), pair[1].Close()
+	<-conn.CloseChan()
 }

@@ -80,7 +80,7 @@ func (o Options) Call(ctx context.Context, log io.Writer, f func(context.Context
 
 // Dial connects to the core node. It writes warnings about the certificate to log. The
 // caller must close the connection.
-func (o Options) Dial(log io.Writer) (*grpc.ClientConn, error) {
+func (o Options) Dial(log io.Writer, more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if o.Server == "" {
 		return nil, ops.Usagef("--server is empty; use HOST:PORT of a core node")
 	}
@@ -88,8 +88,8 @@ func (o Options) Dial(log io.Writer) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; name the operator's directory with --tls, or create one: barrage cert issue --role operator", err)
 	}
-	conn, err := grpc.NewClient("passthrough:///"+o.Server, grpc.WithNoProxy(),
-		grpc.WithTransportCredentials(credentials.NewTLS(creds.ClientConfig(pki.Core, "h2"))))
+	conn, err := grpc.NewClient("passthrough:///"+o.Server, append(more, grpc.WithNoProxy(),
+		grpc.WithTransportCredentials(credentials.NewTLS(creds.ClientConfig(pki.Core, "h2"))))...)
 	if err != nil {
 		return nil, fmt.Errorf("core node %s: %w", o.Server, err)
 	}

@@ -1,0 +1,126 @@
+package reach
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/httpstream" //nolint:staticcheck // client-go returns these types
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/portforward"
+	"k8s.io/client-go/transport/spdy"
+)
+
+// maxErrorText limits the error text of a kubelet, in bytes.
+const maxErrorText = 1 << 10
+
+// A Port is one connection to a port of a pod.
+type Port struct {
+	io.ReadWriter
+	failure io.Reader
+	conn    httpstream.Connection
+	unwatch func() bool
+}
+
+// OpenPort connects through the API server and the pod's kubelet, as kubectl port-forward
+// does. NetworkPolicies do not apply, because the connection comes from inside the pod.
+// It succeeds even if nothing listens on the port: then reading fails; see Cause.
+// The connection ends with ctx.
+func OpenPort(ctx context.Context, cfg *rest.Config, namespace, pod string, port int) (*Port, error) {
+	api, _, err := rest.DefaultServerUrlFor(cfg)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := connect(ctx, cfg, api.JoinPath("api/v1/namespaces", namespace, "pods", pod, "portforward"))
+	if err != nil {
+		return nil, withRemedy(err, "get and create on pods/portforward", namespace)
+	}
+	p := &Port{conn: conn, unwatch: context.AfterFunc(ctx, func() { _ = conn.Close() })}
+	header := http.Header{}
+	header.Set(corev1.PortHeader, strconv.Itoa(port))
+	header.Set(corev1.PortForwardRequestIDHeader, "0")
+	header.Set(corev1.StreamType, corev1.StreamTypeError)
+	failure, err := conn.CreateStream(header)
+	if err == nil {
+		_ = failure.Close() // we send no errors
+		p.failure = failure
+		header.Set(corev1.StreamType, corev1.StreamTypeData)
+		p.ReadWriter, err = conn.CreateStream(header)
+	}
+	if err != nil {
+		_ = p.Close()
+		return nil, fmt.Errorf("forward to port %d: %w", port, err)
+	}
+	return p, nil
+}
+
+// Cause replaces an early end of the data by the kubelet's reason, if it gave one.
+func (p *Port) Cause(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the kubelet has closed both streams
+		if why, _ := io.ReadAll(io.LimitReader(p.failure, maxErrorText)); len(why) > 0 {
+			return errors.New(strings.Join(strings.Fields(string(why)), " "))
+		}
+	}
+	return err
+}
+
+// Close ends the connection.
+func (p *Port) Close() error {
+	p.unwatch()
+	return p.conn.Close()
+}
+
+// connect opens a connection to a pod. Each of its streams is a connection to one
+// port.
+func connect(ctx context.Context, cfg *rest.Config, pod *url.URL) (httpstream.Connection, error) {
+	tunnel, err := portforward.NewSPDYOverWebsocketDialer(pod, cfg)
+	if err != nil {
+		return nil, err
+	}
+	transport, upgrader, err := spdy.RoundTripperFor(cfg)
+	if err != nil {
+		return nil, err
+	}
+	// Some proxies in front of API servers do not support WebSocket.
+	plain := spdy.NewDialer(statusKeeper{upgrader}, &http.Client{Transport: transport}, http.MethodPost, pod)
+	dialer := portforward.NewFallbackDialer(tunnel, plain, func(error) bool { return true })
+	type outcome struct {
+		conn httpstream.Connection
+		err  error
+	}
+	dialed := make(chan outcome, 1)
+	go func() { // ends with the handshake, which cannot be cancelled
+		conn, _, err := dialer.Dial(portforward.PortForwardProtocolV1Name)
+		dialed <- outcome{conn, err}
+	}()
+	select {
+	case o := <-dialed:
+		return o.conn, o.err
+	case <-ctx.Done():
+		go func() {
+			if o := <-dialed; o.err == nil {
+				_ = o.conn.Close()
+			}
+		}()
+		return nil, ctx.Err()
+	}
+}
+
+// A statusKeeper keeps the HTTP status of a refusal, of which client-go passes on only the text.
+type statusKeeper struct{ spdy.Upgrader }
+
+func (k statusKeeper) NewConnection(res *http.Response) (httpstream.Connection, error) {
+	conn, err := k.Upgrader.NewConnection(res)
+	if err != nil && (res.StatusCode == http.StatusForbidden || res.StatusCode == http.StatusUnauthorized) {
+		err = &apierrors.StatusError{ErrStatus: metav1.Status{Code: int32(res.StatusCode), Message: err.Error()}}
+	}
+	return conn, err
+}
