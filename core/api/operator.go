@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -93,6 +94,8 @@ func (o operatorService) ClusterStatus(ctx context.Context, _ *rpc.StatusRequest
 	out := &rpc.ClusterStatusResponse{}
 	o.s.shards.ViewControl(func(c *control.Control) { out.State = c.State() })
 	out.Nodes, out.Unreachable = o.s.askAll(ctx)
+	now, _ := o.s.shards.Control().Time()
+	out.DrillLeftMs = new(uint32(min(max(rpc.DrillEnd(out.State.GetDrill())-now, 0), math.MaxUint32)))
 	return out, nil
 }
 

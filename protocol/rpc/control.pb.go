@@ -1779,7 +1779,8 @@ func (x *Drill) GetDelayMs() uint32 {
 	return 0
 }
 
-// PutDrill begins a drill, unless another one is under way.
+// PutDrill begins a drill, unless another one is under way. With for_ms 0, it ends the
+// running drill of that link.
 type PutDrill struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Drill         *Drill                 `protobuf:"bytes,1,opt,name=drill,proto3" json:"drill,omitempty"`

@@ -4537,6 +4537,7 @@ type ClusterStatusResponse struct {
 	State         *ControlState          `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
 	Nodes         []*NodeStatus          `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"` // those that answered
 	Unreachable   []string               `protobuf:"bytes,3,rep,name=unreachable,proto3" json:"unreachable,omitempty"`
+	DrillLeftMs   *uint32                `protobuf:"varint,4,opt,name=drill_left_ms,json=drillLeftMs,proto3,oneof" json:"drill_left_ms,omitempty"` // until state.drill ends; 0: none runs; unset: an older node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4590,6 +4591,13 @@ func (x *ClusterStatusResponse) GetUnreachable() []string {
 		return x.Unreachable
 	}
 	return nil
+}
+
+func (x *ClusterStatusResponse) GetDrillLeftMs() uint32 {
+	if x != nil && x.DrillLeftMs != nil {
+		return *x.DrillLeftMs
+	}
+	return 0
 }
 
 type TransferLeaderRequest struct {
@@ -5373,11 +5381,13 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\aremoved\x18\x0e \x03(\tR\aremoved\x12\x1a\n" +
 	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12\x19\n" +
 	"\bwrite_ms\x18\x10 \x01(\x04R\awriteMsB\x11\n" +
-	"\x0f_clock_ahead_ms\"\x9f\x01\n" +
+	"\x0f_clock_ahead_ms\"\xda\x01\n" +
 	"\x15ClusterStatusResponse\x122\n" +
 	"\x05state\x18\x01 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x120\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.NodeStatusR\x05nodes\x12 \n" +
-	"\vunreachable\x18\x03 \x03(\tR\vunreachable\"A\n" +
+	"\vunreachable\x18\x03 \x03(\tR\vunreachable\x12'\n" +
+	"\rdrill_left_ms\x18\x04 \x01(\rH\x00R\vdrillLeftMs\x88\x01\x01B\x10\n" +
+	"\x0e_drill_left_ms\"A\n" +
 	"\x15TransferLeaderRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"Z\n" +
@@ -5801,6 +5811,7 @@ func file_protocol_rpc_core_proto_init() {
 		(*PushFilterRequest_Data)(nil),
 	}
 	file_protocol_rpc_core_proto_msgTypes[60].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[61].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
