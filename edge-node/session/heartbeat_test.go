@@ -147,3 +147,37 @@ func TestSilentConnectionsGiveWayToTheirUser(t *testing.T) {
 		h3.OnClose(nil)
 	})
 }
+
+// A hookedConn calls sent before Send returns.
+type hookedConn struct {
+	conn
+	sent func()
+}
+
+func (c *hookedConn) Send(image []byte) error {
+	defer c.sent()
+	return c.conn.Send(image)
+}
+
+// On a busy machine, the answer can be read before the write of the heartbeat returns.
+func TestAnswerDuringTheWriteOfTheHeartbeatCounts(t *testing.T) {
+	bubble(t, Default(), func(t *testing.T, s *Server) {
+		c, beats := &hookedConn{}, 0
+		var h transport.Handler
+		c.sent = func() {
+			if c.heartbeats(t) > 0 {
+				beats++
+				h.(*Session).beat.Heard(steady.Nano(time.Now())) // what OnFrame does before it needs the lock
+				time.Sleep(time.Millisecond)
+			}
+		}
+		h = s.Accept(c)
+		h.OnFrame(frame(1, "quick"))
+		time.Sleep(3*s.cfg.Heartbeat + s.cfg.HeartbeatTimeout)
+		synctest.Wait()
+		if c.closed() != 0 || beats != 3 {
+			t.Errorf("closed with %v after %d heartbeats, want it open after 3", c.closed(), beats)
+		}
+		h.OnClose(nil)
+	})
+}

@@ -52,10 +52,11 @@ func (s *Session) flush() {
 	if s.format != transport.Stream {
 		encoded = s.format.AppendImage(make([]byte, 0, len(s.out)+transport.ImageOverhead), s.out)
 	}
+	began := steady.Nano(s.srv.now())
 	switch err := s.conn.Send(encoded); {
 	case err == nil:
 		s.out, s.large = nil, 0 // the connection now owns the buffer
-		s.beat.Flushed(steady.Nano(s.srv.now()))
+		s.beat.Flushed(began, steady.Nano(s.srv.now()))
 		admit := s.admit
 		s.admit = nil
 		for _, m := range admit {

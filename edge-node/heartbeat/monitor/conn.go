@@ -66,11 +66,13 @@ func (c *Conn) Heard(now int64) bool {
 // client is allowed, as steady.Nano. It needs no lock.
 func (c *Conn) HeardUntil() int64 { return c.seen.Load() + c.longer.Load() }
 
-// Flushed records that all queued frames were sent at now, which is a steady.Nano.
-func (c *Conn) Flushed(now int64) {
-	c.Sent.Store(now)
+// Flushed records that all queued frames were sent by a write between two times, as steady.Nano.
+// A heartbeat counts from the beginning, because its answer may be heard before the write returns.
+// A silence counts from the end, so that it never seems longer than it was.
+func (c *Conn) Flushed(began, ended int64) {
+	c.Sent.Store(ended)
 	if c.queued {
-		c.queued, c.asked = false, now
+		c.queued, c.asked = false, began
 	}
 }
 
