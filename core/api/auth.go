@@ -80,6 +80,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_EraseUser_FullMethodName:      {pki.Operator, pki.Federation},
 	rpc.Operator_PushFilter_FullMethodName:     {pki.Operator},
 	rpc.Operator_DropFilter_FullMethodName:     {pki.Operator},
+	rpc.Operator_SetRebalancing_FullMethodName: {pki.Operator, pki.Federation},
 	rpc.Operator_SetRegion_FullMethodName:      {pki.Operator, pki.Federation},
 	rpc.Operator_StartDrill_FullMethodName:     {pki.Operator},
 	rpc.Operator_DecideLevel_FullMethodName:    {pki.Operator},

@@ -23,6 +23,64 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type EdgeLoad_State int32
+
+const (
+	EdgeLoad_OFF         EdgeLoad_State = 0 // by its configuration
+	EdgeLoad_UNAVAILABLE EdgeLoad_State = 1 // core does not serve it well
+	EdgeLoad_IDLE        EdgeLoad_State = 2
+	EdgeLoad_MOVING      EdgeLoad_State = 3 // it asks clients to move
+	EdgeLoad_WAITING     EdgeLoad_State = 4 // it has too many clients, and none that it may ask
+	EdgeLoad_STUCK       EdgeLoad_State = 5 // the clients that it asked did not reach the emptier edges
+)
+
+// Enum value maps for EdgeLoad_State.
+var (
+	EdgeLoad_State_name = map[int32]string{
+		0: "OFF",
+		1: "UNAVAILABLE",
+		2: "IDLE",
+		3: "MOVING",
+		4: "WAITING",
+		5: "STUCK",
+	}
+	EdgeLoad_State_value = map[string]int32{
+		"OFF":         0,
+		"UNAVAILABLE": 1,
+		"IDLE":        2,
+		"MOVING":      3,
+		"WAITING":     4,
+		"STUCK":       5,
+	}
+)
+
+func (x EdgeLoad_State) Enum() *EdgeLoad_State {
+	p := new(EdgeLoad_State)
+	*p = x
+	return p
+}
+
+func (x EdgeLoad_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (EdgeLoad_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_protocol_rpc_control_proto_enumTypes[0].Descriptor()
+}
+
+func (EdgeLoad_State) Type() protoreflect.EnumType {
+	return &file_protocol_rpc_control_proto_enumTypes[0]
+}
+
+func (x EdgeLoad_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use EdgeLoad_State.Descriptor instead.
+func (EdgeLoad_State) EnumDescriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10, 0}
+}
+
 type ControlEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TimeMs        int64                  `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
@@ -109,6 +167,7 @@ type ControlCommand struct {
 	//	*ControlCommand_RemoveAnnouncement
 	//	*ControlCommand_BackupStored
 	//	*ControlCommand_Erasure
+	//	*ControlCommand_PauseRebalancing
 	Op            isControlCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -347,6 +406,15 @@ func (x *ControlCommand) GetErasure() *Erasure {
 	return nil
 }
 
+func (x *ControlCommand) GetPauseRebalancing() *PauseRebalancing {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_PauseRebalancing); ok {
+			return x.PauseRebalancing
+		}
+	}
+	return nil
+}
+
 type isControlCommand_Op interface {
 	isControlCommand_Op()
 }
@@ -437,6 +505,10 @@ type ControlCommand_Erasure struct {
 	Erasure *Erasure `protobuf:"bytes,31,opt,name=erasure,proto3,oneof"`
 }
 
+type ControlCommand_PauseRebalancing struct {
+	PauseRebalancing *PauseRebalancing `protobuf:"bytes,23,opt,name=pause_rebalancing,json=pauseRebalancing,proto3,oneof"`
+}
+
 func (*ControlCommand_Init) isControlCommand_Op() {}
 
 func (*ControlCommand_PutNode) isControlCommand_Op() {}
@@ -478,6 +550,8 @@ func (*ControlCommand_RemoveAnnouncement) isControlCommand_Op() {}
 func (*ControlCommand_BackupStored) isControlCommand_Op() {}
 
 func (*ControlCommand_Erasure) isControlCommand_Op() {}
+
+func (*ControlCommand_PauseRebalancing) isControlCommand_Op() {}
 
 // Init is the first command of a cluster, once.
 type Init struct {
@@ -951,6 +1025,7 @@ type Edge struct {
 	Sessions      uint32                 `protobuf:"varint,7,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	Filters       []*FilterReport        `protobuf:"bytes,8,rep,name=filters,proto3" json:"filters,omitempty"`
 	Level         uint32                 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"` // the highest that the edge's version understands; 0: at most 2
+	Load          *EdgeLoad              `protobuf:"bytes,10,opt,name=load,proto3" json:"load,omitempty"`   // from level 3 on; not sent to edges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1048,6 +1123,143 @@ func (x *Edge) GetLevel() uint32 {
 	return 0
 }
 
+func (x *Edge) GetLoad() *EdgeLoad {
+	if x != nil {
+		return x.Load
+	}
+	return nil
+}
+
+// EdgeLoad is an edge's part in rebalancing.
+type EdgeLoad struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         EdgeLoad_State         `protobuf:"varint,1,opt,name=state,proto3,enum=barrage.rpc.v1.EdgeLoad_State" json:"state,omitempty"`
+	Capacity      uint32                 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"` // its limit of connections; 0: none
+	Left          uint32                 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`         // clients that were asked and have left, in the last ten seconds
+	Arrived       uint32                 `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`   // moved clients that have come in that time
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EdgeLoad) Reset() {
+	*x = EdgeLoad{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EdgeLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EdgeLoad) ProtoMessage() {}
+
+func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EdgeLoad.ProtoReflect.Descriptor instead.
+func (*EdgeLoad) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *EdgeLoad) GetState() EdgeLoad_State {
+	if x != nil {
+		return x.State
+	}
+	return EdgeLoad_OFF
+}
+
+func (x *EdgeLoad) GetCapacity() uint32 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *EdgeLoad) GetLeft() uint32 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *EdgeLoad) GetArrived() uint32 {
+	if x != nil {
+		return x.Arrived
+	}
+	return 0
+}
+
+// PauseRebalancing pauses or resumes rebalancing in a region.
+type PauseRebalancing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Paused        bool                   `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // for the audit log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseRebalancing) Reset() {
+	*x = PauseRebalancing{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseRebalancing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseRebalancing) ProtoMessage() {}
+
+func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseRebalancing.ProtoReflect.Descriptor instead.
+func (*PauseRebalancing) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PauseRebalancing) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *PauseRebalancing) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *PauseRebalancing) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type PutEdge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Edge          *Edge                  `protobuf:"bytes,1,opt,name=edge,proto3" json:"edge,omitempty"`
@@ -1057,7 +1269,7 @@ type PutEdge struct {
 
 func (x *PutEdge) Reset() {
 	*x = PutEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1281,7 @@ func (x *PutEdge) String() string {
 func (*PutEdge) ProtoMessage() {}
 
 func (x *PutEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1294,7 @@ func (x *PutEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEdge.ProtoReflect.Descriptor instead.
 func (*PutEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PutEdge) GetEdge() *Edge {
@@ -1101,7 +1313,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1325,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1338,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemoveEdge) GetIncarnation() uint64 {
@@ -1151,7 +1363,7 @@ type PutChunk struct {
 
 func (x *PutChunk) Reset() {
 	*x = PutChunk{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1375,7 @@ func (x *PutChunk) String() string {
 func (*PutChunk) ProtoMessage() {}
 
 func (x *PutChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1388,7 @@ func (x *PutChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChunk.ProtoReflect.Descriptor instead.
 func (*PutChunk) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PutChunk) GetDigest() []byte {
@@ -1220,7 +1432,7 @@ type FilterSet struct {
 
 func (x *FilterSet) Reset() {
 	*x = FilterSet{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1444,7 @@ func (x *FilterSet) String() string {
 func (*FilterSet) ProtoMessage() {}
 
 func (x *FilterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1457,7 @@ func (x *FilterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterSet.ProtoReflect.Descriptor instead.
 func (*FilterSet) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FilterSet) GetName() string {
@@ -1283,7 +1495,7 @@ type FilterStage struct {
 
 func (x *FilterStage) Reset() {
 	*x = FilterStage{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1507,7 @@ func (x *FilterStage) String() string {
 func (*FilterStage) ProtoMessage() {}
 
 func (x *FilterStage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1520,7 @@ func (x *FilterStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterStage.ProtoReflect.Descriptor instead.
 func (*FilterStage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FilterStage) GetVersion() uint64 {
@@ -1366,7 +1578,7 @@ type PutFilter struct {
 
 func (x *PutFilter) Reset() {
 	*x = PutFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1590,7 @@ func (x *PutFilter) String() string {
 func (*PutFilter) ProtoMessage() {}
 
 func (x *PutFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1603,7 @@ func (x *PutFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFilter.ProtoReflect.Descriptor instead.
 func (*PutFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PutFilter) GetName() string {
@@ -1424,7 +1636,7 @@ type RemoveFilter struct {
 
 func (x *RemoveFilter) Reset() {
 	*x = RemoveFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1648,7 @@ func (x *RemoveFilter) String() string {
 func (*RemoveFilter) ProtoMessage() {}
 
 func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1661,7 @@ func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFilter.ProtoReflect.Descriptor instead.
 func (*RemoveFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemoveFilter) GetName() string {
@@ -1475,7 +1687,7 @@ type FilterReport struct {
 
 func (x *FilterReport) Reset() {
 	*x = FilterReport{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1699,7 @@ func (x *FilterReport) String() string {
 func (*FilterReport) ProtoMessage() {}
 
 func (x *FilterReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1712,7 @@ func (x *FilterReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterReport.ProtoReflect.Descriptor instead.
 func (*FilterReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FilterReport) GetName() string {
@@ -1559,17 +1771,18 @@ type Region struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// active; draining: its edges ask their clients to move, its nodes hand over
 	// what they lead; drained: nobody is left; lost: it cannot be asked.
-	State         string   `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	Endpoints     []string `protobuf:"bytes,3,rep,name=endpoints,proto3" json:"endpoints,omitempty"`             // client URLs of its balancers; empty: those of its edges
-	Reason        string   `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                   // for people
-	SinceMs       int64    `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"` // when it came into this state; set by core
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	State             string   `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Endpoints         []string `protobuf:"bytes,3,rep,name=endpoints,proto3" json:"endpoints,omitempty"`                                           // client URLs of its balancers; empty: those of its edges
+	Reason            string   `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                                                 // for people
+	SinceMs           int64    `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`                               // when it came into this state; set by core
+	RebalancingPaused bool     `protobuf:"varint,6,opt,name=rebalancing_paused,json=rebalancingPaused,proto3" json:"rebalancing_paused,omitempty"` // only PauseRebalancing changes it
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1794,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1807,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Region) GetName() string {
@@ -1632,6 +1845,13 @@ func (x *Region) GetSinceMs() int64 {
 	return 0
 }
 
+func (x *Region) GetRebalancingPaused() bool {
+	if x != nil {
+		return x.RebalancingPaused
+	}
+	return false
+}
+
 // PutRegion puts a region into a state. The last active region stays active.
 type PutRegion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1643,7 +1863,7 @@ type PutRegion struct {
 
 func (x *PutRegion) Reset() {
 	*x = PutRegion{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1655,7 +1875,7 @@ func (x *PutRegion) String() string {
 func (*PutRegion) ProtoMessage() {}
 
 func (x *PutRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1668,7 +1888,7 @@ func (x *PutRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegion.ProtoReflect.Descriptor instead.
 func (*PutRegion) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutRegion) GetRegion() *Region {
@@ -1702,7 +1922,7 @@ type Drill struct {
 
 func (x *Drill) Reset() {
 	*x = Drill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1714,7 +1934,7 @@ func (x *Drill) String() string {
 func (*Drill) ProtoMessage() {}
 
 func (x *Drill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1727,7 +1947,7 @@ func (x *Drill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drill.ProtoReflect.Descriptor instead.
 func (*Drill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Drill) GetPart() string {
@@ -1790,7 +2010,7 @@ type PutDrill struct {
 
 func (x *PutDrill) Reset() {
 	*x = PutDrill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +2022,7 @@ func (x *PutDrill) String() string {
 func (*PutDrill) ProtoMessage() {}
 
 func (x *PutDrill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +2035,7 @@ func (x *PutDrill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDrill.ProtoReflect.Descriptor instead.
 func (*PutDrill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutDrill) GetDrill() *Drill {
@@ -1834,7 +2054,7 @@ type PutWebhook struct {
 
 func (x *PutWebhook) Reset() {
 	*x = PutWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +2066,7 @@ func (x *PutWebhook) String() string {
 func (*PutWebhook) ProtoMessage() {}
 
 func (x *PutWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +2079,7 @@ func (x *PutWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhook.ProtoReflect.Descriptor instead.
 func (*PutWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PutWebhook) GetWebhook() *Webhook {
@@ -1878,7 +2098,7 @@ type RemoveWebhook struct {
 
 func (x *RemoveWebhook) Reset() {
 	*x = RemoveWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2110,7 @@ func (x *RemoveWebhook) String() string {
 func (*RemoveWebhook) ProtoMessage() {}
 
 func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2123,7 @@ func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhook.ProtoReflect.Descriptor instead.
 func (*RemoveWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RemoveWebhook) GetName() string {
@@ -1930,7 +2150,7 @@ type DisconnectUser struct {
 
 func (x *DisconnectUser) Reset() {
 	*x = DisconnectUser{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1942,7 +2162,7 @@ func (x *DisconnectUser) String() string {
 func (*DisconnectUser) ProtoMessage() {}
 
 func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1955,7 +2175,7 @@ func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectUser.ProtoReflect.Descriptor instead.
 func (*DisconnectUser) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DisconnectUser) GetUser() string {
@@ -2015,7 +2235,7 @@ type Disconnect struct {
 
 func (x *Disconnect) Reset() {
 	*x = Disconnect{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2247,7 @@ func (x *Disconnect) String() string {
 func (*Disconnect) ProtoMessage() {}
 
 func (x *Disconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2260,7 @@ func (x *Disconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnect.ProtoReflect.Descriptor instead.
 func (*Disconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Disconnect) GetUser() string {
@@ -2096,7 +2316,7 @@ type Disconnects struct {
 
 func (x *Disconnects) Reset() {
 	*x = Disconnects{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2108,7 +2328,7 @@ func (x *Disconnects) String() string {
 func (*Disconnects) ProtoMessage() {}
 
 func (x *Disconnects) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2121,7 +2341,7 @@ func (x *Disconnects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnects.ProtoReflect.Descriptor instead.
 func (*Disconnects) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Disconnects) GetTimeMs() int64 {
@@ -2146,7 +2366,7 @@ type ControlTick struct {
 
 func (x *ControlTick) Reset() {
 	*x = ControlTick{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2158,7 +2378,7 @@ func (x *ControlTick) String() string {
 func (*ControlTick) ProtoMessage() {}
 
 func (x *ControlTick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2171,7 +2391,7 @@ func (x *ControlTick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTick.ProtoReflect.Descriptor instead.
 func (*ControlTick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
 }
 
 type ControlResult struct {
@@ -2185,7 +2405,7 @@ type ControlResult struct {
 
 func (x *ControlResult) Reset() {
 	*x = ControlResult{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2417,7 @@ func (x *ControlResult) String() string {
 func (*ControlResult) ProtoMessage() {}
 
 func (x *ControlResult) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2430,7 @@ func (x *ControlResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlResult.ProtoReflect.Descriptor instead.
 func (*ControlResult) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ControlResult) GetCode() uint32 {
@@ -2256,7 +2476,7 @@ type ControlState struct {
 
 func (x *ControlState) Reset() {
 	*x = ControlState{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2268,7 +2488,7 @@ func (x *ControlState) String() string {
 func (*ControlState) ProtoMessage() {}
 
 func (x *ControlState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2281,7 +2501,7 @@ func (x *ControlState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlState.ProtoReflect.Descriptor instead.
 func (*ControlState) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ControlState) GetCluster() string {
@@ -2391,7 +2611,7 @@ type StateChange struct {
 
 func (x *StateChange) Reset() {
 	*x = StateChange{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2623,7 @@ func (x *StateChange) String() string {
 func (*StateChange) ProtoMessage() {}
 
 func (x *StateChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2636,7 @@ func (x *StateChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChange.ProtoReflect.Descriptor instead.
 func (*StateChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StateChange) GetFields() []uint32 {
@@ -2482,7 +2702,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2714,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2727,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AuditRecord) GetIndex() uint64 {
@@ -2564,7 +2784,7 @@ type Announce struct {
 
 func (x *Announce) Reset() {
 	*x = Announce{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2576,7 +2796,7 @@ func (x *Announce) String() string {
 func (*Announce) ProtoMessage() {}
 
 func (x *Announce) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2589,7 +2809,7 @@ func (x *Announce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announce.ProtoReflect.Descriptor instead.
 func (*Announce) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Announce) GetName() string {
@@ -2622,7 +2842,7 @@ type RemoveAnnouncement struct {
 
 func (x *RemoveAnnouncement) Reset() {
 	*x = RemoveAnnouncement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2634,7 +2854,7 @@ func (x *RemoveAnnouncement) String() string {
 func (*RemoveAnnouncement) ProtoMessage() {}
 
 func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2647,7 +2867,7 @@ func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAnnouncement.ProtoReflect.Descriptor instead.
 func (*RemoveAnnouncement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RemoveAnnouncement) GetName() string {
@@ -2668,7 +2888,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2900,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2913,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Announcement) GetName() string {
@@ -2726,7 +2946,7 @@ type Announcements struct {
 
 func (x *Announcements) Reset() {
 	*x = Announcements{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2958,7 @@ func (x *Announcements) String() string {
 func (*Announcements) ProtoMessage() {}
 
 func (x *Announcements) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2971,7 @@ func (x *Announcements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
 func (*Announcements) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Announcements) GetAnnouncements() []*Announcement {
@@ -2772,7 +2992,7 @@ type BackupStored struct {
 
 func (x *BackupStored) Reset() {
 	*x = BackupStored{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2784,7 +3004,7 @@ func (x *BackupStored) String() string {
 func (*BackupStored) ProtoMessage() {}
 
 func (x *BackupStored) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2797,7 +3017,7 @@ func (x *BackupStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStored.ProtoReflect.Descriptor instead.
 func (*BackupStored) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BackupStored) GetSettingsOnly() bool {
@@ -2826,7 +3046,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +3058,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +3071,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Erasure) GetUser() string {
@@ -2883,8 +3103,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xb8\n" +
-	"\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\x89\v\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -2914,7 +3133,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\bannounce\x18\x15 \x01(\v2\x18.barrage.rpc.v1.AnnounceH\x00R\bannounce\x12U\n" +
 	"\x13remove_announcement\x18\x16 \x01(\v2\".barrage.rpc.v1.RemoveAnnouncementH\x00R\x12removeAnnouncement\x12C\n" +
 	"\rbackup_stored\x18\x1e \x01(\v2\x1c.barrage.rpc.v1.BackupStoredH\x00R\fbackupStored\x123\n" +
-	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasureB\x04\n" +
+	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasure\x12O\n" +
+	"\x11pause_rebalancing\x18\x17 \x01(\v2 .barrage.rpc.v1.PauseRebalancingH\x00R\x10pauseRebalancingB\x04\n" +
 	"\x02op\"\x94\x01\n" +
 	"\x04Init\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x129\n" +
@@ -2950,7 +3170,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"Y\n" +
 	"\vPutPolicies\x12\x16\n" +
 	"\x06expect\x18\x01 \x01(\x04R\x06expect\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\x8f\x02\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xbd\x02\n" +
 	"\x04Edge\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -2960,7 +3180,26 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\x1a\n" +
 	"\bsessions\x18\a \x01(\rR\bsessions\x126\n" +
 	"\afilters\x18\b \x03(\v2\x1c.barrage.rpc.v1.FilterReportR\afilters\x12\x14\n" +
-	"\x05level\x18\t \x01(\rR\x05level\"3\n" +
+	"\x05level\x18\t \x01(\rR\x05level\x12,\n" +
+	"\x04load\x18\n" +
+	" \x01(\v2\x18.barrage.rpc.v1.EdgeLoadR\x04load\"\xdb\x01\n" +
+	"\bEdgeLoad\x124\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1e.barrage.rpc.v1.EdgeLoad.StateR\x05state\x12\x1a\n" +
+	"\bcapacity\x18\x02 \x01(\rR\bcapacity\x12\x12\n" +
+	"\x04left\x18\x03 \x01(\rR\x04left\x12\x18\n" +
+	"\aarrived\x18\x04 \x01(\rR\aarrived\"O\n" +
+	"\x05State\x12\a\n" +
+	"\x03OFF\x10\x00\x12\x0f\n" +
+	"\vUNAVAILABLE\x10\x01\x12\b\n" +
+	"\x04IDLE\x10\x02\x12\n" +
+	"\n" +
+	"\x06MOVING\x10\x03\x12\v\n" +
+	"\aWAITING\x10\x04\x12\t\n" +
+	"\x05STUCK\x10\x05\"Z\n" +
+	"\x10PauseRebalancing\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x16\n" +
+	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"3\n" +
 	"\aPutEdge\x12(\n" +
 	"\x04edge\x18\x01 \x01(\v2\x14.barrage.rpc.v1.EdgeR\x04edge\".\n" +
 	"\n" +
@@ -2996,13 +3235,14 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x06engine\x18\x04 \x01(\tR\x06engine\x12\x14\n" +
 	"\x05words\x18\x05 \x01(\rR\x05words\x12\x18\n" +
 	"\arefused\x18\x06 \x01(\x04R\arefused\x12\x18\n" +
-	"\aproblem\x18\a \x01(\tR\aproblem\"\x83\x01\n" +
+	"\aproblem\x18\a \x01(\tR\aproblem\"\xb2\x01\n" +
 	"\x06Region\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1c\n" +
 	"\tendpoints\x18\x03 \x03(\tR\tendpoints\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x19\n" +
-	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\"S\n" +
+	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\x12-\n" +
+	"\x12rebalancing_paused\x18\x06 \x01(\bR\x11rebalancingPaused\"S\n" +
 	"\tPutRegion\x12.\n" +
 	"\x06region\x18\x01 \x01(\v2\x16.barrage.rpc.v1.RegionR\x06region\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\tR\x06expect\"\xac\x01\n" +
@@ -3113,110 +3353,117 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_control_proto_rawDescData
 }
 
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_protocol_rpc_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_protocol_rpc_control_proto_goTypes = []any{
-	(*ControlEntry)(nil),       // 0: barrage.rpc.v1.ControlEntry
-	(*ControlCommand)(nil),     // 1: barrage.rpc.v1.ControlCommand
-	(*Init)(nil),               // 2: barrage.rpc.v1.Init
-	(*Placement)(nil),          // 3: barrage.rpc.v1.Placement
-	(*Node)(nil),               // 4: barrage.rpc.v1.Node
-	(*LevelDecision)(nil),      // 5: barrage.rpc.v1.LevelDecision
-	(*PutNode)(nil),            // 6: barrage.rpc.v1.PutNode
-	(*RemoveNode)(nil),         // 7: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),        // 8: barrage.rpc.v1.PutPolicies
-	(*Edge)(nil),               // 9: barrage.rpc.v1.Edge
-	(*PutEdge)(nil),            // 10: barrage.rpc.v1.PutEdge
-	(*RemoveEdge)(nil),         // 11: barrage.rpc.v1.RemoveEdge
-	(*PutChunk)(nil),           // 12: barrage.rpc.v1.PutChunk
-	(*FilterSet)(nil),          // 13: barrage.rpc.v1.FilterSet
-	(*FilterStage)(nil),        // 14: barrage.rpc.v1.FilterStage
-	(*PutFilter)(nil),          // 15: barrage.rpc.v1.PutFilter
-	(*RemoveFilter)(nil),       // 16: barrage.rpc.v1.RemoveFilter
-	(*FilterReport)(nil),       // 17: barrage.rpc.v1.FilterReport
-	(*Region)(nil),             // 18: barrage.rpc.v1.Region
-	(*PutRegion)(nil),          // 19: barrage.rpc.v1.PutRegion
-	(*Drill)(nil),              // 20: barrage.rpc.v1.Drill
-	(*PutDrill)(nil),           // 21: barrage.rpc.v1.PutDrill
-	(*PutWebhook)(nil),         // 22: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),      // 23: barrage.rpc.v1.RemoveWebhook
-	(*DisconnectUser)(nil),     // 24: barrage.rpc.v1.DisconnectUser
-	(*Disconnect)(nil),         // 25: barrage.rpc.v1.Disconnect
-	(*Disconnects)(nil),        // 26: barrage.rpc.v1.Disconnects
-	(*ControlTick)(nil),        // 27: barrage.rpc.v1.ControlTick
-	(*ControlResult)(nil),      // 28: barrage.rpc.v1.ControlResult
-	(*ControlState)(nil),       // 29: barrage.rpc.v1.ControlState
-	(*StateChange)(nil),        // 30: barrage.rpc.v1.StateChange
-	(*AuditRecord)(nil),        // 31: barrage.rpc.v1.AuditRecord
-	(*Announce)(nil),           // 32: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil), // 33: barrage.rpc.v1.RemoveAnnouncement
-	(*Announcement)(nil),       // 34: barrage.rpc.v1.Announcement
-	(*Announcements)(nil),      // 35: barrage.rpc.v1.Announcements
-	(*BackupStored)(nil),       // 36: barrage.rpc.v1.BackupStored
-	(*Erasure)(nil),            // 37: barrage.rpc.v1.Erasure
-	(*RaiseLevel)(nil),         // 38: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 39: barrage.rpc.v1.Moderate
-	(*Policy)(nil),             // 40: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 41: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 42: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 43: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 44: barrage.rpc.v1.PatternSanctions
-	(*Sanction)(nil),           // 45: barrage.rpc.v1.Sanction
+	(EdgeLoad_State)(0),        // 0: barrage.rpc.v1.EdgeLoad.State
+	(*ControlEntry)(nil),       // 1: barrage.rpc.v1.ControlEntry
+	(*ControlCommand)(nil),     // 2: barrage.rpc.v1.ControlCommand
+	(*Init)(nil),               // 3: barrage.rpc.v1.Init
+	(*Placement)(nil),          // 4: barrage.rpc.v1.Placement
+	(*Node)(nil),               // 5: barrage.rpc.v1.Node
+	(*LevelDecision)(nil),      // 6: barrage.rpc.v1.LevelDecision
+	(*PutNode)(nil),            // 7: barrage.rpc.v1.PutNode
+	(*RemoveNode)(nil),         // 8: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),        // 9: barrage.rpc.v1.PutPolicies
+	(*Edge)(nil),               // 10: barrage.rpc.v1.Edge
+	(*EdgeLoad)(nil),           // 11: barrage.rpc.v1.EdgeLoad
+	(*PauseRebalancing)(nil),   // 12: barrage.rpc.v1.PauseRebalancing
+	(*PutEdge)(nil),            // 13: barrage.rpc.v1.PutEdge
+	(*RemoveEdge)(nil),         // 14: barrage.rpc.v1.RemoveEdge
+	(*PutChunk)(nil),           // 15: barrage.rpc.v1.PutChunk
+	(*FilterSet)(nil),          // 16: barrage.rpc.v1.FilterSet
+	(*FilterStage)(nil),        // 17: barrage.rpc.v1.FilterStage
+	(*PutFilter)(nil),          // 18: barrage.rpc.v1.PutFilter
+	(*RemoveFilter)(nil),       // 19: barrage.rpc.v1.RemoveFilter
+	(*FilterReport)(nil),       // 20: barrage.rpc.v1.FilterReport
+	(*Region)(nil),             // 21: barrage.rpc.v1.Region
+	(*PutRegion)(nil),          // 22: barrage.rpc.v1.PutRegion
+	(*Drill)(nil),              // 23: barrage.rpc.v1.Drill
+	(*PutDrill)(nil),           // 24: barrage.rpc.v1.PutDrill
+	(*PutWebhook)(nil),         // 25: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),      // 26: barrage.rpc.v1.RemoveWebhook
+	(*DisconnectUser)(nil),     // 27: barrage.rpc.v1.DisconnectUser
+	(*Disconnect)(nil),         // 28: barrage.rpc.v1.Disconnect
+	(*Disconnects)(nil),        // 29: barrage.rpc.v1.Disconnects
+	(*ControlTick)(nil),        // 30: barrage.rpc.v1.ControlTick
+	(*ControlResult)(nil),      // 31: barrage.rpc.v1.ControlResult
+	(*ControlState)(nil),       // 32: barrage.rpc.v1.ControlState
+	(*StateChange)(nil),        // 33: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),        // 34: barrage.rpc.v1.AuditRecord
+	(*Announce)(nil),           // 35: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil), // 36: barrage.rpc.v1.RemoveAnnouncement
+	(*Announcement)(nil),       // 37: barrage.rpc.v1.Announcement
+	(*Announcements)(nil),      // 38: barrage.rpc.v1.Announcements
+	(*BackupStored)(nil),       // 39: barrage.rpc.v1.BackupStored
+	(*Erasure)(nil),            // 40: barrage.rpc.v1.Erasure
+	(*RaiseLevel)(nil),         // 41: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 42: barrage.rpc.v1.Moderate
+	(*Policy)(nil),             // 43: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 44: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 45: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 46: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 47: barrage.rpc.v1.PatternSanctions
+	(*Sanction)(nil),           // 48: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
-	1,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
-	2,  // 1: barrage.rpc.v1.ControlCommand.init:type_name -> barrage.rpc.v1.Init
-	6,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
-	7,  // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
-	8,  // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
-	10, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
-	11, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
-	27, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
-	12, // 8: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
-	15, // 9: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
-	16, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
-	19, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
-	21, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	38, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	22, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
-	23, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
-	24, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	39, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	32, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
-	33, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	36, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
-	37, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	3,  // 22: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	5,  // 23: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	4,  // 24: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	40, // 25: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	17, // 26: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	9,  // 27: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	14, // 28: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	14, // 29: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	18, // 30: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	20, // 31: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	41, // 32: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	25, // 33: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	3,  // 34: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	4,  // 35: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	42, // 36: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	9,  // 37: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	13, // 38: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	18, // 39: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	20, // 40: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	43, // 41: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	44, // 42: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	29, // 43: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	9,  // 44: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	9,  // 45: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	45, // 46: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	45, // 47: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	34, // 48: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	49, // [49:49] is the sub-list for method output_type
-	49, // [49:49] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
+	3,  // 1: barrage.rpc.v1.ControlCommand.init:type_name -> barrage.rpc.v1.Init
+	7,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
+	8,  // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
+	9,  // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
+	13, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
+	14, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
+	30, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
+	15, // 8: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
+	18, // 9: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
+	19, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
+	22, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
+	24, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
+	41, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	25, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
+	26, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
+	27, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
+	42, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	35, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	36, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	39, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	40, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	12, // 22: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	4,  // 23: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	6,  // 24: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	5,  // 25: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	43, // 26: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	20, // 27: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	11, // 28: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 29: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	10, // 30: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	17, // 31: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	17, // 32: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	21, // 33: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	23, // 34: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	44, // 35: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	28, // 36: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	4,  // 37: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	5,  // 38: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	45, // 39: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	10, // 40: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	16, // 41: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	21, // 42: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	23, // 43: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	46, // 44: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	47, // 45: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	32, // 46: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	10, // 47: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	10, // 48: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	48, // 49: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	48, // 50: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	37, // 51: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -3247,19 +3494,21 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_RemoveAnnouncement)(nil),
 		(*ControlCommand_BackupStored)(nil),
 		(*ControlCommand_Erasure)(nil),
+		(*ControlCommand_PauseRebalancing)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   38,
+			NumEnums:      1,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_protocol_rpc_control_proto_goTypes,
 		DependencyIndexes: file_protocol_rpc_control_proto_depIdxs,
+		EnumInfos:         file_protocol_rpc_control_proto_enumTypes,
 		MessageInfos:      file_protocol_rpc_control_proto_msgTypes,
 	}.Build()
 	File_protocol_rpc_control_proto = out.File

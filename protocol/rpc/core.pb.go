@@ -1052,6 +1052,7 @@ type AttachResponse struct {
 	//	*AttachResponse_Disconnects
 	//	*AttachResponse_Health
 	//	*AttachResponse_Changes
+	//	*AttachResponse_Share
 	Frame         isAttachResponse_Frame `protobuf_oneof:"frame"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1157,6 +1158,15 @@ func (x *AttachResponse) GetChanges() *StateChanges {
 	return nil
 }
 
+func (x *AttachResponse) GetShare() *Share {
+	if x != nil {
+		if x, ok := x.Frame.(*AttachResponse_Share); ok {
+			return x.Share
+		}
+	}
+	return nil
+}
+
 type isAttachResponse_Frame interface {
 	isAttachResponse_Frame()
 }
@@ -1189,6 +1199,10 @@ type AttachResponse_Changes struct {
 	Changes *StateChanges `protobuf:"bytes,7,opt,name=changes,proto3,oneof"`
 }
 
+type AttachResponse_Share struct {
+	Share *Share `protobuf:"bytes,8,opt,name=share,proto3,oneof"` // in place of the empty response, for an edge that takes part in rebalancing
+}
+
 func (*AttachResponse_Welcome) isAttachResponse_Frame() {}
 
 func (*AttachResponse_Results) isAttachResponse_Frame() {}
@@ -1203,6 +1217,109 @@ func (*AttachResponse_Health) isAttachResponse_Frame() {}
 
 func (*AttachResponse_Changes) isAttachResponse_Frame() {}
 
+func (*AttachResponse_Share) isAttachResponse_Frame() {}
+
+// Share compares an edge with its pool: the edges of its region that can take its clients.
+type Share struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Fair          uint32                 `protobuf:"varint,1,opt,name=fair,proto3" json:"fair,omitempty"`               // sessions that the edge would have in an even pool
+	Sessions      uint32                 `protobuf:"varint,2,opt,name=sessions,proto3" json:"sessions,omitempty"`       // that it has reported
+	Pool          uint64                 `protobuf:"fixed64,3,opt,name=pool,proto3" json:"pool,omitempty"`              // changes when an edge joins or leaves the pool
+	Hold          bool                   `protobuf:"varint,4,opt,name=hold,proto3" json:"hold,omitempty"`               // nobody may be asked: the region is paused or not active, or an edge drains
+	Moving        bool                   `protobuf:"varint,5,opt,name=moving,proto3" json:"moving,omitempty"`           // an edge of the pool asks clients to move
+	Left          uint32                 `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`               // sum of EdgeLoad.left
+	Arrived       uint32                 `protobuf:"varint,7,opt,name=arrived,proto3" json:"arrived,omitempty"`         // sum of EdgeLoad.arrived over the edges below their share
+	Targets       []uint64               `protobuf:"fixed64,8,rep,packed,name=targets,proto3" json:"targets,omitempty"` // a few such edges, drawn by how many sessions they lack
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Share) Reset() {
+	*x = Share{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Share) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Share) ProtoMessage() {}
+
+func (x *Share) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Share.ProtoReflect.Descriptor instead.
+func (*Share) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Share) GetFair() uint32 {
+	if x != nil {
+		return x.Fair
+	}
+	return 0
+}
+
+func (x *Share) GetSessions() uint32 {
+	if x != nil {
+		return x.Sessions
+	}
+	return 0
+}
+
+func (x *Share) GetPool() uint64 {
+	if x != nil {
+		return x.Pool
+	}
+	return 0
+}
+
+func (x *Share) GetHold() bool {
+	if x != nil {
+		return x.Hold
+	}
+	return false
+}
+
+func (x *Share) GetMoving() bool {
+	if x != nil {
+		return x.Moving
+	}
+	return false
+}
+
+func (x *Share) GetLeft() uint32 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *Share) GetArrived() uint32 {
+	if x != nil {
+		return x.Arrived
+	}
+	return 0
+}
+
+func (x *Share) GetTargets() []uint64 {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
 // StateChanges lead from the last state of this stream to a newer one.
 type StateChanges struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1213,7 +1330,7 @@ type StateChanges struct {
 
 func (x *StateChanges) Reset() {
 	*x = StateChanges{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1342,7 @@ func (x *StateChanges) String() string {
 func (*StateChanges) ProtoMessage() {}
 
 func (x *StateChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1355,7 @@ func (x *StateChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChanges.ProtoReflect.Descriptor instead.
 func (*StateChanges) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StateChanges) GetChanges() [][]byte {
@@ -1258,7 +1375,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1270,7 +1387,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1283,7 +1400,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Health) GetProblems() []*ShardProblem {
@@ -1303,7 +1420,7 @@ type ShardProblem struct {
 
 func (x *ShardProblem) Reset() {
 	*x = ShardProblem{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1432,7 @@ func (x *ShardProblem) String() string {
 func (*ShardProblem) ProtoMessage() {}
 
 func (x *ShardProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1445,7 @@ func (x *ShardProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardProblem.ProtoReflect.Descriptor instead.
 func (*ShardProblem) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ShardProblem) GetShard() uint32 {
@@ -1362,7 +1479,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1491,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1504,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Proposal) GetShard() uint32 {
@@ -1446,7 +1563,7 @@ type ProposalResults struct {
 
 func (x *ProposalResults) Reset() {
 	*x = ProposalResults{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1575,7 @@ func (x *ProposalResults) String() string {
 func (*ProposalResults) ProtoMessage() {}
 
 func (x *ProposalResults) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1471,7 +1588,7 @@ func (x *ProposalResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResults.ProtoReflect.Descriptor instead.
 func (*ProposalResults) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProposalResults) GetShard() uint32 {
@@ -1524,7 +1641,7 @@ type LaneReset struct {
 
 func (x *LaneReset) Reset() {
 	*x = LaneReset{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1653,7 @@ func (x *LaneReset) String() string {
 func (*LaneReset) ProtoMessage() {}
 
 func (x *LaneReset) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1666,7 @@ func (x *LaneReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneReset.ProtoReflect.Descriptor instead.
 func (*LaneReset) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LaneReset) GetShard() uint32 {
@@ -1597,7 +1714,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1726,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1739,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Welcome) GetNode() string {
@@ -1686,7 +1803,7 @@ type ShardTime struct {
 
 func (x *ShardTime) Reset() {
 	*x = ShardTime{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1815,7 @@ func (x *ShardTime) String() string {
 func (*ShardTime) ProtoMessage() {}
 
 func (x *ShardTime) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1828,7 @@ func (x *ShardTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTime.ProtoReflect.Descriptor instead.
 func (*ShardTime) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ShardTime) GetShard() uint32 {
@@ -1742,7 +1859,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1871,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1884,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FeedRequest) GetFrame() isFeedRequest_Frame {
@@ -1837,7 +1954,7 @@ type FeedHello struct {
 
 func (x *FeedHello) Reset() {
 	*x = FeedHello{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1849,7 +1966,7 @@ func (x *FeedHello) String() string {
 func (*FeedHello) ProtoMessage() {}
 
 func (x *FeedHello) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1862,7 +1979,7 @@ func (x *FeedHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedHello.ProtoReflect.Descriptor instead.
 func (*FeedHello) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FeedHello) GetIncarnation() uint64 {
@@ -1906,7 +2023,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2035,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2048,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Subscribe) GetRoom() string {
@@ -1986,7 +2103,7 @@ type Resume struct {
 
 func (x *Resume) Reset() {
 	*x = Resume{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2115,7 @@ func (x *Resume) String() string {
 func (*Resume) ProtoMessage() {}
 
 func (x *Resume) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2128,7 @@ func (x *Resume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resume.ProtoReflect.Descriptor instead.
 func (*Resume) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Resume) GetEpoch() uint64 {
@@ -2037,7 +2154,7 @@ type Unsubscribe struct {
 
 func (x *Unsubscribe) Reset() {
 	*x = Unsubscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2166,7 @@ func (x *Unsubscribe) String() string {
 func (*Unsubscribe) ProtoMessage() {}
 
 func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2179,7 @@ func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unsubscribe.ProtoReflect.Descriptor instead.
 func (*Unsubscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Unsubscribe) GetRoom() string {
@@ -2089,7 +2206,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2218,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2231,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FeedResponse) GetPack() []*FeedResponse {
@@ -2230,7 +2347,7 @@ type Subscribed struct {
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2359,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2372,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Subscribed) GetRoom() string {
@@ -2358,7 +2475,7 @@ type ModerationChanges struct {
 
 func (x *ModerationChanges) Reset() {
 	*x = ModerationChanges{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2487,7 @@ func (x *ModerationChanges) String() string {
 func (*ModerationChanges) ProtoMessage() {}
 
 func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2500,7 @@ func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationChanges.ProtoReflect.Descriptor instead.
 func (*ModerationChanges) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ModerationChanges) GetReplace() bool {
@@ -2445,7 +2562,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2574,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2587,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Block) GetRoom() string {
@@ -2532,7 +2649,7 @@ type TracedMessage struct {
 
 func (x *TracedMessage) Reset() {
 	*x = TracedMessage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2661,7 @@ func (x *TracedMessage) String() string {
 func (*TracedMessage) ProtoMessage() {}
 
 func (x *TracedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2674,7 @@ func (x *TracedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TracedMessage.ProtoReflect.Descriptor instead.
 func (*TracedMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TracedMessage) GetSeq() uint64 {
@@ -2587,7 +2704,7 @@ type FeedGap struct {
 
 func (x *FeedGap) Reset() {
 	*x = FeedGap{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2599,7 +2716,7 @@ func (x *FeedGap) String() string {
 func (*FeedGap) ProtoMessage() {}
 
 func (x *FeedGap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2612,7 +2729,7 @@ func (x *FeedGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGap.ProtoReflect.Descriptor instead.
 func (*FeedGap) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FeedGap) GetRoom() string {
@@ -2671,7 +2788,7 @@ type RoomUpdate struct {
 
 func (x *RoomUpdate) Reset() {
 	*x = RoomUpdate{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2683,7 +2800,7 @@ func (x *RoomUpdate) String() string {
 func (*RoomUpdate) ProtoMessage() {}
 
 func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2696,7 +2813,7 @@ func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUpdate.ProtoReflect.Descriptor instead.
 func (*RoomUpdate) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RoomUpdate) GetRoom() string {
@@ -2786,7 +2903,7 @@ type RoomGone struct {
 
 func (x *RoomGone) Reset() {
 	*x = RoomGone{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +2915,7 @@ func (x *RoomGone) String() string {
 func (*RoomGone) ProtoMessage() {}
 
 func (x *RoomGone) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +2928,7 @@ func (x *RoomGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGone.ProtoReflect.Descriptor instead.
 func (*RoomGone) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RoomGone) GetRoom() string {
@@ -2846,7 +2963,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2858,7 +2975,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2871,7 +2988,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *HistoryRequest) GetRoom() string {
@@ -2963,7 +3080,7 @@ type HistoryPage struct {
 
 func (x *HistoryPage) Reset() {
 	*x = HistoryPage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3092,7 @@ func (x *HistoryPage) String() string {
 func (*HistoryPage) ProtoMessage() {}
 
 func (x *HistoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3105,7 @@ func (x *HistoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryPage.ProtoReflect.Descriptor instead.
 func (*HistoryPage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HistoryPage) GetCode() uint32 {
@@ -3080,7 +3197,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3209,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3222,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EraseUserRequest) GetUser() string {
@@ -3146,7 +3263,7 @@ type EraseNameRequest struct {
 
 func (x *EraseNameRequest) Reset() {
 	*x = EraseNameRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3275,7 @@ func (x *EraseNameRequest) String() string {
 func (*EraseNameRequest) ProtoMessage() {}
 
 func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3288,7 @@ func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseNameRequest.ProtoReflect.Descriptor instead.
 func (*EraseNameRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EraseNameRequest) GetShard() uint32 {
@@ -3201,7 +3318,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3330,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3343,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EraseUserResponse) GetCode() uint32 {
@@ -3277,7 +3394,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3406,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3419,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MembersRequest) GetRoom() string {
@@ -3355,7 +3472,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3367,7 +3484,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3380,7 +3497,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MembersResponse) GetCode() uint32 {
@@ -3444,7 +3561,7 @@ type HeadRequest struct {
 
 func (x *HeadRequest) Reset() {
 	*x = HeadRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3456,7 +3573,7 @@ func (x *HeadRequest) String() string {
 func (*HeadRequest) ProtoMessage() {}
 
 func (x *HeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3469,7 +3586,7 @@ func (x *HeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRequest.ProtoReflect.Descriptor instead.
 func (*HeadRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *HeadRequest) GetRoom() string {
@@ -3515,7 +3632,7 @@ type HeadResponse struct {
 
 func (x *HeadResponse) Reset() {
 	*x = HeadResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3644,7 @@ func (x *HeadResponse) String() string {
 func (*HeadResponse) ProtoMessage() {}
 
 func (x *HeadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3657,7 @@ func (x *HeadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadResponse.ProtoReflect.Descriptor instead.
 func (*HeadResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *HeadResponse) GetCode() uint32 {
@@ -3587,7 +3704,7 @@ type BeginChecksumRequest struct {
 
 func (x *BeginChecksumRequest) Reset() {
 	*x = BeginChecksumRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3599,7 +3716,7 @@ func (x *BeginChecksumRequest) String() string {
 func (*BeginChecksumRequest) ProtoMessage() {}
 
 func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3612,7 +3729,7 @@ func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumRequest.ProtoReflect.Descriptor instead.
 func (*BeginChecksumRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BeginChecksumRequest) GetShard() uint32 {
@@ -3633,7 +3750,7 @@ type BeginChecksumResponse struct {
 
 func (x *BeginChecksumResponse) Reset() {
 	*x = BeginChecksumResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3645,7 +3762,7 @@ func (x *BeginChecksumResponse) String() string {
 func (*BeginChecksumResponse) ProtoMessage() {}
 
 func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3658,7 +3775,7 @@ func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumResponse.ProtoReflect.Descriptor instead.
 func (*BeginChecksumResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *BeginChecksumResponse) GetCode() uint32 {
@@ -3690,7 +3807,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3702,7 +3819,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3715,7 +3832,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
 }
 
 type ClockResponse struct {
@@ -3728,7 +3845,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3857,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3870,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ClockResponse) GetDayUs() int64 {
@@ -3780,7 +3897,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3909,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3922,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RelayRequest) GetEdge() uint64 {
@@ -3836,7 +3953,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3848,7 +3965,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3861,7 +3978,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RelayResponse) GetEdge() uint64 {
@@ -3921,7 +4038,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3933,7 +4050,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3946,7 +4063,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -3968,7 +4085,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +4097,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +4110,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -4034,7 +4151,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4046,7 +4163,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4059,7 +4176,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -4089,7 +4206,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4218,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4231,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -4166,7 +4283,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4178,7 +4295,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4191,7 +4308,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
 }
 
 type ShardStatus struct {
@@ -4219,7 +4336,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4231,7 +4348,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4244,7 +4361,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -4392,7 +4509,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4521,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4534,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -4544,7 +4661,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4556,7 +4673,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4569,7 +4686,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -4610,7 +4727,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4622,7 +4739,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4635,7 +4752,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -4663,7 +4780,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4792,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4805,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -4735,7 +4852,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +4864,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +4877,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -4878,7 +4995,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4890,7 +5007,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4903,7 +5020,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -4931,7 +5048,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5060,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5073,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -4989,7 +5106,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5001,7 +5118,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5014,7 +5131,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -5093,7 +5210,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05frameB\x10\n" +
 	"\x0e_most_problems\"\n" +
 	"\n" +
-	"\bHandOver\"\xa1\x03\n" +
+	"\bHandOver\"\xd0\x03\n" +
 	"\x0eAttachResponse\x123\n" +
 	"\awelcome\x18\x01 \x01(\v2\x17.barrage.rpc.v1.WelcomeH\x00R\awelcome\x12;\n" +
 	"\aresults\x18\x02 \x01(\v2\x1f.barrage.rpc.v1.ProposalResultsH\x00R\aresults\x121\n" +
@@ -5101,8 +5218,18 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\v2\x1c.barrage.rpc.v1.ControlStateH\x00R\x05state\x12?\n" +
 	"\vdisconnects\x18\x05 \x01(\v2\x1b.barrage.rpc.v1.DisconnectsH\x00R\vdisconnects\x120\n" +
 	"\x06health\x18\x06 \x01(\v2\x16.barrage.rpc.v1.HealthH\x00R\x06health\x128\n" +
-	"\achanges\x18\a \x01(\v2\x1c.barrage.rpc.v1.StateChangesH\x00R\achangesB\a\n" +
-	"\x05frame\"(\n" +
+	"\achanges\x18\a \x01(\v2\x1c.barrage.rpc.v1.StateChangesH\x00R\achanges\x12-\n" +
+	"\x05share\x18\b \x01(\v2\x15.barrage.rpc.v1.ShareH\x00R\x05shareB\a\n" +
+	"\x05frame\"\xbf\x01\n" +
+	"\x05Share\x12\x12\n" +
+	"\x04fair\x18\x01 \x01(\rR\x04fair\x12\x1a\n" +
+	"\bsessions\x18\x02 \x01(\rR\bsessions\x12\x12\n" +
+	"\x04pool\x18\x03 \x01(\x06R\x04pool\x12\x12\n" +
+	"\x04hold\x18\x04 \x01(\bR\x04hold\x12\x16\n" +
+	"\x06moving\x18\x05 \x01(\bR\x06moving\x12\x12\n" +
+	"\x04left\x18\x06 \x01(\rR\x04left\x12\x18\n" +
+	"\aarrived\x18\a \x01(\rR\aarrived\x12\x18\n" +
+	"\atargets\x18\b \x03(\x06R\atargets\"(\n" +
 	"\fStateChanges\x12\x18\n" +
 	"\achanges\x18\x01 \x03(\fR\achanges\"B\n" +
 	"\x06Health\x128\n" +
@@ -5448,7 +5575,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0fShareHeartbeats\x12\x1e.barrage.rpc.v1.HeartbeatShare\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12@\n" +
 	"\tFindSpans\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12M\n" +
 	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12\\\n" +
-	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\x81\x11\n" +
+	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\xd4\x11\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -5475,7 +5602,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"PushFilter\x12!.barrage.rpc.v1.PushFilterRequest\x1a\x1d.barrage.rpc.v1.ControlResult(\x01\x12I\n" +
 	"\n" +
 	"DropFilter\x12\x1c.barrage.rpc.v1.RemoveFilter\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
-	"\tSetRegion\x12\x19.barrage.rpc.v1.PutRegion\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
+	"\tSetRegion\x12\x19.barrage.rpc.v1.PutRegion\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
+	"\x0eSetRebalancing\x12 .barrage.rpc.v1.PauseRebalancing\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
 	"\n" +
 	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
 	"\vDecideLevel\x12\x1d.barrage.rpc.v1.LevelDecision\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
@@ -5495,7 +5623,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*FindKeysRequest)(nil),       // 0: barrage.rpc.v1.FindKeysRequest
 	(*SoughtKey)(nil),             // 1: barrage.rpc.v1.SoughtKey
@@ -5515,86 +5643,88 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*AttachRequest)(nil),         // 15: barrage.rpc.v1.AttachRequest
 	(*HandOver)(nil),              // 16: barrage.rpc.v1.HandOver
 	(*AttachResponse)(nil),        // 17: barrage.rpc.v1.AttachResponse
-	(*StateChanges)(nil),          // 18: barrage.rpc.v1.StateChanges
-	(*Health)(nil),                // 19: barrage.rpc.v1.Health
-	(*ShardProblem)(nil),          // 20: barrage.rpc.v1.ShardProblem
-	(*Proposal)(nil),              // 21: barrage.rpc.v1.Proposal
-	(*ProposalResults)(nil),       // 22: barrage.rpc.v1.ProposalResults
-	(*LaneReset)(nil),             // 23: barrage.rpc.v1.LaneReset
-	(*Welcome)(nil),               // 24: barrage.rpc.v1.Welcome
-	(*ShardTime)(nil),             // 25: barrage.rpc.v1.ShardTime
-	(*FeedRequest)(nil),           // 26: barrage.rpc.v1.FeedRequest
-	(*FeedHello)(nil),             // 27: barrage.rpc.v1.FeedHello
-	(*Subscribe)(nil),             // 28: barrage.rpc.v1.Subscribe
-	(*Resume)(nil),                // 29: barrage.rpc.v1.Resume
-	(*Unsubscribe)(nil),           // 30: barrage.rpc.v1.Unsubscribe
-	(*FeedResponse)(nil),          // 31: barrage.rpc.v1.FeedResponse
-	(*Subscribed)(nil),            // 32: barrage.rpc.v1.Subscribed
-	(*ModerationChanges)(nil),     // 33: barrage.rpc.v1.ModerationChanges
-	(*Block)(nil),                 // 34: barrage.rpc.v1.Block
-	(*TracedMessage)(nil),         // 35: barrage.rpc.v1.TracedMessage
-	(*FeedGap)(nil),               // 36: barrage.rpc.v1.FeedGap
-	(*RoomUpdate)(nil),            // 37: barrage.rpc.v1.RoomUpdate
-	(*RoomGone)(nil),              // 38: barrage.rpc.v1.RoomGone
-	(*HistoryRequest)(nil),        // 39: barrage.rpc.v1.HistoryRequest
-	(*HistoryPage)(nil),           // 40: barrage.rpc.v1.HistoryPage
-	(*EraseUserRequest)(nil),      // 41: barrage.rpc.v1.EraseUserRequest
-	(*EraseNameRequest)(nil),      // 42: barrage.rpc.v1.EraseNameRequest
-	(*EraseUserResponse)(nil),     // 43: barrage.rpc.v1.EraseUserResponse
-	(*MembersRequest)(nil),        // 44: barrage.rpc.v1.MembersRequest
-	(*MembersResponse)(nil),       // 45: barrage.rpc.v1.MembersResponse
-	(*HeadRequest)(nil),           // 46: barrage.rpc.v1.HeadRequest
-	(*HeadResponse)(nil),          // 47: barrage.rpc.v1.HeadResponse
-	(*BeginChecksumRequest)(nil),  // 48: barrage.rpc.v1.BeginChecksumRequest
-	(*BeginChecksumResponse)(nil), // 49: barrage.rpc.v1.BeginChecksumResponse
-	(*ClockRequest)(nil),          // 50: barrage.rpc.v1.ClockRequest
-	(*ClockResponse)(nil),         // 51: barrage.rpc.v1.ClockResponse
-	(*RelayRequest)(nil),          // 52: barrage.rpc.v1.RelayRequest
-	(*RelayResponse)(nil),         // 53: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 54: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 55: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 56: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 57: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 58: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 59: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 60: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 61: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 62: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 63: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 64: barrage.rpc.v1.RoomDetail
-	(*ListRoomsResponse)(nil),     // 65: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 66: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 67: barrage.rpc.v1.AuditResponse
-	(*Edge)(nil),                  // 68: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 69: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 70: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 71: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 72: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 73: barrage.rpc.v1.Policy
-	(*Moderation)(nil),            // 74: barrage.rpc.v1.Moderation
-	(*ReactionCount)(nil),         // 75: barrage.rpc.v1.ReactionCount
-	(*Sanction)(nil),              // 76: barrage.rpc.v1.Sanction
-	(*UserPresence)(nil),          // 77: barrage.rpc.v1.UserPresence
-	(*EraseName)(nil),             // 78: barrage.rpc.v1.EraseName
-	(*Node)(nil),                  // 79: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 80: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 81: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 82: barrage.rpc.v1.DisconnectUser
-	(*ControlCommand)(nil),        // 83: barrage.rpc.v1.ControlCommand
-	(*Moderate)(nil),              // 84: barrage.rpc.v1.Moderate
-	(*RemoveNode)(nil),            // 85: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 86: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 87: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 88: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 89: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 90: barrage.rpc.v1.RemoveAnnouncement
-	(*RemoveFilter)(nil),          // 91: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 92: barrage.rpc.v1.PutRegion
-	(*PutDrill)(nil),              // 93: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 94: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 95: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 96: barrage.rpc.v1.Policies
-	(*Announcements)(nil),         // 97: barrage.rpc.v1.Announcements
+	(*Share)(nil),                 // 18: barrage.rpc.v1.Share
+	(*StateChanges)(nil),          // 19: barrage.rpc.v1.StateChanges
+	(*Health)(nil),                // 20: barrage.rpc.v1.Health
+	(*ShardProblem)(nil),          // 21: barrage.rpc.v1.ShardProblem
+	(*Proposal)(nil),              // 22: barrage.rpc.v1.Proposal
+	(*ProposalResults)(nil),       // 23: barrage.rpc.v1.ProposalResults
+	(*LaneReset)(nil),             // 24: barrage.rpc.v1.LaneReset
+	(*Welcome)(nil),               // 25: barrage.rpc.v1.Welcome
+	(*ShardTime)(nil),             // 26: barrage.rpc.v1.ShardTime
+	(*FeedRequest)(nil),           // 27: barrage.rpc.v1.FeedRequest
+	(*FeedHello)(nil),             // 28: barrage.rpc.v1.FeedHello
+	(*Subscribe)(nil),             // 29: barrage.rpc.v1.Subscribe
+	(*Resume)(nil),                // 30: barrage.rpc.v1.Resume
+	(*Unsubscribe)(nil),           // 31: barrage.rpc.v1.Unsubscribe
+	(*FeedResponse)(nil),          // 32: barrage.rpc.v1.FeedResponse
+	(*Subscribed)(nil),            // 33: barrage.rpc.v1.Subscribed
+	(*ModerationChanges)(nil),     // 34: barrage.rpc.v1.ModerationChanges
+	(*Block)(nil),                 // 35: barrage.rpc.v1.Block
+	(*TracedMessage)(nil),         // 36: barrage.rpc.v1.TracedMessage
+	(*FeedGap)(nil),               // 37: barrage.rpc.v1.FeedGap
+	(*RoomUpdate)(nil),            // 38: barrage.rpc.v1.RoomUpdate
+	(*RoomGone)(nil),              // 39: barrage.rpc.v1.RoomGone
+	(*HistoryRequest)(nil),        // 40: barrage.rpc.v1.HistoryRequest
+	(*HistoryPage)(nil),           // 41: barrage.rpc.v1.HistoryPage
+	(*EraseUserRequest)(nil),      // 42: barrage.rpc.v1.EraseUserRequest
+	(*EraseNameRequest)(nil),      // 43: barrage.rpc.v1.EraseNameRequest
+	(*EraseUserResponse)(nil),     // 44: barrage.rpc.v1.EraseUserResponse
+	(*MembersRequest)(nil),        // 45: barrage.rpc.v1.MembersRequest
+	(*MembersResponse)(nil),       // 46: barrage.rpc.v1.MembersResponse
+	(*HeadRequest)(nil),           // 47: barrage.rpc.v1.HeadRequest
+	(*HeadResponse)(nil),          // 48: barrage.rpc.v1.HeadResponse
+	(*BeginChecksumRequest)(nil),  // 49: barrage.rpc.v1.BeginChecksumRequest
+	(*BeginChecksumResponse)(nil), // 50: barrage.rpc.v1.BeginChecksumResponse
+	(*ClockRequest)(nil),          // 51: barrage.rpc.v1.ClockRequest
+	(*ClockResponse)(nil),         // 52: barrage.rpc.v1.ClockResponse
+	(*RelayRequest)(nil),          // 53: barrage.rpc.v1.RelayRequest
+	(*RelayResponse)(nil),         // 54: barrage.rpc.v1.RelayResponse
+	(*JoinRequest)(nil),           // 55: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 56: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 57: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 58: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 59: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 60: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 61: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 62: barrage.rpc.v1.ClusterStatusResponse
+	(*TransferLeaderRequest)(nil), // 63: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 64: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 65: barrage.rpc.v1.RoomDetail
+	(*ListRoomsResponse)(nil),     // 66: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 67: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 68: barrage.rpc.v1.AuditResponse
+	(*Edge)(nil),                  // 69: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 70: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 71: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 72: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 73: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 74: barrage.rpc.v1.Policy
+	(*Moderation)(nil),            // 75: barrage.rpc.v1.Moderation
+	(*ReactionCount)(nil),         // 76: barrage.rpc.v1.ReactionCount
+	(*Sanction)(nil),              // 77: barrage.rpc.v1.Sanction
+	(*UserPresence)(nil),          // 78: barrage.rpc.v1.UserPresence
+	(*EraseName)(nil),             // 79: barrage.rpc.v1.EraseName
+	(*Node)(nil),                  // 80: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 81: barrage.rpc.v1.PutFilter
+	(*AuditRecord)(nil),           // 82: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 83: barrage.rpc.v1.DisconnectUser
+	(*ControlCommand)(nil),        // 84: barrage.rpc.v1.ControlCommand
+	(*Moderate)(nil),              // 85: barrage.rpc.v1.Moderate
+	(*RemoveNode)(nil),            // 86: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 87: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 88: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 89: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 90: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 91: barrage.rpc.v1.RemoveAnnouncement
+	(*RemoveFilter)(nil),          // 92: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 93: barrage.rpc.v1.PutRegion
+	(*PauseRebalancing)(nil),      // 94: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 95: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 96: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 97: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 98: barrage.rpc.v1.Policies
+	(*Announcements)(nil),         // 99: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	1,   // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
@@ -5602,171 +5732,174 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	6,   // 2: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
 	8,   // 3: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	10,  // 4: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	68,  // 5: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
-	21,  // 6: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	69,  // 5: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	22,  // 6: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	16,  // 7: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
-	24,  // 8: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
-	22,  // 9: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	23,  // 10: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	69,  // 11: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	70,  // 12: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
-	19,  // 13: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
-	18,  // 14: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
-	20,  // 15: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	71,  // 16: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	72,  // 17: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	69,  // 18: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
-	25,  // 19: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
-	19,  // 20: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
-	27,  // 21: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
-	28,  // 22: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
-	30,  // 23: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
-	29,  // 24: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
-	31,  // 25: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
-	32,  // 26: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
-	34,  // 27: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
-	36,  // 28: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
-	37,  // 29: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
-	38,  // 30: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	73,  // 31: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	74,  // 32: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	75,  // 33: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	33,  // 34: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	76,  // 35: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	76,  // 36: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
-	35,  // 37: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	77,  // 38: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	77,  // 39: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	73,  // 40: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	74,  // 41: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	75,  // 42: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	33,  // 43: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	76,  // 44: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
-	78,  // 45: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	77,  // 46: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	76,  // 47: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
-	25,  // 48: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	21,  // 49: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	22,  // 50: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	23,  // 51: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	79,  // 52: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	69,  // 53: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	72,  // 54: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	80,  // 55: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	79,  // 56: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	59,  // 57: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	69,  // 58: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	60,  // 59: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	73,  // 60: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	64,  // 61: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	81,  // 62: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	15,  // 63: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	26,  // 64: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	39,  // 65: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	44,  // 66: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	46,  // 67: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	13,  // 68: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	7,   // 69: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 70: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	0,   // 71: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	4,   // 72: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	82,  // 73: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	52,  // 74: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	46,  // 75: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	83,  // 76: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	54,  // 77: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	58,  // 78: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	50,  // 79: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	84,  // 80: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	42,  // 81: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	7,   // 82: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	12,  // 83: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	0,   // 84: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	48,  // 85: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	58,  // 86: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	58,  // 87: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	85,  // 88: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	62,  // 89: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	63,  // 90: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	46,  // 91: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	39,  // 92: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	44,  // 93: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	58,  // 94: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	86,  // 95: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	87,  // 96: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	88,  // 97: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	58,  // 98: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	89,  // 99: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	90,  // 100: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	66,  // 101: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	84,  // 102: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	46,  // 103: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	82,  // 104: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	41,  // 105: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	57,  // 106: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	91,  // 107: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	92,  // 108: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	93,  // 109: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	94,  // 110: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	58,  // 111: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12,  // 112: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	48,  // 113: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	17,  // 114: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	31,  // 115: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	40,  // 116: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	45,  // 117: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	47,  // 118: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14,  // 119: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,   // 120: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11,  // 121: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,   // 122: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,   // 123: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	95,  // 124: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	53,  // 125: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	47,  // 126: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	95,  // 127: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	55,  // 128: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	60,  // 129: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	51,  // 130: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	72,  // 131: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	72,  // 132: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	7,   // 133: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 134: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,   // 135: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	49,  // 136: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	61,  // 137: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	60,  // 138: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	95,  // 139: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 140: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	65,  // 141: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	64,  // 142: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	40,  // 143: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	45,  // 144: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	96,  // 145: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	95,  // 146: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 147: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 148: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 149: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	95,  // 150: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 151: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	67,  // 152: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	56,  // 153: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	74,  // 154: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	95,  // 155: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	43,  // 156: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	95,  // 157: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 158: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 159: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 160: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	95,  // 161: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,   // 162: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 163: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	49,  // 164: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	114, // [114:165] is the sub-list for method output_type
-	63,  // [63:114] is the sub-list for method input_type
-	63,  // [63:63] is the sub-list for extension type_name
-	63,  // [63:63] is the sub-list for extension extendee
-	0,   // [0:63] is the sub-list for field type_name
+	25,  // 8: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
+	23,  // 9: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	24,  // 10: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	70,  // 11: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	71,  // 12: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	20,  // 13: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
+	19,  // 14: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
+	18,  // 15: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
+	21,  // 16: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
+	72,  // 17: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	73,  // 18: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	70,  // 19: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	26,  // 20: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
+	20,  // 21: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
+	28,  // 22: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
+	29,  // 23: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
+	31,  // 24: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
+	30,  // 25: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
+	32,  // 26: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
+	33,  // 27: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
+	35,  // 28: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
+	37,  // 29: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
+	38,  // 30: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
+	39,  // 31: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
+	74,  // 32: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	75,  // 33: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	76,  // 34: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	34,  // 35: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	77,  // 36: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	77,  // 37: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	36,  // 38: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	78,  // 39: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	78,  // 40: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	74,  // 41: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	75,  // 42: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	76,  // 43: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	34,  // 44: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	77,  // 45: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	79,  // 46: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	78,  // 47: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	77,  // 48: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	26,  // 49: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	22,  // 50: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	23,  // 51: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	24,  // 52: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	80,  // 53: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	70,  // 54: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	73,  // 55: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	81,  // 56: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	80,  // 57: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	60,  // 58: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	70,  // 59: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	61,  // 60: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	74,  // 61: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	65,  // 62: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	82,  // 63: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	15,  // 64: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	27,  // 65: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	40,  // 66: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	45,  // 67: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	47,  // 68: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	13,  // 69: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	7,   // 70: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 71: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	0,   // 72: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	4,   // 73: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	83,  // 74: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	53,  // 75: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	47,  // 76: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	84,  // 77: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	55,  // 78: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	59,  // 79: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	51,  // 80: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	85,  // 81: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	43,  // 82: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	7,   // 83: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	12,  // 84: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	0,   // 85: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	49,  // 86: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	59,  // 87: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	59,  // 88: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	86,  // 89: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	63,  // 90: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	64,  // 91: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	47,  // 92: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	40,  // 93: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	45,  // 94: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	59,  // 95: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	87,  // 96: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	88,  // 97: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	89,  // 98: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	59,  // 99: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	90,  // 100: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	91,  // 101: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	67,  // 102: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	85,  // 103: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	47,  // 104: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	83,  // 105: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	42,  // 106: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	58,  // 107: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	92,  // 108: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	93,  // 109: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	94,  // 110: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	95,  // 111: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	96,  // 112: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	59,  // 113: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	12,  // 114: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	49,  // 115: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	17,  // 116: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	32,  // 117: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	41,  // 118: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	46,  // 119: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	48,  // 120: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	14,  // 121: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	7,   // 122: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	11,  // 123: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	2,   // 124: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	5,   // 125: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	97,  // 126: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	54,  // 127: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	48,  // 128: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	97,  // 129: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	56,  // 130: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	61,  // 131: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	52,  // 132: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	73,  // 133: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	73,  // 134: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	7,   // 135: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 136: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	2,   // 137: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	50,  // 138: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	62,  // 139: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	61,  // 140: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	97,  // 141: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 142: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	66,  // 143: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	65,  // 144: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	41,  // 145: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	46,  // 146: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	98,  // 147: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	97,  // 148: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 149: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 150: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	99,  // 151: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	97,  // 152: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 153: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	68,  // 154: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	57,  // 155: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	75,  // 156: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	97,  // 157: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	44,  // 158: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	97,  // 159: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 160: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 161: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 162: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 163: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 164: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	7,   // 165: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	9,   // 166: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	50,  // 167: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	116, // [116:168] is the sub-list for method output_type
+	64,  // [64:116] is the sub-list for method input_type
+	64,  // [64:64] is the sub-list for extension type_name
+	64,  // [64:64] is the sub-list for extension extendee
+	0,   // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -5789,36 +5922,37 @@ func file_protocol_rpc_core_proto_init() {
 		(*AttachResponse_Disconnects)(nil),
 		(*AttachResponse_Health)(nil),
 		(*AttachResponse_Changes)(nil),
+		(*AttachResponse_Share)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[26].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[27].OneofWrappers = []any{
 		(*FeedRequest_Hello)(nil),
 		(*FeedRequest_Subscribe)(nil),
 		(*FeedRequest_Unsubscribe)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[31].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[32].OneofWrappers = []any{
 		(*FeedResponse_Subscribed)(nil),
 		(*FeedResponse_Block)(nil),
 		(*FeedResponse_Gap)(nil),
 		(*FeedResponse_Update)(nil),
 		(*FeedResponse_Gone)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[53].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[54].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[57].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[58].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[60].OneofWrappers = []any{}
 	file_protocol_rpc_core_proto_msgTypes[61].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[62].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   68,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

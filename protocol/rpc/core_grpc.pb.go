@@ -1105,6 +1105,7 @@ const (
 	Operator_PushFilter_FullMethodName       = "/barrage.rpc.v1.Operator/PushFilter"
 	Operator_DropFilter_FullMethodName       = "/barrage.rpc.v1.Operator/DropFilter"
 	Operator_SetRegion_FullMethodName        = "/barrage.rpc.v1.Operator/SetRegion"
+	Operator_SetRebalancing_FullMethodName   = "/barrage.rpc.v1.Operator/SetRebalancing"
 	Operator_StartDrill_FullMethodName       = "/barrage.rpc.v1.Operator/StartDrill"
 	Operator_DecideLevel_FullMethodName      = "/barrage.rpc.v1.Operator/DecideLevel"
 	Operator_HeartbeatClasses_FullMethodName = "/barrage.rpc.v1.Operator/HeartbeatClasses"
@@ -1152,6 +1153,8 @@ type OperatorClient interface {
 	DropFilter(ctx context.Context, in *RemoveFilter, opts ...grpc.CallOption) (*ControlResult, error)
 	// SetRegion drains a region, takes it back, or gives it up.
 	SetRegion(ctx context.Context, in *PutRegion, opts ...grpc.CallOption) (*ControlResult, error)
+	// SetRebalancing pauses or resumes rebalancing in a region.
+	SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
 	StartDrill(ctx context.Context, in *PutDrill, opts ...grpc.CallOption) (*ControlResult, error)
 	// DecideLevel holds the cluster's level back, or releases it. The node sets
@@ -1406,6 +1409,16 @@ func (c *operatorClient) SetRegion(ctx context.Context, in *PutRegion, opts ...g
 	return out, nil
 }
 
+func (c *operatorClient) SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlResult)
+	err := c.cc.Invoke(ctx, Operator_SetRebalancing_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) StartDrill(ctx context.Context, in *PutDrill, opts ...grpc.CallOption) (*ControlResult, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
@@ -1496,6 +1509,8 @@ type OperatorServer interface {
 	DropFilter(context.Context, *RemoveFilter) (*ControlResult, error)
 	// SetRegion drains a region, takes it back, or gives it up.
 	SetRegion(context.Context, *PutRegion) (*ControlResult, error)
+	// SetRebalancing pauses or resumes rebalancing in a region.
+	SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
 	StartDrill(context.Context, *PutDrill) (*ControlResult, error)
 	// DecideLevel holds the cluster's level back, or releases it. The node sets
@@ -1585,6 +1600,9 @@ func (UnimplementedOperatorServer) DropFilter(context.Context, *RemoveFilter) (*
 }
 func (UnimplementedOperatorServer) SetRegion(context.Context, *PutRegion) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetRegion not implemented")
+}
+func (UnimplementedOperatorServer) SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetRebalancing not implemented")
 }
 func (UnimplementedOperatorServer) StartDrill(context.Context, *PutDrill) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method StartDrill not implemented")
@@ -2025,6 +2043,24 @@ func _Operator_SetRegion_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_SetRebalancing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PauseRebalancing)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).SetRebalancing(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_SetRebalancing_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).SetRebalancing(ctx, req.(*PauseRebalancing))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_StartDrill_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PutDrill)
 	if err := dec(in); err != nil {
@@ -2209,6 +2245,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetRegion",
 			Handler:    _Operator_SetRegion_Handler,
+		},
+		{
+			MethodName: "SetRebalancing",
+			Handler:    _Operator_SetRebalancing_Handler,
 		},
 		{
 			MethodName: "StartDrill",

@@ -14,7 +14,7 @@ package rpc
 var levels = [...]string{
 	1: "everything that the first release reads",
 	2: "logs that name their level, and say the time of day that people see and which messages are traced; retractions of everything that a user wrote; sanctions for all rooms of a pattern; webhooks; reactions; marks on moderators' messages, for samples; the time of the newest message that a room has trimmed; users who are disconnected from all edges; policies that name users whose ids begin with _, -, + or @, or have one of '/\\!#",
-	3: "log entries at which replicas compare checksums of their state; core nodes and edges that must name their cluster; drills that cut or delay the link between two regions; slow mode over all edges; policies that choose the flush window; look-ups of the keys of refused messages; the rank of back ends, and taking users out without a ban; webhooks that have headers and a body limit, and keep their events while they are off; erasure of names in events; more than 4,096 sanctions in a room; a start that reads no old history, and a limit of the memory for message keys; events that are announced to the predictors; records of backups and of erased users",
+	3: "log entries at which replicas compare checksums of their state; core nodes and edges that must name their cluster; drills that cut or delay the link between two regions; slow mode over all edges; policies that choose the flush window; look-ups of the keys of refused messages; the rank of back ends, and taking users out without a ban; webhooks that have headers and a body limit, and keep their events while they are off; erasure of names in events; more than 4,096 sanctions in a room; a start that reads no old history, and a limit of the memory for message keys; rebalancing of clients; events that are announced to the predictors; records of backups and of erased users",
 }
 
 // The levels by feature, for code that checks whether a feature is allowed.
@@ -42,6 +42,7 @@ const (
 	LevelLookUp        = 3 // edges ask whether a message that they refuse is stored
 	LevelBackEnd       = 3 // back ends have a rank of their own, and take users out without a ban
 	LevelManySanctions = 3 // a room has more sanctions than an edge can be sent at once
+	LevelRebalancing   = 3 // edges report their load, and operators pause rebalancing
 	LevelFlushWindow   = 3 // policies choose the flush window
 	LevelAnnouncements = 3 // control keeps the events that are announced to the predictors
 	LevelBackups       = 3 // control records backups and erasures
