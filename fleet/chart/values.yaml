@@ -19,14 +19,14 @@ tolerations: []
 priorityClassName: ""
 podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
 
-# core, edge, federation, predictor and keys also take these values:
+# core, edge, federation, predictor, backup and keys also take these values:
 #   nodeSelector, tolerations, priorityClassName    replace the ones above
 #   topologySpreadConstraints                       replaces the default spread over machines and zones
 #   affinity                                        core's default podAntiAffinity stays, unless you set your own
 #   podLabels, podAnnotations, env, envFrom         as in a pod
 #   egress                                          further rules of the NetworkPolicy
 # All but keys also take:
-#   config     any keys of the process's own configuration; they override the chart's
+#   config     any keys of the process's own configuration; they override the chart's (not for backup)
 #   secrets    names of Secrets, which are mounted at /etc/barrage/secrets/NAME
 #
 # Each service takes type, annotations, labels, loadBalancerClass, loadBalancerIP,
@@ -35,8 +35,8 @@ podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fs
 # Each route, an HTTPRoute of the Gateway API, takes host, which turns it on, parentRefs, annotations and labels.
 
 core:
-  replicas: 3 # 1, 3, 5 or 7. Before you lower it, run barrage core remove
-  # Kubernetes refuses to change these three later.
+  replicas: 3 # 1, 3, 5 or 7. If you lower it, helm upgrade says what to do first
+  # shards and storageClass cannot be changed later. If you raise storage, helm upgrade says what to do first.
   shards: 1
   storage: 20Gi
   storageClass: "" # empty: the cluster's default
@@ -95,6 +95,19 @@ predictor:
   autoscaler: none # adapter: the predictor becomes the cluster's only external metrics API; keda: a ScaledObject
   prometheus: "" # URL; empty: the predictor reads the edges, and loses its history at every upgrade
   events: [] # announced events, besides those of the admin API: [{start: 2030-07-21 20:00, end: "23:00", timezone: Europe/Berlin, size: 80000}]
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 256Mi}
+
+backup: # scheduled backups. One of storage, claim and urlSecret turns them on
+  storage: "" # size of a volume for them, such as 50Gi; it stays after an uninstall
+  storageClass: "" # empty: core.storageClass
+  claim: "" # your own PersistentVolumeClaim
+  urlSecret: "" # Secret whose entry "url" is the address for an HTTP PUT; if its path ends in /, the file's name is added
+  encryptTo: [] # public keys of age (age1…) whose owners can read the backups
+  # every: 24h # whole backups: minutes that divide an hour, hours that divide a day, or 168h
+  # settingsEvery: 1h # the settings alone; 0s: never
+  # keep: 7 # of each kind, on a volume
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 256Mi}

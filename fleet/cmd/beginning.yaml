@@ -57,6 +57,13 @@ predictor:
   autoscaler: none                            # edges scale by CPU; keda or adapter: also by connections and forecast
   # prometheus: http://prometheus.monitoring:9090
 
+# backup:                                     # without it, nothing has a copy outside the core nodes
+#   cluster: eu-1                             # takes them; it needs the Secret backup-tls, of the role backup
+#   every: 24h                                # everything
+#   settings_every: 1h                        # bans, policies, word lists and the audit log
+#   storage: 50GiB                            # a volume for the newest 7; or claim, or url_secret
+#   encrypt_to: []                            # public keys of age
+
 # options: {service_monitor: true}            # for the Prometheus operator
 
 regions:                                      # UDP (quic:, https:) has a load balancer of its own, so it needs its own name

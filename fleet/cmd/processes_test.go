@@ -30,6 +30,10 @@ func validated(t *testing.T, description string) (warnings string, err error) {
 func TestEveryCloudGivesAValidDescription(t *testing.T) {
 	for clouds, want := range map[string]string{"eks,gke,aks": "internet-facing", "ack": "zone-maps"} {
 		text := must(t, "init", "--cloud", clouds)
+		if warnings, _ := validated(t, text); strings.Contains(warnings, "placeholders") != (clouds == "ack") {
+			t.Errorf("%s: warnings %q", clouds, warnings)
+		}
+		text = strings.ReplaceAll(text, "VSWITCH-", "vsw-")
 		if warnings, err := validated(t, text); err != nil || warnings != "" || strings.Count(text, "\n        storage_class:") != 3 || !strings.Contains(text, want) {
 			t.Errorf("%s: %v %s", clouds, err, warnings)
 		}
@@ -55,6 +59,17 @@ func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
 		{edge, "  env: {BARRAGE_LISTEN_API: ':9000'}", "set listen.api under config"},
 		{edge, "  secret_env: {A: b}", "want the name of a Secret and of its entry"},
 		{edge, "  admission: {address: 'https://example.com', secret: s, connect: maybe}", "edge.admission: connect"},
+		{edge, "  jwks_allow: [10.0.0.0/8]", "set jwks too"},
+		{top, "backup: {storage: 5GiB}", "name a cluster"},
+		{top, "backup: {cluster: eu-1}", "exactly one of"},
+		{top, "backup: {cluster: eu-1, claim: a, url_secret: b}", "exactly one of"},
+		{top, "backup: {cluster: eu-1, claim: a, every: 5h}", "hours that divide a day"},
+		{top, "backup: {cluster: eu-1, claim: a, settings_every: 24h}", "less than backup.every"},
+		{top, "backup: {cluster: eu-1, claim: a, keep: 0}", "use 1 or more"},
+		{top, "backup: {cluster: eu-1, claim: a, encrypt_to: [AGE-SECRET-KEY-1]}", "want a public key"},
+		{top, "backup: {cluster: eu-1, claim: a, tolerations: [{effect: Never}]}", "use NoSchedule"},
+		{top, "backup: {cluster: eu-1, url_secret: 'https://example.com/'}", "not the URL itself"},
+		{top, "backup: {cluster: eu-1, url_secret: b, keep: 3}", "nothing is deleted at a URL"},
 		{edge, "  filter_keys: [filter.pub]", "want the contents of filter.pub"},
 		{cluster, "        processes: {core: {config: {heartbeat: 1h}}}", "regions[1].clusters[0].processes.core.config.heartbeat: 1h"},
 		{cluster, "        services: {core-eu-1-0: {class: x}}", "there is no such Service here"},

@@ -14,6 +14,7 @@ import (
 type secretsFlags struct {
 	Name       string `yaml:"name" value:"NAME" help:"prefix of the names of the release's objects; required"`
 	CoreNodes  int    `yaml:"core_nodes" help:"number of core nodes"`
+	Backup     bool   `yaml:"backup" help:"also create the certificate for scheduled backups"`
 	Namespace  string `yaml:"namespace" value:"NAME" help:"namespace of the release; empty: that of the pod, or of the current context"`
 	Kubeconfig string `yaml:"kubeconfig" value:"FILE" help:"kubeconfig; empty: the one that kubectl uses, or the pod's service account"`
 }
@@ -21,7 +22,7 @@ type secretsFlags struct {
 func defaultSecrets() secretsFlags { return secretsFlags{CoreNodes: 3} }
 
 func ensureSecrets(ctx context.Context, call *cli.Call, o *secretsFlags) error {
-	release := secrets.Release{Name: o.Name, CoreNodes: o.CoreNodes}
+	release := secrets.Release{Name: o.Name, CoreNodes: o.CoreNodes, Backup: o.Backup}
 	if err := release.Validate(); err != nil {
 		return &ops.UsageError{Err: err}
 	}

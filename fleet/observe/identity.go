@@ -78,6 +78,9 @@ func suspended(o *unstructured.Unstructured) bool {
 	return is
 }
 
+// StoppedForRestore is the annotation of a StatefulSet that a restore has stopped. Its value is the set's size.
+const StoppedForRestore = "barrage.im/restore-replicas"
+
 // whyIgnored explains why a Deployment or StatefulSet keeps its pods although Flux
 // applies changes; empty if it does not.
 func whyIgnored(o *unstructured.Unstructured) string {
@@ -85,6 +88,9 @@ func whyIgnored(o *unstructured.Unstructured) string {
 	name := strings.ToLower(o.GetKind()) + "/" + o.GetName()
 	if paused, _, _ := unstructured.NestedBool(o.Object, "spec", "paused"); paused {
 		return fmt.Sprintf("%s is paused by hand; kubectl -n %s rollout resume %s", name, o.GetNamespace(), name)
+	}
+	if o.GetAnnotations()[StoppedForRestore] != "" {
+		return name + " is stopped for a restore; if barrage fleet restore has ended, run it again"
 	}
 	if o.GetAnnotations()[annotation] == "disabled" {
 		return fmt.Sprintf("Flux ignores %s; kubectl -n %s annotate %s %s-", name, o.GetNamespace(), name, annotation)

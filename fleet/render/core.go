@@ -20,6 +20,9 @@ func (c *cluster) coreProcess() *process {
 		"join": c.addresses(), "shards": c.f.Core.Shards, "survive": c.f.Core.Survive,
 		"storage": object{"cache": fmt.Sprintf("%dMiB", max(int64(c.f.Core.Memory)>>22, 64)), "ballast": "256MiB"},
 	}
+	if c.takesBackups() {
+		conf["backup"] = c.backupAges()
+	}
 	setText(conf, "home", c.f.Core.Home)
 	setText(conf, "bootstrap_node", c.f.Core.Bootstrap)
 	p := c.process("core", conf, c.environment(int64(c.f.Core.Memory)))

@@ -106,6 +106,9 @@ func (c *cluster) flux(parts []part, components []byte) {
 			after = append(after, "secrets")
 		}
 		more := object{}
+		if p.name == "backup" { // its claim may stay unbound until the first backup
+			more["wait"] = false
+		}
 		if p.name == "edge" { // by itself, Flux takes a load balancer without an address for ready
 			more["healthCheckExprs"] = list{object{"apiVersion": "v1", "kind": "Service", "current": "spec.type != 'LoadBalancer' || has(status.loadBalancer.ingress)"}}
 		}

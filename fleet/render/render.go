@@ -7,7 +7,7 @@
 //
 //	clusters/REGION/CLUSTER/flux-system/   Flux itself, and what it reads
 //	clusters/REGION/CLUSTER/barrage.yaml   the parts, in their order
-//	clusters/REGION/CLUSTER/PART/          base, core, edge, federation, predictor, extra
+//	clusters/REGION/CLUSTER/PART/          base, core, edge, federation, predictor, backup, extra
 package render
 
 import (
@@ -97,6 +97,9 @@ func (c *cluster) render(components Components) error {
 			return err
 		}
 		parts = append(parts, p)
+	}
+	if c.takesBackups() {
+		parts = append(parts, c.backup())
 	}
 	if c.f.Options.Istio {
 		parts = append(parts, c.istio())

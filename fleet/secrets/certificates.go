@@ -34,6 +34,9 @@ func (r Release) dueCertificates(ctx context.Context, store Store, now time.Time
 	for _, role := range []pki.Role{pki.Edge, pki.Federation, pki.Operator} {
 		holders = append(holders, holder{role: role, name: r.Name + "-" + string(role)})
 	}
+	if r.Backup {
+		holders = append(holders, holder{role: pki.Backup, name: r.Name + "-backup"})
+	}
 	for i, h := range holders {
 		if holders[i].secret, err = store.Get(ctx, h.name+"-tls"); err != nil {
 			return nil, err

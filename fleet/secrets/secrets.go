@@ -35,6 +35,7 @@ type Store interface {
 type Release struct {
 	Name      string // prefix of its objects, and the cluster's name in its certificates
 	CoreNodes int
+	Backup    bool // it takes backups
 }
 
 type entries = map[string][]byte

@@ -47,7 +47,7 @@ func (d dying) Put(ctx context.Context, s *corev1.Secret) error {
 // ensure also checks that every certificate is valid, is of the authority, and names its holder.
 func (m memory) ensure(t *testing.T, nodes int) string {
 	t.Helper()
-	written, err := Release{"b", nodes}.Ensure(t.Context(), m, time.Now())
+	written, err := Release{Name: "b", CoreNodes: nodes}.Ensure(t.Context(), m, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestARunCompletesOneThatWasKilled(t *testing.T) {
 	all := strings.Fields("b-tokens b-admin b-filter b-webhooks b-ca " + certificates)
 	for after := range len(all) + 1 {
 		m := memory{}
-		if _, err := (Release{"b", 1}).Ensure(t.Context(), dying{m, after}, time.Now()); (err == nil) != (after == len(all)) {
+		if _, err := (Release{Name: "b", CoreNodes: 1}).Ensure(t.Context(), dying{m, after}, time.Now()); (err == nil) != (after == len(all)) {
 			t.Fatalf("killed after %d writes: %v", after, err)
 		}
 		if got, want := m.ensure(t, 1), strings.Join(all[after:], " "); got != want {
@@ -140,10 +140,19 @@ func TestDamageIsReportedAndNothingIsWritten(t *testing.T) {
 func (m memory) refuses(t *testing.T, want string) {
 	t.Helper()
 	before := maps.Clone(m)
-	if _, err := (Release{"b", 3}).Ensure(t.Context(), m, time.Now()); err == nil || !strings.Contains(err.Error(), want) {
+	if _, err := (Release{Name: "b", CoreNodes: 3}).Ensure(t.Context(), m, time.Now()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v; want %q", err, want)
 	}
 	if !reflect.DeepEqual(m, before) {
 		t.Errorf("%s: Secrets were written", want)
+	}
+}
+
+func TestBackupsGetTheirCertificateLater(t *testing.T) {
+	m := memory{}
+	m.ensure(t, 1)
+	written, err := Release{Name: "b", CoreNodes: 1, Backup: true}.Ensure(t.Context(), m, time.Now())
+	if err != nil || !slices.Equal(written, []string{"b-backup-tls"}) {
+		t.Errorf("written %v: %v", written, err)
 	}
 }

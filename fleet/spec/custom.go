@@ -82,6 +82,9 @@ func (f *Fleet) processes() Processes {
 
 // Process returns the settings of a part's processes in a cluster.
 func (f *Fleet) Process(c *Cluster, part string) Process {
+	if part == "backup" { // it runs in one cluster
+		return f.Backup.process()
+	}
 	all, own := f.processes().byName()[part], c.Processes.byName()[part]
 	p := Process{
 		Config: Merge(all.Config, own.Config), Env: union(all.Env, own.Env), SecretEnv: union(all.SecretEnv, own.SecretEnv),

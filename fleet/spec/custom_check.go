@@ -35,37 +35,41 @@ func (c *checker) processes(prefix string, all Processes) {
 		if !reflect.ValueOf(p).IsZero() && (part == "federation" && c.f.Federation.Replicas == 0 || part == "predictor" && c.f.Predictor.Mode == Off) {
 			c.warn(key, "no %s runs, so these settings have no effect", part)
 		}
-		for _, name := range slices.Sorted(maps.Keys(union(p.Env, p.SecretEnv))) {
-			from, isSecret := p.SecretEnv[name]
-			secret, entry, _ := strings.Cut(from, "/")
-			switch _, isPlain := p.Env[name]; {
-			case !variable.MatchString(name) || name == "POD_NAME":
-				c.bad(key+".env."+name, "use a name of letters, digits and _, other than POD_NAME")
-			case isSecret && isPlain:
-				c.bad(key+".env."+name, "it is in secret_env too; keep one")
-			case isSecret && (!domain.MatchString(secret) || !secretEntry.MatchString(entry)):
-				c.bad(key+".secret_env."+name, "want the name of a Secret and of its entry, such as collector/headers")
-			}
+		c.process(key, p)
+	}
+}
+
+func (c *checker) process(key string, p Process) {
+	for _, name := range slices.Sorted(maps.Keys(union(p.Env, p.SecretEnv))) {
+		from, isSecret := p.SecretEnv[name]
+		secret, entry, _ := strings.Cut(from, "/")
+		switch _, isPlain := p.Env[name]; {
+		case !variable.MatchString(name) || name == "POD_NAME":
+			c.bad(key+".env."+name, "use a name of letters, digits and _, other than POD_NAME")
+		case isSecret && isPlain:
+			c.bad(key+".env."+name, "it is in secret_env too; keep one")
+		case isSecret && (!domain.MatchString(secret) || !secretEntry.MatchString(entry)):
+			c.bad(key+".secret_env."+name, "want the name of a Secret and of its entry, such as collector/headers")
 		}
-		for i, name := range p.Secrets {
-			if !domain.MatchString(name) {
-				c.bad(fmt.Sprintf("%s.secrets[%d]", key, i), "want the name of a Secret: small letters, digits, hyphens and dots")
-			}
+	}
+	for i, name := range p.Secrets {
+		if !domain.MatchString(name) {
+			c.bad(fmt.Sprintf("%s.secrets[%d]", key, i), "want the name of a Secret: small letters, digits, hyphens and dots")
 		}
-		for _, name := range slices.Sorted(maps.Keys(p.NodeSelector)) {
-			c.label(key+".node_selector."+name, name, p.NodeSelector[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.NodeSelector)) {
+		c.label(key+".node_selector."+name, name, p.NodeSelector[name])
+	}
+	for i, t := range p.Tolerations {
+		at := fmt.Sprintf("%s.tolerations[%d]", key, i)
+		if t.Key != "" {
+			c.label(at, t.Key, t.Value)
 		}
-		for i, t := range p.Tolerations {
-			at := fmt.Sprintf("%s.tolerations[%d]", key, i)
-			if t.Key != "" {
-				c.label(at, t.Key, t.Value)
-			}
-			if equal := t.Operator == "" || t.Operator == "Equal"; equal && t.Key == "" || !equal && (t.Operator != "Exists" || t.Value != "") {
-				c.bad(at, "use the operator Equal with a key, or Exists without a value")
-			}
-			if !slices.Contains([]string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}, t.Effect) {
-				c.bad(at+".effect", "%q: use NoSchedule, PreferNoSchedule or NoExecute", t.Effect)
-			}
+		if equal := t.Operator == "" || t.Operator == "Equal"; equal && t.Key == "" || !equal && (t.Operator != "Exists" || t.Value != "") {
+			c.bad(at, "use the operator Equal with a key, or Exists without a value")
+		}
+		if !slices.Contains([]string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}, t.Effect) {
+			c.bad(at+".effect", "%q: use NoSchedule, PreferNoSchedule or NoExecute", t.Effect)
 		}
 	}
 }
@@ -102,6 +106,11 @@ func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
 			c.bad(key, "class, ip and sources are for a load balancer: set type: LoadBalancer, or remove them")
 		case private && s.Type != "" && s.Type != ClusterIP && (name == "federation" || !c.f.Edge.TLS):
 			c.warn(key+".type", "it serves plain HTTP, so tokens leave the cluster unencrypted unless the load balancer terminates TLS")
+		}
+		for _, annotation := range slices.Sorted(maps.Keys(s.Annotations)) {
+			if strings.Contains(s.Annotations[annotation], ":VSWITCH-") {
+				c.warn(key+".annotations", "%s still has the placeholders of barrage fleet init, so there will be no load balancer: put in your zones and vSwitches", annotation)
+			}
 		}
 		c.networks(key+".sources", s.Sources)
 	}

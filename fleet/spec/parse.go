@@ -151,6 +151,7 @@ func (c *checker) fleet() {
 	}
 	c.regions()
 	c.waves()
+	c.backup()
 	if len(c.errs) == 0 { // these need valid clusters
 		c.joined()
 		c.balancers()

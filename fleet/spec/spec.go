@@ -24,6 +24,7 @@ type Fleet struct {
 	Edge       Edge       `yaml:"edge"`
 	Federation Federation `yaml:"federation"`
 	Predictor  Predictor  `yaml:"predictor"`
+	Backup     Backup     `yaml:"backup"`
 	Tracing    Tracing    `yaml:"tracing"`
 	Options    Options    `yaml:"options"`
 	Custom     `yaml:",inline"`
@@ -293,6 +294,7 @@ func Defaults() Fleet {
 		Edge:       Edge{PerPod: 20_000, CPU: "1", Memory: 2 << 30, Drain: 20 * time.Second, BeforeDrain: 25 * time.Second, TLS: true, Service: "LoadBalancer"},
 		Federation: Federation{Replicas: 1},
 		Predictor:  Predictor{Mode: "forecast-only", Autoscaler: Adapter, Lead: 90 * time.Second},
+		Backup:     Backup{Every: day, SettingsEvery: time.Hour, Keep: 7},
 		Tracing:    Tracing{Rate: 10, Protocol: OverHTTP},
 	}
 }

@@ -6,12 +6,18 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 )
 
 func (c *checker) tokens(of string, t Tokens) {
 	c.keys(of, t.Keys, t.JWKS)
 	c.networks(of+".jwks_allow", t.JWKSAllow)
+	fetches := t.JWKS != "" || slices.ContainsFunc(t.Issuers, func(s Signer) bool { return s.JWKS != "" }) ||
+		slices.ContainsFunc(c.f.Clusters(), func(cl *Cluster) bool { return c.f.Process(cl, of).Config["auth"] != nil })
+	if len(t.JWKSAllow) > 0 && !fetches {
+		c.bad(of+".jwks_allow", "no keys are fetched, so it has no effect: set jwks too, or remove it")
+	}
 	for i, s := range t.Issuers {
 		key := fmt.Sprintf("%s.issuers[%d]", of, i)
 		c.keys(key, s.Keys, s.JWKS)

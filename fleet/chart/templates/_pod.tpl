@@ -1,7 +1,7 @@
 {{/*
 The template of a part's pods: what all parts share, the part's own "barrage.PART.pod", and the user's
 values. The part's template is a pod's spec, with one "container" instead of "containers", and with
-"spread", the topology keys over which its pods are spread.
+"spread", the topology keys over which its pods are spread. Optional: args, for the container.
 */}}
 {{- define "barrage.pod" -}}
 {{- $v := .root.Values }}
@@ -9,7 +9,8 @@ values. The part's template is a pod's spec, with one "container" instead of "co
 {{- $name := print (include "barrage.name" .root) "-" .part }}
 {{- $own := include (print "barrage." .part ".pod") .root | fromYaml }}
 {{- with $own.Error }}{{ fail . }}{{ end }}
-{{- $server := ne .part "keys" }}
+{{- with .args }}{{ $_ := set $own.container "args" . }}{{ end }}
+{{- $server := not (has .part (list "keys" "backup")) }}
 
 {{- $annotations := dict }}
 {{- if $server }}
@@ -76,14 +77,20 @@ spec:
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
   {{- if $server }}
       livenessProbe: {httpGet: {path: /healthz, port: ops}, periodSeconds: 10, failureThreshold: 6}
+  {{- end }}
+  {{- if $own.volumes }}
       volumeMounts:
+        {{- if $server }}
         - {name: config, mountPath: /etc/barrage/{{ .part }}, readOnly: true}
+        {{- end }}
         {{- toYaml $own.container.volumeMounts | nindent 8 }}
         {{- range $i, $secret := $values.secrets }}
         - {name: secret-{{ $i }}, mountPath: /etc/barrage/secrets/{{ $secret }}, readOnly: true}
         {{- end }}
   volumes:
+    {{- if $server }}
     - {name: config, configMap: {name: {{ $name }}}}
+    {{- end }}
     {{- toYaml $own.volumes | nindent 4 }}
     {{- range $i, $secret := $values.secrets }}
     - {name: secret-{{ $i }}, secret: {secretName: {{ quote $secret }}, defaultMode: 288}}

@@ -42,6 +42,19 @@
   {{- fail "this cluster has KEDA, which owns the external metrics API; set predictor.autoscaler to keda" }}
 {{- end }}
 
+{{- with $v.backup }}
+  {{- $targets := list .storage .claim .urlSecret | compact | len }}
+  {{- if or (gt $targets 1) (and (not $targets) (omit . "resources" | values | compact)) }}
+    {{- fail "say where the backups go: set exactly one of backup.storage, backup.claim and backup.urlSecret" }}
+  {{- else if and .urlSecret .keep }}
+    {{- fail "nothing is deleted at a URL; remove backup.keep, and let the storage expire old backups" }}
+  {{- else if and .storageClass (not .storage) }}
+    {{- fail "backup.storageClass is for the volume of backup.storage; remove it" }}
+  {{- else if and .settingsEvery (ne .settingsEvery "0s") (not (include "barrage.backup.minutes" $ | fromJson).settings) }}
+    {{- fail "whole backups have the settings too; set backup.settingsEvery to less than backup.every, or to 0s" }}
+  {{- end }}
+{{- end }}
+
 {{- range $key, $s := dict "edge" $e.service "edge.quic" $e.quic.service "edge.api" $e.api.service "federation" $v.federation.service }}
   {{- if or (and $s.nodePort (eq $s.type "ClusterIP")) (and (or $s.loadBalancerClass $s.loadBalancerIP $s.loadBalancerSourceRanges) (ne $s.type "LoadBalancer")) }}
     {{- fail (printf "%s.service has settings that the type %s does not take; set its type to LoadBalancer, or remove them" $key $s.type) }}

@@ -6,6 +6,10 @@ bootstrap_node: {{ include "barrage.name" . }}-core-0
 shards: {{ .Values.core.shards }}
 survive: zone
 storage: {cache: {{ div (include "barrage.memory" .Values.core) 4 | max 64 }}MiB, ballast: 256MiB}
+{{- if include "barrage.backup.on" . }}
+{{- $minutes := include "barrage.backup.minutes" . | fromJson }}
+backup: {max_age: {{ mul 2 $minutes.whole }}m{{ with $minutes.settings }}, settings_max_age: {{ mul 2 . }}m{{ end }}}
+{{- end }}
 {{- end }}
 
 {{- define "barrage.core.pod" }}

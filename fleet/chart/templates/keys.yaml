@@ -7,7 +7,7 @@ because Argo CD would create it again.
 automountServiceAccountToken: true
 restartPolicy: Never
 container:
-  args: [fleet, secrets, --namespace={{ .Release.Namespace }}, --name={{ include "barrage.name" . }}, --core-nodes={{ .Values.core.replicas }}]
+  args: [fleet, secrets, --namespace={{ .Release.Namespace }}, --name={{ include "barrage.name" . }}, --core-nodes={{ .Values.core.replicas }}{{ if include "barrage.backup.on" . }}, --backup{{ end }}]
   terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 
@@ -25,7 +25,7 @@ rules:
     resources: [secrets]
     verbs: [get, create, patch, update]
     resourceNames:
-      {{- range list "ca" "tokens" "admin" "filter" "webhooks" "edge-tls" "federation-tls" "operator-tls" }}
+      {{- range list "ca" "tokens" "admin" "filter" "webhooks" "edge-tls" "federation-tls" "operator-tls" "backup-tls" }}
       - {{ $name }}-{{ . }}
       {{- end }}
       {{- range until (int .Values.core.replicas) }}

@@ -22,7 +22,7 @@ host can be a Service, all TCP ports of its namespace are allowed too.
 {{- if .Values.networkPolicy.enabled }}
 {{- $v := .Values }}
 {{- $e := $v.edge }}
-{{- $parts := dict "core" true "edge" true "federation" $v.federation.replicas "predictor" $v.predictor.enabled "keys" $v.keys.create }}
+{{- $parts := dict "core" true "edge" true "federation" $v.federation.replicas "predictor" $v.predictor.enabled "keys" $v.keys.create "backup" (include "barrage.backup.on" .) }}
 {{- $pods := dict }}
 {{- range keys $parts }}
   {{- $_ := set $pods . (printf "{podSelector: {matchLabels: %s}}" (include "barrage.selector" (dict "root" $ "part" .))) }}
@@ -33,6 +33,7 @@ host can be a Service, all TCP ports of its namespace are allowed too.
 {{- if $runs }}
 {{- $this := dict "root" $ "part" $part }}
 {{- $values := get $v $part }}
+{{- $server := not (has $part (list "keys" "backup")) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -40,7 +41,7 @@ kind: NetworkPolicy
 spec:
   podSelector: {matchLabels: {{ include "barrage.selector" $this }}}
   policyTypes: [Ingress, Egress]
-  {{- if ne $part "keys" }}
+  {{- if $server }}
   ingress:
     - ports: [{protocol: TCP, port: 8090}]
       from:
@@ -52,7 +53,7 @@ spec:
 
     {{- if eq $part "core" }}
     - ports: [{protocol: TCP, port: 7000}]
-      from: [{{ $pods.core }}, {{ $pods.edge }}, {{ $pods.federation }}, {{ printf $labelled "operators" }}]
+      from: [{{ $pods.core }}, {{ $pods.edge }}, {{ $pods.federation }}, {{ $pods.backup }}, {{ printf $labelled "operators" }}]
     {{- else if eq $part "edge" }}
     - ports:
         {{- range ternary (list 8080 8081) (list 8443 8444) (empty $e.tlsSecret) }}
@@ -95,9 +96,11 @@ spec:
     - {to: [{{ $pods.edge }}, {{ $pods.federation }}], ports: [{protocol: TCP, port: 8090}]}
     {{- else if and (eq $part "federation") (ne $values.webhooks "none") }}
     - ports: [{protocol: TCP}] # the process itself limits where webhooks lead
+    {{- else if $values.urlSecret }}
+    - ports: [{protocol: TCP}] # the URL is not known here
     {{- end }}
 
-    {{- if ne $part "keys" }}
+    {{- if $server }}
     {{- $c := include "barrage.config" $this | fromYaml }}
     {{- $urls := list ($c.auth).jwks_url ($c.admission).address (($c.filter).hook).address ($c.demand).prometheus }}
     {{- range ($c.auth).issuers }}{{ $urls = append $urls .jwks_url }}{{ end }}

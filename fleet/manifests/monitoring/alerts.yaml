@@ -268,3 +268,14 @@ groups:
           summary: A process will soon be refused by all others
           description: 'Region {{ $labels.region }}: a certificate expires in {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/certificate-expires.md
+      - alert: BarrageBackupTooOld
+        # The timestamp is 0 if there has never been a backup.
+        expr: |
+          time() - max by (region, content) (barrage_core_backup_last_timestamp_seconds)
+          > min by (region, content) (barrage_core_backup_max_age_seconds)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The last good backup is too old, or there is none
+          description: 'Region {{ $labels.region }}, content {{ $labels.content }}: {{ if gt $value 1e9 }}no backup has been taken{{ else }}the last backup is {{ $value | humanizeDuration }} old{{ end }}.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/backup-too-old.md

@@ -8,6 +8,10 @@ tests:
   - name: a busy day, with everything a little below its bounds
     interval: 1m
     input_series:
+      - {series: 'barrage_core_backup_max_age_seconds{region="eu", instance="core-0", content="all"}', values: '600x60'}
+      - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", instance="core-0", content="all"}', values: '-500+60x60'}
+      - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", instance="joining", content="all"}', values: '0x60'}
+      - {series: 'barrage_core_backup_last_timestamp_seconds{region="unscheduled", content="all"}', values: '0x60'}
       - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="0.5"}', values: '0+5900x60'}
       - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="1"}', values: '0+5950x60'}
       - {series: 'barrage_edge_publish_seconds_bucket{region="eu", le="+Inf"}', values: '0+6000x60'}
@@ -372,3 +376,18 @@ tests:
               summary: The replicas of a shard hold different data
               description: 'Shard 1 on core-0. If a majority contradicts this replica, it serves no edges; without a majority, all go on serving. Do not delete its directory: it may be the one that is right.'
               runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-differs.md
+
+  - name: there has never been a whole backup, and those of the settings stop
+    interval: 1m
+    input_series:
+      - {series: 'barrage_core_backup_max_age_seconds{region="eu", content="all"}', values: '600x60'}
+      - {series: 'barrage_core_backup_max_age_seconds{region="eu", content="settings"}', values: '120x60'}
+      - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", content="all"}', values: '0x60'}
+      - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", content="settings"}', values: '0+60x30 1800x30'}
+    promql_expr_test:
+      - expr: count by (alertname, content) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="BarrageBackupTooOld", content="all"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples: [{labels: '{alertname="BarrageBackupTooOld"}', value: 2}]

@@ -184,7 +184,7 @@ func TestValuesReachTheObjects(t *testing.T) {
 }
 
 func TestAReleaseLeavesItsNeighboursAlone(t *testing.T) {
-	other := objects(t, template(t, "fullnameOverride: other"))
+	other := objects(t, template(t, "{fullnameOverride: other, backup: {storage: 5Gi}}"))
 	var look func(path string, v any)
 	look = func(path string, v any) {
 		switch v := v.(type) {
@@ -202,7 +202,7 @@ func TestAReleaseLeavesItsNeighboursAlone(t *testing.T) {
 			}
 		}
 	}
-	for name, o := range objects(t, template(t, "")) {
+	for name, o := range objects(t, template(t, "backup: {storage: 5Gi}")) {
 		if at(o, "metadata", "namespace") != "chat" || other[name] != nil {
 			t.Errorf("%s is outside the namespace, or another release has it too", name)
 		}
@@ -240,6 +240,11 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"image.tag=":                                "set image.tag",
 		"egde.minReplicas=3":                        "egde",
 		"edge.api.service.annotation.a=b":           "annotation",
+		"backup.every=6h":                           "exactly one of",
+		"backup.claim=a,backup.storage=5Gi":         "exactly one of",
+		"backup.claim=a,backup.every=5h":            "every",
+		"backup.claim=a,backup.settingsEvery=24h":   "less than backup.every",
+		"backup.urlSecret=a,backup.keep=3":          "nothing is deleted",
 		"core.replicas=2":                           "replicas",
 		"core.resources.limits.memory=1.5G":         "memory",
 		"edge.ingress.className=nginx":              "host",
@@ -275,7 +280,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 }
 
 func TestNullTurnsOptionalValuesOff(t *testing.T) {
-	if _, err := helm(t, "", "--set=edge.ingress=null,edge.route=null,federation.ingress=null,commonLabels=null"); err != nil {
+	if _, err := helm(t, "", "--set=edge.ingress=null,edge.route=null,federation.ingress=null,commonLabels=null,backup=null"); err != nil {
 		t.Error(err)
 	}
 }

@@ -19,6 +19,8 @@ var differences = map[string]string{
 	"labels and hashes":                  `\.metadata\.(labels\.(barrage\.im/(cluster|region)|app\.kubernetes\.io/)|annotations\.barrage\.im/config)`,
 	"the namespace may be shared":        `^chart .*(barrage\.im/release=|Policy/predictor\.spec\.validations\.1)|Role/predictor\.rules|^\w+ core ingress 7000/TCP pods`,
 	"Helm users expect these values":     `^chart .*(imagePullPolicy=IfNotPresent|spec\.type=ClusterIP)`,
+	"Helm waits for claims, or deletes":  `^chart (Job/backup-volume|PersistentVolumeClaim/backups\.metadata\.annotations\.(helm|argocd))`,
+	"backups serve no metrics":           `^fleet backup ingress 8090`,
 	"the chart pins the shards":          `^chart .*volumeClaimTemplates\.0\.(apiVersion|kind|metadata\.annotations)`,
 	"older versions need these from env": `^fleet .*predictor\.env\.BARRAGE_|^chart .*predictor\.yaml\.(events_url|plan\.max)`,
 }
@@ -30,20 +32,23 @@ var sameNames = strings.NewReplacer(
 	"barrage-monitoring", "barrage", "barrage.chat-", "", "barrage-", "", "core-one", "core", ".cluster.local", "",
 )
 
+const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
+
 func TestTheChartEqualsAFleetOfOneCluster(t *testing.T) {
 	_, key, err := token.NewKey(token.EdDSA)
 	if err != nil {
 		t.Fatal(err)
 	}
 	used := map[string]bool{}
-	for _, c := range []struct{ autoscaler, mode, prometheus, monitors, tlsSecret, scheme string }{
-		{"none", "forecast-only", "", "false", "", "wss"},
-		{"adapter", "publish", "", "false", "edge-public-tls", "quic"},
-		{"keda", "forecast-only", "", "false", "", "wss"},
-		{"keda", "publish", "http://prometheus.monitoring:9090", "true", "edge-public-tls", "quic"},
+	for _, c := range []struct{ autoscaler, mode, prometheus, monitors, tlsSecret, scheme, backup string }{
+		{"none", "forecast-only", "", "false", "", "wss", "storage: 50GiB"},
+		{"adapter", "publish", "", "false", "edge-public-tls", "quic", "claim: mine, every: 6h, settings_every: 15m, keep: 3, secrets: [ca], tolerations: [{key: a}]"},
+		{"keda", "forecast-only", "", "false", "", "wss", "url_secret: bucket, every: 30m, encrypt_to: [" + ageKey + "]"},
+		{"keda", "publish", "http://prometheus.monitoring:9090", "true", "edge-public-tls", "quic", "claim: mine, every: 168h, settings_every: 0s"},
 	} {
 		fill := strings.NewReplacer(
 			"$AUTOSCALER", c.autoscaler, "$MODE", c.mode, "$PROMETHEUS", c.prometheus, "$MONITORS", c.monitors, "$SECRET", c.tlsSecret, "$SCHEME", c.scheme,
+			"$BACKUP", c.backup, "$CHART_BACKUP", strings.NewReplacer("GiB", "Gi", "_e", "E", "_s", "S", "_t", "T").Replace(c.backup),
 			"$TLS", strconv.FormatBool(c.tlsSecret != ""), "$KEY", strconv.Quote(string(key)), "$DIGEST", "sha256:"+strings.Repeat("1", 64),
 		)
 		description, values, _ := strings.Cut(fill.Replace(read(t, "testdata/equal.yaml")), "\n---\n")
@@ -115,7 +120,7 @@ func allowed(policy any) (lines []string) {
 		}
 		return []any{nil}
 	}
-	parts := []any{"core", "edge", "federation", "predictor"}
+	parts := []any{"core", "edge", "federation", "predictor", "backup"}
 	if one := at(policy, "podSelector", "matchLabels", "app.kubernetes.io/name"); one != nil {
 		parts = []any{one}
 	}

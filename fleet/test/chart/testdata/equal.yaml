@@ -15,6 +15,7 @@ edge:
   filter_keys: [$KEY]
 federation: {jwks: https://login.example.com/keys, webhooks: public}
 predictor: {mode: $MODE, autoscaler: $AUTOSCALER, prometheus: "$PROMETHEUS"}
+backup: {cluster: one, $BACKUP}
 options: {service_monitor: $MONITORS}
 regions:
   - name: local
@@ -36,5 +37,6 @@ edge:
   filterKeys: [$KEY]
 federation: {auth: {jwks: https://login.example.com/keys}}
 predictor: {enabled: true, mode: $MODE, autoscaler: $AUTOSCALER, prometheus: "$PROMETHEUS"}
+backup: {$CHART_BACKUP}
 networkPolicy: {apiServerPorts: [443, 6443]}
 monitoring: {podMonitor: {enabled: $MONITORS}, rules: {enabled: $MONITORS}, dashboards: {enabled: $MONITORS}}

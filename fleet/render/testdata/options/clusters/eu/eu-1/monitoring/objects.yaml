@@ -515,6 +515,19 @@ spec:
       for: 15m
       labels:
         severity: warning
+    - alert: BarrageBackupTooOld
+      annotations:
+        description: 'Region {{ $labels.region }}, content {{ $labels.content }}:
+          {{ if gt $value 1e9 }}no backup has been taken{{ else }}the last backup
+          is {{ $value | humanizeDuration }} old{{ end }}.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/backup-too-old.md
+        summary: The last good backup is too old, or there is none
+      expr: |
+        time() - max by (region, content) (barrage_core_backup_last_timestamp_seconds)
+        > min by (region, content) (barrage_core_backup_max_age_seconds)
+      for: 15m
+      labels:
+        severity: warning
   - name: barrage-expected
     rules:
     - expr: vector(1)

@@ -1,0 +1,97 @@
+package spec
+
+import (
+	"fmt"
+	"regexp"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/config"
+)
+
+// Backup schedules backups of the whole fleet, which one cluster takes.
+type Backup struct {
+	Cluster       string        `yaml:"cluster" help:"cluster that takes the backups; empty: none are taken"`
+	Every         time.Duration `yaml:"every" help:"time between whole backups: minutes that divide an hour, hours that divide a day, or 168h"`
+	SettingsEvery time.Duration `yaml:"settings_every" help:"time between backups of the settings alone, if that is less than every; 0s: none"`
+	Keep          int           `yaml:"keep" help:"backups of each kind that stay on the volume"`
+	Storage       config.Bytes  `yaml:"storage" help:"size of a volume for the backups, which is never deleted; or set claim or url_secret"`
+	Claim         string        `yaml:"claim" help:"name of your own PersistentVolumeClaim for the backups"`
+	URLSecret     string        `yaml:"url_secret" help:"name of the Secret whose entry \"url\" is the address for an HTTP PUT; if its path ends in /, the file's name is added"`
+	EncryptTo     []string      `yaml:"encrypt_to" help:"public keys of age (age1…) whose owners can read the backups; empty: no encryption"`
+
+	Env          map[string]string `yaml:"env" help:"environment variables"`
+	SecretEnv    map[string]string `yaml:"secret_env" help:"environment variables from Secrets, as VARIABLE: SECRET/ENTRY"`
+	Secrets      []string          `yaml:"secrets" help:"Secrets that are mounted at /etc/barrage/secrets/NAME"`
+	NodeSelector map[string]string `yaml:"node_selector" help:"labels of the machines that may run its pods"`
+	Tolerations  []Toleration      `yaml:"tolerations" help:"taints that its pods tolerate"`
+}
+
+func (b Backup) process() Process {
+	return Process{Env: b.Env, SecretEnv: b.SecretEnv, Secrets: b.Secrets, NodeSelector: b.NodeSelector, Tolerations: b.Tolerations}
+}
+
+// HasSettings reports whether the settings are also saved between whole backups.
+func (b Backup) HasSettings() bool { return b.SettingsEvery > 0 && b.SettingsEvery < b.Every }
+
+const day = 24 * time.Hour
+
+// Cron returns a schedule with equal intervals that includes a minute of the hour; empty if there is none.
+func Cron(every time.Duration, minute int) string {
+	switch minutes := int(every / time.Minute); {
+	case every <= 0 || every%time.Minute != 0:
+	case every < time.Hour && time.Hour%every == 0:
+		return fmt.Sprintf("%d-59/%d * * * *", minute%minutes, minutes)
+	case every == day:
+		return fmt.Sprintf("%d 3 * * *", minute)
+	case every == 7*day:
+		return fmt.Sprintf("%d 3 * * 0", minute)
+	case every%time.Hour == 0 && day%every == 0:
+		return fmt.Sprintf("%d */%d * * *", minute, minutes/60)
+	}
+	return ""
+}
+
+var recipient = regexp.MustCompile(`^age1[a-z0-9]{58,}$`)
+
+func (c *checker) backup() {
+	b := c.f.Backup
+	if b.Cluster == "" && !c.f.Has("backup") {
+		return
+	}
+	if _, cl := c.f.Cluster(b.Cluster); cl == nil || cl.Voters+cl.Learner == 0 {
+		c.bad("backup.cluster", "%q: name a cluster that has a core node, or remove backup", b.Cluster)
+	}
+	const intervals = "%s: use minutes that divide an hour, hours that divide a day, or 168h"
+	if Cron(b.Every, 0) == "" {
+		c.bad("backup.every", intervals, b.Every)
+	}
+	if key := "backup.settings_every"; b.SettingsEvery != 0 && Cron(b.SettingsEvery, 0) == "" {
+		c.bad(key, intervals, b.SettingsEvery)
+	} else if b.SettingsEvery >= b.Every && c.f.Has(key) {
+		c.bad(key, "whole backups have the settings too: use less than backup.every, or 0s")
+	}
+	c.backupTarget(b)
+	for i, key := range b.EncryptTo {
+		if !recipient.MatchString(key) { // not quoted, because it may be a private key
+			c.bad(fmt.Sprintf("backup.encrypt_to[%d]", i), "want a public key, age1…, as age-keygen -y prints it")
+		}
+	}
+	c.process("backup", b.process())
+}
+
+func (c *checker) backupTarget(b Backup) {
+	switch name := b.Claim + b.URLSecret; {
+	case (b.Storage == 0) == (name == "") || b.Claim != "" && b.URLSecret != "":
+		c.bad("backup", "say where the backups go: set exactly one of storage, claim and url_secret")
+	case name == "" && b.Storage < 1<<30:
+		c.bad("backup.storage", "use 1GiB or more")
+	case b.Claim != "" && !domain.MatchString(name):
+		c.bad("backup.claim", "%q: want the name of a PersistentVolumeClaim", name)
+	case b.URLSecret != "" && !domain.MatchString(name):
+		c.bad("backup.url_secret", "want the name of a Secret, not the URL itself")
+	case b.URLSecret != "" && c.f.Has("backup.keep"):
+		c.bad("backup.keep", "nothing is deleted at a URL: remove keep, and let the storage expire old backups")
+	case b.Keep < 1:
+		c.bad("backup.keep", "%d: use 1 or more", b.Keep)
+	}
+}
