@@ -1,0 +1,136 @@
+package chart_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// A cluster has objects by their paths. It serves as much of the API as Helm's lookup needs.
+type cluster map[string]object
+
+const (
+	sets       = "/apis/apps/v1/namespaces/chat/statefulsets"
+	coreSet    = sets + "/barrage-core"
+	claims     = "/api/v1/namespaces/chat/persistentvolumeclaims/"
+	coreClaim  = claims + "data-barrage-core-"
+	corePod    = "/api/v1/namespaces/chat/pods/barrage-core-"
+	metricsAPI = "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.external.metrics.k8s.io"
+)
+
+func (c cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	o := c[r.URL.Path]
+	if r.URL.Path == sets && c[coreSet] != nil {
+		o = object{"apiVersion": "apps/v1", "kind": "StatefulSetList", "items": []any{c[coreSet]}}
+	}
+	if o == nil {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(o)
+}
+
+// installed returns a cluster that runs a rendered release.
+func installed(t *testing.T, rendered string) cluster {
+	t.Helper()
+	all := objects(t, rendered)
+	c := cluster{
+		"/version": {"major": "1", "minor": "33", "gitVersion": "v1.33.0"}, "/api": {"versions": []string{"v1"}},
+		coreSet: all["StatefulSet/barrage-core"], claims + "barrage-backups": all["PersistentVolumeClaim/barrage-backups"],
+		metricsAPI: all["APIService/v1beta1.external.metrics.k8s.io"],
+	}
+	resources := map[string][]any{}
+	all["Pod"] = object{"apiVersion": "v1", "kind": "Pod"}
+	for _, o := range all {
+		api, kind := o["apiVersion"].(string), o["kind"].(string)
+		resources[api] = append(resources[api], object{"name": strings.ToLower(kind) + "s", "kind": kind, "namespaced": kind != "APIService"})
+	}
+	var groups []any
+	for api, list := range resources {
+		if group, version, has := strings.Cut(api, "/"); has {
+			groups = append(groups, object{"name": group, "versions": []any{object{"groupVersion": api, "version": version}}})
+			c["/apis/"+api] = object{"groupVersion": api, "resources": list}
+		}
+	}
+	c["/apis"], c["/api/v1"] = object{"groups": groups}, object{"groupVersion": "v1", "resources": resources["v1"]}
+	claim := at(c[coreSet], "spec", "volumeClaimTemplates").([]any)[0]
+	for _, i := range []string{"0", "1", "2"} {
+		c[coreClaim+i] = object{
+			"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": at(claim, "spec"), "status": object{"phase": "Bound"},
+			"metadata": object{"name": "data-barrage-core-" + i, "annotations": at(claim, "metadata", "annotations")},
+		}
+		c[corePod+i] = object{"apiVersion": "v1", "kind": "Pod", "status": object{"conditions": []any{object{"type": "Ready", "status": "True"}}}}
+	}
+	return c
+}
+
+func TestChangesAreComparedWithWhatRuns(t *testing.T) {
+	const values = "{backup: {storage: 50Gi}, predictor: {enabled: true, autoscaler: adapter}}"
+	rendered := template(t, values)
+	type steps = []func(cluster)
+	set := func(field string, value any, paths ...string) func(cluster) {
+		return func(c cluster) {
+			keys := strings.Fields(field)
+			for _, path := range paths {
+				at(c[path], keys[:len(keys)-1]...).(object)[keys[len(keys)-1]] = value
+			}
+		}
+	}
+	unready := set("status conditions", []any{object{"type": "Ready", "status": "False"}}, corePod+"1", corePod+"2")
+	deleted := set("metadata deletionTimestamp", "2030-01-01T00:00:00Z", coreClaim+"1", coreClaim+"2")
+	unbound := set("status phase", "Pending", coreClaim+"1", coreClaim+"2")
+	enlarged := set("spec resources requests storage", "1Ti", coreClaim+"0", coreClaim+"1", coreClaim+"2")
+	noSet := func(c cluster) { delete(c, coreSet) }
+	for name, c := range map[string]struct {
+		before       steps
+		set, refusal string
+	}{
+		"first installation": {steps{noSet, func(c cluster) {
+			c[coreClaim+"0"], c[coreClaim+"1"], c[coreClaim+"2"], c[metricsAPI] = nil, nil, nil, nil
+		}}, "core.shards=4", ""},
+		"more":                  {nil, "core.replicas=5,backup.storage=1Ti", ""},
+		"fewer":                 {nil, "core.replicas=1", "barrage core remove barrage-core-2"},
+		"fewer, only down":      {steps{unready}, "core.replicas=1", "delete pvc data-barrage-core-1"},
+		"fewer, still serving":  {steps{deleted}, "core.replicas=1", "lose their majority"},
+		"fewer, removed":        {steps{unready, deleted}, "core.replicas=1", ""},
+		"fewer, never started":  {steps{unready, unbound}, "core.replicas=1", ""},
+		"fewer, on old volumes": {steps{noSet, unready}, "core.replicas=1", "install with the earlier number"},
+		"shards":                {nil, "core.shards=2", "set core.shards to 1"},
+		"shards of old volumes": {steps{noSet}, "core.shards=2", "set core.shards to 1"},
+		"class":                 {nil, "core.storageClass=fast", `set core.storageClass to ""`},
+		"smaller":               {nil, "core.storage=20G", "set core.storage to 20Gi"},
+		"larger":                {nil, "core.storage=1024Gi", "--cascade=orphan"},
+		"larger, half done":     {steps{noSet}, "core.storage=1024Gi", "patch pvc data-barrage-core-2"},
+		"larger, done":          {steps{noSet, enlarged}, "core.storage=1024Gi", ""},
+		"smaller backups":       {nil, "backup.storage=5Gi", "set backup.storage to 50Gi"},
+		"class of backups":      {nil, "backup.storageClass=slow", "keep their class"},
+		"name":                  {nil, "fullnameOverride=chat", "set fullnameOverride to barrage"},
+		"foreign metrics API":   {steps{set("spec service namespace", "shop", metricsAPI)}, "", "belongs to shop/"},
+		"during a restore":      {steps{set("metadata annotations", object{"barrage.im/restore-replicas": "3"}, coreSet)}, "", "first finish it"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			api := installed(t, rendered)
+			for _, step := range c.before {
+				step(api)
+			}
+			server := httptest.NewServer(api)
+			defer server.Close()
+			kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+			text := fmt.Sprintf("current-context: c\ncontexts: [{name: c, context: {cluster: c}}]\nclusters: [{name: c, cluster: {server: %q}}]", server.URL)
+			if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			t.Setenv("KUBECACHEDIR", t.TempDir())
+			_, err := helm(t, values, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kubeconfig="+kubeconfig, "--set="+c.set)
+			if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+				t.Errorf("%v; want %q", err, c.refusal)
+			}
+		})
+	}
+}
