@@ -77,7 +77,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		select {
 		case <-beat.C:
 			if err = s.reportHealth(stream, &told); err == nil {
-				err = stream.Send(&rpc.AttachResponse{})
+				err = stream.Send(s.beat(hello.GetIncarnation()))
 			}
 		case <-told.recheck:
 			err = s.reportHealth(stream, &told)

@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,6 +33,7 @@ import (
 	"github.com/barrage-im/barrage/core/tracing"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/peer/share"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -82,6 +84,8 @@ type Server struct {
 	clocks   *duty.Clocks
 	tables   *duty.Tables
 	networks *networks.Store
+
+	shares atomic.Pointer[share.Table] // nil until followShares has run
 
 	historyReads, fetches, pushes call.Slots
 }
@@ -141,6 +145,7 @@ func (s *Server) Start(node *replica.Node) {
 	s.shards.Open(node)
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
 	s.wg.Go(func() { s.clocks.Run(s.ctx) })
+	s.wg.Go(func() { s.followShares(s.ctx) })
 	s.wg.Go(func() { s.networks.Spread(s.ctx, s.peers) })
 	for _, shard := range node.Shards() {
 		s.wg.Go(func() { s.doDuties(s.ctx, shard) })

@@ -201,6 +201,8 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return c.removeFilter(cmd.Actor, op.RemoveFilter.GetName())
 	case *rpc.ControlCommand_PutRegion:
 		return c.putRegion(cmd.Actor, op.PutRegion)
+	case *rpc.ControlCommand_PauseRebalancing:
+		return c.pauseRebalancing(cmd.Actor, op.PauseRebalancing)
 	case *rpc.ControlCommand_PutDrill:
 		return c.putDrill(cmd.Actor, op.PutDrill.GetDrill())
 	case *rpc.ControlCommand_PutWebhook:

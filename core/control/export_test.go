@@ -86,7 +86,7 @@ func (c *Control) Check() error {
 	}
 	for i, r := range c.regions {
 		if i > 0 && c.regions[i-1].Name >= r.Name || checkRegion(r) != nil || r.SinceMs > c.time ||
-			r.State == rpc.RegionActive && len(r.Endpoints) == 0 && r.Reason == "" {
+			r.State == rpc.RegionActive && len(r.Endpoints) == 0 && r.Reason == "" && !r.RebalancingPaused {
 			return fmt.Errorf("region %v at %d", r, c.time)
 		}
 	}

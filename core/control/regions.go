@@ -20,34 +20,57 @@ func (c *Control) findRegion(name string) (int, bool) {
 	return slices.BinarySearchFunc(c.regions, name, func(r *rpc.Region, n string) int { return cmp.Compare(r.Name, n) })
 }
 
-// putRegion changes the state of a region. A record that says only that a region is active is not kept. Otherwise it
-// would count against MaxRegions, and stay in every list long after the region was removed. The audit log still has
-// the change.
+// putRegion changes the state of a region.
 func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 	if err := checkRegion(in.GetRegion()); err != nil {
 		return err
 	}
 	next := &rpc.Region{Name: in.Region.Name, State: in.Region.State, Endpoints: in.Region.Endpoints, Reason: in.Region.Reason, SinceMs: c.day.Of(c.time)}
-	i, ok := c.findRegion(next.Name)
-	was := &rpc.Region{Name: next.Name, State: rpc.RegionActive}
-	if ok {
-		was = c.regions[i]
+	was, err := c.region(next.Name)
+	if err != nil {
+		return err
 	}
+	next.RebalancingPaused = was.RebalancingPaused
 	if next.State == was.State {
 		next.SinceMs = was.SinceMs
 	}
-	known := c.populatedRegions()
-	kept := next.State != rpc.RegionActive || len(next.Endpoints) > 0 || next.Reason != ""
 	switch {
-	case !ok && !slices.Contains(known, next.Name): // probably a typing error
-		return protocol.Errorf(protocol.NotFound, "unknown region %.80q; known regions: %s", next.Name, strings.Join(known, " "))
 	case in.Expect != "" && in.Expect != was.State && !(in.Expect == rpc.RegionDraining && was.State == rpc.RegionDrained): // drained follows draining without an operator's decision
 		return protocol.Errorf(protocol.EpochChanged, "region %s is %s, not %.80s: another operator has changed it; check its state before you try again", next.Name, was.State, in.Expect)
-	case was.State == rpc.RegionActive && next.State != rpc.RegionActive && !c.otherActiveRegion(next.Name, known):
+	case was.State == rpc.RegionActive && next.State != rpc.RegionActive && !c.otherActiveRegion(next.Name, c.populatedRegions()):
 		return protocol.Errorf(protocol.Forbidden,
 			"%s is the last active region, so its clients could not reconnect anywhere: return another region to service first", next.Name)
 	case proto.Equal(was, next):
 		return nil
+	}
+	if err := c.storeRegion(next); err != nil {
+		return err
+	}
+	if next.State != was.State {
+		c.noteRegionChange(next, was.State)
+	}
+	c.record(actor, "put_region", describeRegion(next))
+	return nil
+}
+
+// region returns the record of a region, or what a region without one counts as.
+func (c *Control) region(name string) (*rpc.Region, *protocol.Error) {
+	if i, ok := c.findRegion(name); ok {
+		return c.regions[i], nil
+	}
+	if known := c.populatedRegions(); !slices.Contains(known, name) { // probably a typing error
+		return nil, protocol.Errorf(protocol.NotFound, "unknown region %.80q; known regions: %s", name, strings.Join(known, " "))
+	}
+	return &rpc.Region{Name: name, State: rpc.RegionActive}, nil
+}
+
+// storeRegion stores a changed region. A record that says only that a region is active is not kept. Otherwise it
+// would count against MaxRegions, and stay in every list long after the region was removed. The audit log still has
+// the change.
+func (c *Control) storeRegion(next *rpc.Region) *protocol.Error {
+	i, ok := c.findRegion(next.Name)
+	kept := next.State != rpc.RegionActive || len(next.Endpoints) > 0 || next.Reason != "" || next.RebalancingPaused
+	switch {
 	case ok && kept:
 		c.regions[i] = next
 	case ok:
@@ -63,10 +86,40 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 	} else {
 		c.batch.Delete(regionKey(next.Name))
 	}
-	if next.State != was.State {
-		c.noteRegionChange(next, was.State)
+	return nil
+}
+
+// RebalancingAllowed returns the error for a cluster whose level has no rebalancing, or nil.
+func RebalancingAllowed(level uint32) *protocol.Error {
+	if level >= rpc.LevelRebalancing {
+		return nil
 	}
-	c.record(actor, "put_region", describeRegion(next))
+	return protocol.Errorf(protocol.Forbidden,
+		"rebalancing begins at level %d of the cluster, which uses level %d: see barrage core level; to keep it off from the start, set rebalance: false on the edges", rpc.LevelRebalancing, level)
+}
+
+// pauseRebalancing pauses or resumes rebalancing in a region.
+func (c *Control) pauseRebalancing(actor string, in *rpc.PauseRebalancing) *protocol.Error {
+	if err := RebalancingAllowed(c.Level()); err != nil {
+		return err
+	}
+	if tooLong(in.GetReason()) {
+		return protocol.Errorf(protocol.BadArgument, "the reason must have at most %d bytes", maxText)
+	}
+	was, err := c.region(in.GetRegion())
+	if err != nil || was.RebalancingPaused == in.Paused {
+		return err
+	}
+	next := proto.CloneOf(was)
+	next.RebalancingPaused = in.Paused
+	if err := c.storeRegion(next); err != nil {
+		return err
+	}
+	action := "resume_rebalancing"
+	if in.Paused {
+		action = "pause_rebalancing"
+	}
+	c.record(actor, action, strings.TrimSuffix(in.Region+": "+in.Reason, ": "))
 	return nil
 }
 

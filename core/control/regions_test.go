@@ -126,3 +126,29 @@ func TestRegionsAreBounded(t *testing.T) {
 		t.Errorf("%v", e.Results)
 	}
 }
+
+func TestAPauseOfRebalancingLastsUntilItIsResumed(t *testing.T) {
+	pause := func(region string, paused bool, reason string) *rpc.ControlCommand {
+		return &rpc.ControlCommand{Actor: "ann", Op: &rpc.ControlCommand_PauseRebalancing{
+			PauseRebalancing: &rpc.PauseRebalancing{Region: region, Paused: paused, Reason: reason},
+		}}
+	}
+	r := level2(t)
+	name := r.State().Nodes[0].Region
+	if got := codes(r.must(t, 1000, pause(name, true, ""))); got != "forbidden" {
+		t.Errorf("at level 2: %s", got)
+	}
+	r.must(t, 1000, putNode(levelNode("n1", 3, nil)), raiseLevel(3))
+	before := uint64(len(r.Audit(0, 0)))
+	got := codes(r.must(t, 2000, pause("mars", true, ""), pause(name, true, strings.Repeat("x", 300)),
+		pause(name, true, "cup final"), pause(name, true, "again"), putRegion(region(name, "active"), "")))
+	if r.reload(t); got != "not_found bad_argument ok ok ok" || !rpc.RegionOf(r.State(), name).GetRebalancingPaused() {
+		t.Errorf("%s, with the regions %v", got, r.State().Regions)
+	}
+	r.must(t, 3000, pause(name, false, ""))
+	r.reload(t)
+	log := r.Audit(before, 0)
+	if len(r.State().Regions) != 0 || len(log) != 2 || log[0].Detail != name+": cup final" || log[1].Action != "resume_rebalancing" {
+		t.Errorf("regions %v, audit log %v", r.State().Regions, log)
+	}
+}

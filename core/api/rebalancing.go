@@ -1,0 +1,49 @@
+package api
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/protocol/peer/share"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// followShares calculates the shares once for all edges, until ctx ends. It has its own goroutine,
+// because a beat must not wait for the control replica.
+func (s *Server) followShares(ctx context.Context) {
+	tick := time.NewTicker(beatEvery / 2)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		var state *rpc.ControlState // shards.State does not follow the numbers of sessions
+		s.shards.ViewControl(func(c *control.Control) { state = c.State() })
+		s.shares.Store(share.New(state))
+	}
+}
+
+// beat returns the frame that tells an edge that this node is there, with the edge's share if it has one.
+func (s *Server) beat(incarnation uint64) *rpc.AttachResponse {
+	if table := s.shares.Load(); table != nil {
+		if own := table.Of(incarnation, rand.New(rand.NewPCG(rand.Uint64(), 0))); own != nil {
+			return &rpc.AttachResponse{Frame: &rpc.AttachResponse_Share{Share: own}}
+		}
+	}
+	return &rpc.AttachResponse{}
+}
+
+// SetRebalancing pauses or resumes rebalancing. It checks the level first, because older replicas would stop at the command.
+func (o operatorService) SetRebalancing(ctx context.Context, req *rpc.PauseRebalancing) (*rpc.ControlResult, error) {
+	if err := control.RebalancingAllowed(o.s.shards.Control().Level()); err != nil {
+		return call.Refusal(err.Code, err.Message), nil
+	}
+	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseRebalancing{PauseRebalancing: proto.CloneOf(req)}})
+}

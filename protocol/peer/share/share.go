@@ -1,0 +1,120 @@
+// Package share calculates each edge's fair share of its region's clients. Core nodes send the
+// result to their edges, which decide what to do about it. The package is pure.
+package share
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// maxTargets is how many emptier edges one share names, however large the region is.
+const maxTargets = 8
+
+// A Table has the shares of all edges in one control state. It is never changed.
+type Table struct {
+	members map[uint64]*member // by incarnation
+}
+
+// A pool is the edges of a region that serve the same transports.
+type pool struct {
+	members       []*member
+	id            uint64
+	hold, moving  bool
+	left, arrived uint32
+
+	targets []uint64 // incarnations of the members below their share
+	lack    []uint64 // sessions that the targets up to this index lack together
+}
+
+type member struct {
+	*rpc.Edge
+	pool *pool
+	fair uint32
+}
+
+// New calculates the shares.
+func New(state *rpc.ControlState) *Table {
+	held := map[string]bool{}
+	for _, r := range state.GetRegions() {
+		held[r.GetName()] = r.GetRebalancingPaused() || r.GetState() != rpc.RegionActive
+	}
+	type key struct{ region, schemes string }
+	t, pools := &Table{members: map[uint64]*member{}}, map[key]*pool{}
+	for _, e := range state.GetEdges() {
+		if e.GetDraining() { // its clients are about to change all numbers
+			held[e.GetRegion()] = true
+			continue
+		}
+		if s := e.GetLoad().GetState(); s == rpc.EdgeLoad_OFF || s == rpc.EdgeLoad_UNAVAILABLE {
+			continue
+		}
+		k := key{e.GetRegion(), schemes(e.GetEndpoints())}
+		if pools[k] == nil {
+			pools[k] = &pool{}
+		}
+		m := &member{Edge: e, pool: pools[k]}
+		m.pool.members = append(m.pool.members, m)
+		t.members[e.GetIncarnation()] = m
+	}
+	for k, p := range pools {
+		p.hold = held[k.region]
+		p.divide()
+	}
+	return t
+}
+
+func schemes(urls []string) string {
+	list := make([]string, len(urls))
+	for i, url := range urls {
+		list[i], _, _ = strings.Cut(url, ":")
+	}
+	slices.Sort(list)
+	return strings.Join(slices.Compact(list), " ")
+}
+
+// divide shares out the sessions by capacity. An edge without a limit counts like the largest one.
+func (p *pool) divide() {
+	largest := uint32(1)
+	for _, m := range p.members {
+		largest = max(largest, m.GetLoad().GetCapacity())
+	}
+	weight := func(m *member) float64 { return float64(cmp.Or(m.GetLoad().GetCapacity(), largest)) }
+	var sessions, weights float64
+	for _, m := range p.members {
+		sessions += float64(m.GetSessions())
+		weights += weight(m)
+	}
+	var lack uint64
+	for _, m := range p.members {
+		m.fair = uint32(sessions * weight(m) / weights)
+		p.id += m.GetIncarnation()
+		p.moving = p.moving || m.GetLoad().GetState() == rpc.EdgeLoad_MOVING
+		p.left += m.GetLoad().GetLeft()
+		if wanted := min(m.fair, cmp.Or(m.GetLoad().GetCapacity(), m.fair)); m.GetSessions() < wanted {
+			lack += uint64(wanted - m.GetSessions())
+			p.targets, p.lack = append(p.targets, m.GetIncarnation()), append(p.lack, lack)
+			p.arrived += m.GetLoad().GetArrived()
+		}
+	}
+}
+
+// Of returns the share of an edge, or nil if the edge takes no part in rebalancing.
+func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
+	m := t.members[incarnation]
+	if m == nil {
+		return nil
+	}
+	p := m.pool
+	s := &rpc.Share{Fair: m.fair, Sessions: m.GetSessions(), Pool: p.id, Hold: p.hold, Moving: p.moving, Left: p.left, Arrived: p.arrived}
+	if s.Sessions > s.Fair && len(p.targets) > 0 {
+		for range maxTargets {
+			i, _ := slices.BinarySearch(p.lack, 1+random.Uint64N(p.lack[len(p.lack)-1]))
+			s.Targets = append(s.Targets, p.targets[i])
+		}
+	}
+	return s
+}
