@@ -148,25 +148,31 @@ func (a *API) put(ctx context.Context, name, state, reason string, check func(*r
 	return a.change(ctx, r.State, &rpc.Region{Name: name, State: state, Reason: reason, Endpoints: rpc.RegionOf(s.State, name).GetEndpoints()})
 }
 
-// change stores a region if its state is still expect. The core node that answers may be
-// behind the leader, so change then waits until that node has the change too.
+// change stores a region if its state is still expect.
 func (a *API) change(ctx context.Context, expect string, to *rpc.Region) (*region.Region, error) {
 	res, err := a.core.SetRegion(ctx, &rpc.PutRegion{Region: to, Expect: expect})
 	if err := failure(res, err); err != nil {
 		return nil, err
 	}
+	return a.changed(ctx, to.GetName(), func(now *rpc.Region) bool {
+		return now.GetState() == to.GetState() && now.GetReason() == to.GetReason() && slices.Equal(now.GetEndpoints(), to.GetEndpoints())
+	})
+}
+
+// changed returns a region after a change. The core node that answers may be behind the
+// leader, so it waits until the change has arrived there.
+func (a *API) changed(ctx context.Context, name string, arrived func(*rpc.Region) bool) (*region.Region, error) {
 	for began := time.Now(); ; {
 		s := a.cluster.Refresh(ctx)
 		if s.Err != nil {
 			return nil, &Problem{Status: 503, Code: "not_shown", Message: "the change was made, but its result cannot be read: " + s.Err.Error()}
 		}
-		now := rpc.RegionOf(s.State, to.GetName())
+		now := rpc.RegionOf(s.State, name)
 		if now == nil { // core stores nothing about a region that has always been active
 			now = &rpc.Region{State: rpc.RegionActive}
 		}
-		arrived := now.GetState() == to.GetState() && now.GetReason() == to.GetReason() && slices.Equal(now.GetEndpoints(), to.GetEndpoints())
-		if arrived || time.Since(began) > rpc.Hearsay {
-			return find(s, to.GetName())
+		if arrived(now) || time.Since(began) > rpc.Hearsay {
+			return find(s, name)
 		}
 		select {
 		case <-time.After(lookEvery):
@@ -195,4 +201,21 @@ func (a *API) setEndpoints(ctx context.Context, in *setEndpointsIn) (*region.Reg
 		return nil, err
 	}
 	return a.change(ctx, r.State, &rpc.Region{Name: r.Name, State: r.State, Reason: r.Reason, Endpoints: in.Endpoints})
+}
+
+type setRebalancingIn struct {
+	Region string `path:"region"`
+	Paused *bool  `json:"paused" doc:"true pauses, false resumes"`
+	Reason string `json:"reason,omitempty" doc:"why, for the audit log"`
+}
+
+func (a *API) setRebalancing(ctx context.Context, in *setRebalancingIn) (*region.Region, error) {
+	if in.Paused == nil {
+		return nil, rest.Invalid("set paused to true or false")
+	}
+	res, err := a.core.SetRebalancing(ctx, &rpc.PauseRebalancing{Region: in.Region, Paused: *in.Paused, Reason: in.Reason})
+	if err := failure(res, err); err != nil {
+		return nil, err
+	}
+	return a.changed(ctx, in.Region, func(now *rpc.Region) bool { return now.GetRebalancingPaused() == *in.Paused })
 }

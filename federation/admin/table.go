@@ -21,6 +21,7 @@ func (a *API) table() []route {
 		op(access.Operator, "POST /v1/regions/{region}/return", "Return the region to service.", a.returnRegion),
 		op(access.Operator, "POST /v1/regions/{region}/lose", "Mark the region as lost, because it can no longer be reached.", a.lose),
 		op(access.Operator, "PUT /v1/regions/{region}/endpoints", "Set the client URLs of the region's load balancers; with an empty list, clients get the URLs of its edges.", a.setEndpoints),
+		op(access.Operator, "PUT /v1/regions/{region}/rebalancing", "Pause or resume the rebalancing of clients between the region's edges.", a.setRebalancing),
 
 		op(access.Viewer, "GET /v1/nodes", "All core nodes.", a.listNodes),
 		op(access.Viewer, "GET /v1/edges", "All edges that are attached to core.", a.listEdges),

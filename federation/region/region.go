@@ -6,6 +6,7 @@ package region
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -31,6 +32,8 @@ type Region struct {
 	Nodes     []Node     `json:"nodes"`
 	Edges     []Edge     `json:"edges"`
 
+	Rebalancing string `json:"rebalancing" doc:"on, paused, or off while the cluster's level is below 3"`
+
 	balanced bool // Endpoints are those of load balancers
 }
 
@@ -53,6 +56,8 @@ type Edge struct {
 	Endpoints []string `json:"endpoints"`
 	Sessions  uint64   `json:"sessions"`
 	Draining  bool     `json:"draining,omitempty" doc:"it redirects its clients, because it is stopping or its region is not active"`
+
+	Rebalancing string `json:"rebalancing" doc:"idle; moving: it asks clients to move; waiting: it has too many, and none may be asked; stuck: they do not reach the emptier edges; unavailable: core does not serve it; off"`
 }
 
 // Shard is a group of replicas; number 0 is control.
@@ -72,6 +77,7 @@ func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
 		r := regions[name]
 		if r == nil {
 			r = &Region{Name: name, State: rpc.RegionActive, Endpoints: []string{}, Obstacles: []Obstacle{}, Nodes: []Node{}, Edges: []Edge{}}
+			r.Rebalancing = rebalancing(state, name)
 			regions[name] = r
 		}
 		return r
@@ -112,7 +118,7 @@ func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
 		r := at(e.GetRegion())
 		r.Edges = append(r.Edges, Edge{
 			Name: e.GetName(), Region: e.GetRegion(), Endpoints: append([]string{}, e.GetEndpoints()...),
-			Sessions: uint64(e.GetSessions()), Draining: e.GetDraining(),
+			Sessions: uint64(e.GetSessions()), Draining: e.GetDraining(), Rebalancing: strings.ToLower(e.GetLoad().GetState().String()),
 		})
 		r.Sessions += uint64(e.GetSessions())
 	}
@@ -134,6 +140,16 @@ func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
 		r.Emptied = v.isEmpty(r)
 	}
 	return v
+}
+
+func rebalancing(state *rpc.ControlState, region string) string {
+	switch {
+	case state.GetLevel() < rpc.LevelRebalancing:
+		return "off"
+	case rpc.RegionOf(state, region).GetRebalancingPaused():
+		return "paused"
+	}
+	return "on"
 }
 
 // Region returns a region by name; nil if there is none.

@@ -57,6 +57,12 @@ func Command() *cli.Command {
 				Examples: "barrage region endpoints eu wss://eu.example.com/v1/ws",
 				Action:   operator.Do(plain, endpoints), Refused: refused,
 			},
+			{
+				Name: "rebalance", Args: "REGION pause|resume", Summary: "Pause or resume the rebalancing of clients between a region's edges",
+				About:    "An edge with clearly more than its share asks some clients to move. A pause lasts until you\nresume, and does not affect drains. The reason goes to the audit log.",
+				Examples: "barrage region rebalance eu pause --reason 'cup final'\nbarrage region rebalance eu resume",
+				Action:   operator.Do(reasonOptions{Options: plain}, rebalance), Refused: refused,
+			},
 		},
 	}
 }
@@ -168,4 +174,19 @@ func endpoints(ctx context.Context, c operator.Call, _ *operator.Options) error 
 		return say(ctx, c, "clients of %s connect directly to its edges", v.Region)
 	}
 	return say(ctx, c, "clients of %s connect through %d endpoints", v.Region, len(urls))
+}
+
+func rebalance(ctx context.Context, c operator.Call, o *reasonOptions) error {
+	state, ok := map[string]string{"pause": "paused", "resume": "on"}[c.Args[1]]
+	if !ok {
+		return ops.Usagef("unknown action %q: use pause or resume, after the region", c.Args[1])
+	}
+	res, err := c.Core.SetRebalancing(ctx, &rpc.PauseRebalancing{Region: c.Args[0], Paused: state == "paused", Reason: o.Reason})
+	if err != nil {
+		return err
+	}
+	if err := res.Err(); err != nil {
+		return err
+	}
+	return c.Printf(map[string]string{"region": c.Args[0], "rebalancing": state}, "rebalancing in %s is %s", c.Args[0], state)
 }

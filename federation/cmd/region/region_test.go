@@ -127,7 +127,7 @@ func TestRegionsAreShown(t *testing.T) {
 	}
 	out, err = run(t, flags, "show", "eu")
 	want = []string{
-		"region eu", "state active", "since -", "reason -", "endpoints those of its edges", "node c-eu, voter, leads 2 shards",
+		"region eu", "state active", "since -", "reason -", "endpoints those of its edges", "rebalance off", "node c-eu, voter, leads 2 shards",
 		"edge e-eu-1, 4 sessions, accepts clients", "edge e-eu-2, 0 sessions, accepts clients",
 		"obstacle control and shard 1 would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running",
 	}

@@ -28,7 +28,8 @@ type regionView struct {
 	Nodes     []nodeView `json:"nodes"`
 	Edges     []edgeView `json:"edges"`
 
-	Obstacles []regions.Obstacle `json:"obstacles"` // reasons not to drain it
+	Rebalancing string             `json:"rebalancing"`
+	Obstacles   []regions.Obstacle `json:"obstacles"` // reasons not to drain it
 
 	emptied    bool // it is draining, and nothing is left
 	leaderless int  // shards of the cluster without a known leader, which may be here
@@ -44,6 +45,8 @@ type edgeView struct {
 	Edge     string `json:"edge"`
 	Sessions uint32 `json:"sessions"`
 	Draining bool   `json:"draining"` // it redirects its clients
+
+	Rebalancing string `json:"rebalancing"`
 }
 
 // viewRegions returns all regions, by name, that have a node, an edge or a state.
@@ -61,7 +64,7 @@ func viewRegions(st *rpc.ClusterStatusResponse) []regionView {
 			Region: r.Name, State: r.State, Since: r.Since, Reason: r.Reason, Sessions: uint32(r.Sessions),
 			Endpoints: append([]string{}, rpc.RegionOf(state, r.Name).GetEndpoints()...),
 			Leads:     []uint32{}, Bound: []uint32{}, Nodes: []nodeView{}, Edges: []edgeView{},
-			Obstacles: r.Obstacles, emptied: r.Emptied, leaderless: leaderless,
+			Rebalancing: r.Rebalancing, Obstacles: r.Obstacles, emptied: r.Emptied, leaderless: leaderless,
 		}
 		for _, n := range r.Nodes {
 			node := nodeView{Node: n.ID, Votes: n.Voter, Leads: []uint32{}}
@@ -77,7 +80,7 @@ func viewRegions(st *rpc.ClusterStatusResponse) []regionView {
 			v.Nodes, v.Leads = append(v.Nodes, node), append(v.Leads, node.Leads...)
 		}
 		for _, e := range r.Edges {
-			v.Edges = append(v.Edges, edgeView{Edge: e.Name, Sessions: uint32(e.Sessions), Draining: e.Draining})
+			v.Edges = append(v.Edges, edgeView{Edge: e.Name, Sessions: uint32(e.Sessions), Draining: e.Draining, Rebalancing: e.Rebalancing})
 		}
 		slices.Sort(v.Leads)
 		slices.Sort(v.Bound)
@@ -110,6 +113,14 @@ func since(v regionView) string {
 	return human.Time(*v.Since)
 }
 
+var rebalancingNotes = map[string]string{
+	"off":         ", takes no part in rebalancing",
+	"unavailable": ", is not served well by core",
+	"moving":      ", asks some to move",
+	"waiting":     ", has too many, but none can be asked to move now",
+	"stuck":       ", has too many, but moved clients do not reach the emptier edges: check the load balancer",
+}
+
 func writeRegion(w io.Writer, v regionView) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name, format string, args ...any) { _, _ = fmt.Fprintf(t, name+"\t"+format+"\n", args...) } // Flush returns any error
@@ -118,6 +129,7 @@ func writeRegion(w io.Writer, v regionView) error {
 	row("since", "%s", since(v))
 	row("reason", "%s", cmp.Or(operator.Printable(v.Reason), "-"))
 	row("endpoints", "%s", cmp.Or(operator.Printable(strings.Join(v.Endpoints, " ")), "those of its edges"))
+	row("rebalance", "%s", v.Rebalancing)
 	for _, n := range v.Nodes {
 		votes := "voter"
 		if !n.Votes {
@@ -129,6 +141,9 @@ func writeRegion(w io.Writer, v regionView) error {
 		takes := "accepts clients"
 		if e.Draining {
 			takes = "redirects clients"
+		}
+		if v.Rebalancing != "off" {
+			takes += rebalancingNotes[e.Rebalancing]
 		}
 		row("edge", "%s, %s, %s", operator.Printable(e.Edge), human.Count(e.Sessions, "session", "sessions"), takes)
 	}

@@ -317,6 +317,23 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		})
 	})
 
+	await.True(t, "rebalancing is on", func() bool { return o.region(t, "eu")["rebalancing"] == "on" })
+	for _, c := range []struct {
+		role, region, body string
+		status             int
+		state              string
+	}{
+		{"viewer", "eu", `{"paused":true}`, http.StatusForbidden, "on"},
+		{"operator", "mars", `{"paused":true}`, http.StatusNotFound, "on"},
+		{"operator", "eu", `{"paused":true,"reason":"cup final"}`, http.StatusOK, "paused"},
+		{"operator", "eu", `{}`, http.StatusBadRequest, "paused"},
+		{"operator", "eu", `{"paused":false}`, http.StatusOK, "on"},
+	} {
+		if code, answer := o.ask(t, "olga", c.role, "PUT /v1/regions/"+c.region+"/rebalancing", c.body); code != c.status {
+			t.Errorf("%v: %d %v", c, code, answer)
+		}
+		await.True(t, "rebalancing is "+c.state, func() bool { return o.region(t, "eu")["rebalancing"] == c.state })
+	}
 	if code, _ := o.ask(t, "vic", "viewer", "POST /v1/regions/eu/drain", ""); code != http.StatusForbidden || o.region(t, "eu")["state"] != "active" {
 		t.Errorf("a viewer drains a region: %d", code)
 	}
