@@ -38,7 +38,8 @@ type Config struct {
 	Drain      time.Duration `yaml:"drain" help:"time over which clients are asked to move when this edge stops, or its region is drained"`
 	WriteStall time.Duration `yaml:"write_stall" help:"close a connection that accepts no bytes for this long"`
 
-	Compress bool `yaml:"compress" help:"compress the messages of large rooms for WebSocket clients that offer permessage-deflate; --compress=false turns it off"`
+	Compress  bool `yaml:"compress" help:"compress the messages of large rooms for WebSocket clients that offer permessage-deflate; --compress=false turns it off"`
+	Rebalance bool `yaml:"rebalance" help:"ask clients to move when this edge has clearly more than its share of the region, and take those of other edges; --rebalance=false turns it off"`
 
 	Listen    Listen           `yaml:"listen"`
 	Proxy     proxy.Config     `yaml:"proxy"`
@@ -85,7 +86,7 @@ func Default() Config {
 	return Config{
 		Name: name, Region: "local", Core: []string{"127.0.0.1:7000"}, TLS: "edge-tls",
 		Lease: 15 * time.Second, Hold: time.Second, CoreAge: 10 * time.Minute, Drain: 20 * time.Second, WriteStall: 10 * time.Second,
-		Listen: Listen{HTTP: "127.0.0.1:8080"}, Compress: true,
+		Listen: Listen{HTTP: "127.0.0.1:8080"}, Compress: true, Rebalance: true,
 		Auth: auth.Default(), Limits: Limits{session.Default(), rooms.DefaultLimits()}, Adaptive: monitor.Default(),
 		Tails: hub.Default(), Filter: rules.Default(), Admission: admission.Default(),
 		Ops: ops.Config{Listen: "127.0.0.1:8090"}, Log: ops.DefaultLog(),

@@ -285,7 +285,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 		verifier = anonymous{e.verifier}
 	}
 	if e.sessions, err = session.New(limits, session.Options{
-		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain,
+		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain, Rebalance: cfg.Rebalance,
 		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router,
 		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage,
 		Log: opts.Log, Registry: opts.Registry,

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/admission"
@@ -17,10 +16,6 @@ import (
 // version is the newest protocol version that this server supports.
 const version = 1
 
-// resumeUser separates a session's id from its user in connected.resume. The user is only
-// there if guests are allowed.
-const resumeUser = "/"
-
 // connect handles the first command of a connection.
 func (s *Session) connect(id uint64, c *wire.Connect) {
 	if !s.is(handshaking) {
@@ -31,8 +26,8 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.end(protocol.Errorf(protocol.CloseVersion, "protocol version %d is not supported; use version %d", c.GetVersion(), version))
 		return
 	}
-	_, was, _ := strings.Cut(c.GetResume(), resumeUser)
-	claims, err := s.authenticate(c.GetToken(), was)
+	last := parseResume(c.GetResume())
+	claims, err := s.authenticate(c.GetToken(), last.user)
 	if err != nil {
 		s.end(err)
 		return
@@ -65,9 +60,10 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	if !claims.Expires.IsZero() {
 		s.srv.wheel.add(s, claims.Expires.Add(s.srv.cfg.ExpiryGrace))
 	}
-	resume := name
+	mark, next := s.srv.arrived(last)
+	next.session = name
 	if _, guests := s.srv.Verifier.(Host); guests {
-		resume += resumeUser + claims.User
+		next.user = claims.User
 	}
 	cfg := &s.srv.cfg
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
@@ -77,9 +73,12 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 			Outstanding: uint32(cfg.Outstanding), History: protocol.MaxHistory, KeyWindowMs: uint32(protocol.KeyWindow.Milliseconds()),
 			FrameRate: uint32(cfg.FrameRate), FrameBurst: uint32(cfg.FrameBurst),
 		},
-		Heartbeat: s.beginHeartbeat(c, claims.User),
-		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.OtherEndpoints(s.udp), Resume: resume, TimeMs: time.Now().UnixMilli(),
+		Heartbeat: s.beginHeartbeat(c, claims.User, last.session),
+		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.OtherEndpoints(s.udp), Resume: next.String(), TimeMs: time.Now().UnixMilli(),
 	}}})
+	s.mu.Lock()
+	s.greeted, s.mark = true, mark
+	s.mu.Unlock()
 	s.endIfRevoked(claims)
 }
 

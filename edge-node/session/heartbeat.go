@@ -1,7 +1,6 @@
 package session
 
 import (
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
@@ -10,14 +9,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// beginHeartbeat starts the heartbeat of a new connection and returns its policy.
-func (s *Session) beginHeartbeat(c *wire.Connect, user string) *wire.HeartbeatPolicy {
+// beginHeartbeat starts the heartbeat of a new connection and returns its policy. resumes is the
+// id of the session that it continues.
+func (s *Session) beginHeartbeat(c *wire.Connect, user, resumes string) *wire.HeartbeatPolicy {
 	adapts := s.srv.Heartbeats.Adapts(c)
 	if adapts && c.GetHeartbeat().GetLost() != nil {
-		s.srv.users.closeLost(user, c.GetResume())
+		s.srv.users.closeLost(user, resumes)
 	}
-	who := monitor.Client{User: user, Source: user}
-	who.Resumes, _, _ = strings.Cut(c.GetResume(), resumeUser)
+	who := monitor.Client{User: user, Source: user, Resumes: resumes}
 	if _, guests := s.srv.Verifier.(Host); guests && s.address != "" {
 		who.Source = s.address // one client can be any number of guests
 	}

@@ -34,6 +34,7 @@ func (s *Session) publishing() *publisher {
 
 // publish sends a message to core. The client gets its reply when core has answered.
 func (s *Session) publish(m *protocol.Publish) {
+	s.published.Store(uint32(seconds(s.beat.HeardAt())))
 	if err := s.publishing().submit(m); err != nil {
 		s.refuse(m.ID, err)
 	}

@@ -53,6 +53,8 @@ type Options struct {
 	Region, Edge string // identify this edge
 	// RegionDrain is the time over which clients are asked to move when the region is drained.
 	RegionDrain time.Duration
+	// Rebalance lets the edge give clients to emptier edges, and take them from fuller ones.
+	Rebalance bool
 
 	Core       *upstream.Client
 	Hub        *hub.Hub
@@ -80,6 +82,7 @@ type Server struct {
 	count     atomic.Int64
 	draining  atomic.Bool
 	wheel     wheel
+	balance   balance
 
 	ctx    context.Context //nolint:containedctx // the server's lifetime, for work that sessions start
 	cancel context.CancelFunc
@@ -106,6 +109,9 @@ func New(cfg Config, o Options) (_ *Server, err error) {
 	s.done.Go(s.watchPolicies)
 	s.done.Go(s.watchCore)
 	s.done.Go(s.watchDisconnects)
+	if o.Rebalance {
+		s.done.Go(s.watchShare)
+	}
 	if o.Outage != nil {
 		o.Outage.After(s.restored)
 	}

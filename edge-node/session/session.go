@@ -3,11 +3,13 @@ package session
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/rebalance"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/transport"
@@ -41,22 +43,26 @@ type Session struct {
 
 	due int64 // owned by the wheel: the slot that the session is in
 
+	published atomic.Uint32 // rebalance.Time of the last publish
+
 	// rights is held while the client's rights are checked. A token, a policy and a
 	// sanction may change at the same time, and the last check must see all changes. It is
 	// taken before mu.
 	rights sync.Mutex
 
-	mu     sync.Mutex // guards the fields below
-	phase  phase
-	open   int32 // publishes and moderators' commands that core has not answered
-	large  int32 // how many bytes of out came from pushLarge
-	claims *auth.Claims
-	beat   monitor.Conn
-	id     string
-	out    []byte        // frames that wait for the connection
-	pages  *pageQueue    // nil unless pages have been asked for
-	admit  []*hub.Member // members whose joined reply is in out
-	rooms  []joinedRoom  // rooms joined or being joined
+	mu      sync.Mutex // guards the fields below
+	phase   phase
+	greeted bool // the reply to connect has been queued
+	mark    rebalance.Mark
+	open    int32 // publishes and moderators' commands that core has not answered
+	large   int32 // how many bytes of out came from pushLarge
+	claims  *auth.Claims
+	beat    monitor.Conn
+	id      string
+	out     []byte        // frames that wait for the connection
+	pages   *pageQueue    // nil unless pages have been asked for
+	admit   []*hub.Member // members whose joined reply is in out
+	rooms   []joinedRoom  // rooms joined or being joined
 }
 
 // A joinedRoom is a room that the session has joined or is joining.
@@ -162,7 +168,7 @@ func (s *Session) OnClose(err error) {
 		s.beat.Broke(s.claims.User, s.id, s.srv.now())
 	}
 	s.phase = ended
-	claims, seats := s.claims, s.rooms
+	claims, seats, mark := s.claims, s.rooms, s.mark
 	s.out, s.admit, s.rooms, s.pages = nil, nil, nil, nil
 	s.beat.Close(s.srv.now())
 	s.mu.Unlock()
@@ -176,6 +182,9 @@ func (s *Session) OnClose(err error) {
 	}
 	s.srv.met.closed.WithLabelValues(reason).Inc()
 	s.srv.met.sessions.WithLabelValues(s.transport).Dec()
+	if mark.Following(s.srv.seconds()) {
+		s.srv.followed(claims, seats)
+	}
 	for _, seat := range seats {
 		if seat.joined {
 			s.srv.Hub.Leave(seat.member)

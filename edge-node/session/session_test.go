@@ -81,8 +81,10 @@ func startServer(t testing.TB, cfg Config, adaptive monitor.Config, o Options) *
 	o.Heartbeats, err = monitor.Start(adaptive, monitor.Options{Interval: cfg.Heartbeat, Timeout: cfg.HeartbeatTimeout, Core: o.Core, Log: o.Log})
 	must(err)
 	t.Cleanup(o.Heartbeats.Close)
-	o.Router, err = routing.New(o.Core, "", nil)
-	must(err)
+	if o.Router == nil {
+		o.Router, err = routing.New(o.Core, "", nil)
+		must(err)
+	}
 	s, err := New(cfg, o)
 	must(err)
 	t.Cleanup(s.Close)

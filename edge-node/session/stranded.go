@@ -66,11 +66,15 @@ func (s *Server) watchCore() {
 
 // askToReconnect asks the client to reconnect elsewhere, after a random time between least and most.
 func (s *Session) askToReconnect(reason string, least, most time.Duration) {
+	s.sendReconnect(reason, least, most, s.srv.Router.OtherEndpoints(s.udp))
+}
+
+func (s *Session) sendReconnect(reason string, least, most time.Duration, endpoints []string) {
 	if !s.is(connected) {
 		return
 	}
 	s.srv.met.moved.Inc()
 	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{
-		Reason: reason, WaitMinMs: uint64(least.Milliseconds()), WaitMaxMs: uint64(most.Milliseconds()), Endpoints: s.srv.Router.OtherEndpoints(s.udp),
+		Reason: reason, WaitMinMs: uint64(least.Milliseconds()), WaitMaxMs: uint64(most.Milliseconds()), Endpoints: endpoints,
 	}}})
 }

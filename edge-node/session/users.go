@@ -2,7 +2,6 @@ package session
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -75,8 +74,7 @@ func (u *users) leave(user string, s *Session) {
 // closeLost closes a user's old connection when the client reports that it has lost it and
 // continues on a new one. Otherwise the old session would stay in its rooms until its
 // next heartbeat.
-func (u *users) closeLost(user, resume string) {
-	id, _, _ := strings.Cut(resume, resumeUser)
+func (u *users) closeLost(user, id string) {
 	u.mu.Lock()
 	list := slices.Clone(u.of[user])
 	u.mu.Unlock()

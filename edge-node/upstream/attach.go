@@ -111,6 +111,8 @@ func (c *Client) receiveLanes(l *link) error {
 			err = c.receiveChanges(l, f.Changes)
 		case *rpc.AttachResponse_Health:
 			l.hearsHealth(f.Health, time.Now())
+		case *rpc.AttachResponse_Share:
+			c.load.setShare(f.Share)
 		case *rpc.AttachResponse_Disconnects:
 			c.disconnects.add(f.Disconnects)
 		case *rpc.AttachResponse_Welcome:

@@ -321,11 +321,11 @@ func (c *Client) end() {
 
 // edge returns the hello, which describes this edge.
 func (c *Client) edge() *rpc.AttachRequest {
-	return &rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{
+	return &rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: c.load.addTo(&rpc.Edge{
 		Incarnation: c.cfg.Incarnation, Name: c.cfg.Edge, Region: c.cfg.Region, Endpoints: c.cfg.Endpoints,
 		TtlMs: uint32(c.cfg.TTL.Milliseconds()), Draining: c.draining.Load() || c.redirecting.Load(), Sessions: uint32(c.cfg.Sessions()),
 		Filters: c.reports(), Level: rpc.Level,
-	}}}
+	})}}
 }
 
 // watch returns an error if the node sends nothing, or leaves commands unanswered. If the

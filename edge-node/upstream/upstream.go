@@ -138,6 +138,7 @@ type Client struct {
 	filters     atomic.Pointer[[]*rpc.FilterReport] // reports on this edge's filter rules
 	watchers    watchers                            // the channels from Watch
 	disconnects disconnects
+	load        load
 	trouble     trouble
 	standstills standstills
 

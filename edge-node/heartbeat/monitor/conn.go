@@ -62,6 +62,9 @@ func (c *Conn) Heard(now int64) bool {
 	return c.udp && now-c.before >= int64(time.Second)
 }
 
+// HeardAt returns the time of the client's last frame, as steady.Nano. It needs no lock.
+func (c *Conn) HeardAt() int64 { return c.seen.Load() }
+
 // HeardUntil returns the time of the client's last frame, plus the extra silence that this
 // client is allowed, as steady.Nano. It needs no lock.
 func (c *Conn) HeardUntil() int64 { return c.seen.Load() + c.longer.Load() }

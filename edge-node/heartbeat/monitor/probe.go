@@ -12,6 +12,9 @@ import (
 // during a long silence. Its only traffic after the handshake is one heartbeat at the end
 // of that silence. This way the client's main connection is not put at risk by the test.
 
+// IsProbe reports whether c is a probe connection.
+func (c *Conn) IsProbe() bool { return c.probe > 0 }
+
 // visitProbe does the work of Visit for a probe connection.
 func (c *Conn) visitProbe(now time.Time) (next time.Time) {
 	timeout := c.mon.timeout

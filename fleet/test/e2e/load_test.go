@@ -56,6 +56,9 @@ type loadOptions struct {
 	prefix  string // of room and user names
 	// patience is how long readers may take to catch up at the end; 0: settle.
 	patience time.Duration
+
+	configure  func(*client.Config) // nil: the usual client
+	onPresence func(client.Presence)
 }
 
 // startLoad joins everybody, then lets everybody publish until finish.
@@ -105,16 +108,21 @@ func (l *load) join(t *testing.T, o loadOptions) {
 func (l *load) enter(ctx context.Context, name, room string, i int) (*member, error) {
 	first := i % len(l.cluster.endpoints)
 	endpoints := slices.Concat(l.cluster.endpoints[first:], l.cluster.endpoints[:first])
-	conn, err := client.Dial(ctx, client.Config{
+	cfg := client.Config{
 		Endpoints: endpoints, PublishTimeout: protocol.MaxPublishTimeout,
 		Token: func(context.Context) (string, error) { return l.cluster.token(name) },
-	})
+	}
+	if l.options.configure != nil {
+		l.options.configure(&cfg)
+	}
+	conn, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	m := &member{name: name, room: room, conn: conn}
 	l.record.Add(history.Event{Kind: history.Join, Client: name, Room: room})
 	m.in, err = conn.Join(ctx, room, client.JoinOptions{}, client.Events{
+		OnPresence: l.options.onPresence,
 		OnMessages: func(list []client.Message) {
 			for _, msg := range list {
 				l.record.Add(history.Event{Kind: history.Deliver, Client: name, Room: room, Epoch: msg.Epoch, Seq: msg.Seq, ID: msg.Text})

@@ -31,6 +31,7 @@ var seededRand = map[string]bool{"New": true, "NewPCG": true, "NewChaCha8": true
 // pure are the packages that get time and randomness as arguments, and do no I/O.
 var pure = []string{
 	"protocol/peer/idle", "protocol/history", "core/machine", "core/room", "core/control", "edge-node/heartbeat",
+	"protocol/peer/share", "edge-node/rebalance",
 	"filter", "filter/fold", "filter/bundle", "filter/corpus", "federation/region", "fleet/spec", "fleet/render",
 	"predictor/series", "predictor/forecast", "predictor/emdarima", "predictor/emd", "predictor/arima", "predictor/capacity",
 	"predictor/signal", "predictor/study/backtest", "predictor/study/sim", "predictor/study/table",
@@ -112,10 +113,10 @@ func impurities(file *ast.File) (problems []string) {
 
 func TestImpuritiesAreSeen(t *testing.T) {
 	for source, want := range map[string]string{
-		`import "os"`:        "imports os",
-		`import "net/http"`:  "imports net/http",
-		`import "math/rand"`: "imports math/rand",
-		`import r "math/rand/v2"; var x = r.N(5)`:                    "uses rand.N",
+		`import "os"`:                             "imports os",
+		`import "net/http"`:                       "imports net/http",
+		`import "math/rand"`:                      "imports math/rand",
+		`import r "math/rand/v2"; var x = r.N(5)`: "uses rand.N",
 		`import "math/rand/v2"; var x = rand.New(rand.NewPCG(1, 2))`: "",
 		`import "time"; var x = time.Now()`:                          "uses time.Now",
 		`import c "time"; var x = c.Since`:                           "uses time.Since",

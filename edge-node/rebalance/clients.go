@@ -1,0 +1,93 @@
+package rebalance
+
+import (
+	"iter"
+	"slices"
+)
+
+const (
+	// Settled is how long a client is left alone after a move, or after a request that it has
+	// ignored, in seconds.
+	Settled = 600
+	// maxMoves bounds the moves of a client that keeps landing on edges with too many clients.
+	maxMoves = 3
+	// handover is how long the SDKs may need to finish a move, in seconds. They ignore another
+	// request until then.
+	handover = 6
+	// followWithin is how long a move may take if some endpoints do not answer, in seconds.
+	followWithin = 60
+	// idleAfter is how long after its last publish a client counts as idle, in seconds.
+	idleAfter = 60
+)
+
+// A Mark is what an edge knows of a client's last move. The zero value means that there was none.
+type Mark struct {
+	At    Time
+	Moves uint8 // in a row; maxMoves: it has settled
+	Asked bool  // this connection was asked at that time
+}
+
+// AskedAt returns the mark of a connection that is asked to move.
+func AskedAt(now Time) Mark { return Mark{At: now, Moves: maxMoves, Asked: true} }
+
+func (m Mark) holds(now Time) bool { return m.At != 0 && now <= m.At+Settled }
+
+// Following reports whether a connection that ends now does so because it was asked.
+func (m Mark) Following(now Time) bool { return m.Asked && now <= m.At+followWithin }
+
+// Arrived returns the mark of a client that continues an earlier connection, whose mark was
+// last. Clients do not say why they reconnect, so while an edge of the pool is in a round,
+// every such client counts as moved.
+func (p *Planner) Arrived(now Time, last Mark, fromElsewhere bool) Mark {
+	if !last.holds(now) {
+		last = Mark{}
+	}
+	if p.movingAt == 0 || now > p.movingAt+window {
+		return last
+	}
+	if fromElsewhere {
+		p.arrived[0]++
+	}
+	if p.round.began == 0 || last.At != 0 && last.At < p.round.began {
+		return Mark{At: now, Moves: maxMoves}
+	}
+	return Mark{At: now, Moves: min(last.Moves, maxMoves-1) + 1}
+}
+
+// A Client is what decides whether a connection is asked.
+type Client struct {
+	Mark      Mark
+	Published Time // when it last published
+}
+
+// A Chooser chooses clients at one moment. It does not refer to its Planner.
+type Chooser struct{ now, roundBegan Time }
+
+// Chooser returns the Chooser for now.
+func (p *Planner) Chooser(now Time) Chooser { return Chooser{now, p.round.began} }
+
+// Choose returns up to n clients to ask: idle ones, then those that publish, then those that
+// have landed on this edge during its round. When the round ends, these have settled too.
+func Choose[T any](c Chooser, n int, clients iter.Seq2[T, Client]) []T {
+	var idle, active, landed []T
+	for id, client := range clients {
+		list := &idle
+		switch m := client.Mark; {
+		case m.holds(c.now):
+			if c.roundBegan == 0 || m.At < c.roundBegan || m.Moves >= maxMoves || c.now < m.At+handover {
+				continue
+			}
+			list = &landed
+		case client.Published != 0 && c.now < client.Published+idleAfter:
+			list = &active
+		}
+		if len(*list) < n {
+			*list = append(*list, id)
+		}
+		if len(idle) == n {
+			break
+		}
+	}
+	all := slices.Concat(idle, active, landed)
+	return all[:min(n, len(all))]
+}

@@ -1,0 +1,182 @@
+// Package rebalance decides when an edge with too many clients asks some of them to move, how
+// many, and which ones. It is pure: package session owns the clock and the connections.
+// See docs/adr/0059-edges-rebalance-by-themselves.md.
+package rebalance
+
+import (
+	"math"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Time counts seconds on a steady clock. It is small, because every session stores one. 0 means never.
+type Time uint32
+
+// StepEvery is the interval between two calls of Step.
+const StepEvery = time.Second
+
+// Durations, in seconds.
+const (
+	patience  = 8  // of an excess before a round begins: longer than the other edges' numbers are old
+	notice    = 2  // for all edges to learn that a round has begun, so that they recognise moved clients
+	window    = 10 // over which moves are counted, and in which an asked client has moved
+	verdict   = 15 // for the emptier edges to report the clients of a trial
+	firstRest = 15 // after a trial that has failed; it doubles each time
+	maxRest   = 600
+)
+
+// The pace, in clients.
+const (
+	trialSize = 24 // may leave before there is proof that moving helps
+	trialPace = 8  // a second, during the trial
+	minPace   = 20 // a second, after it
+	maxPace   = 500
+	pacePart  = 0.03 // of the edge's clients a second, within these bounds
+	slowDown  = 5    // at most a fifth of the excess a second, because moves take time to show
+	// minYield: moving helps if one client in so many reaches an emptier edge. A random balancer
+	// gives one in six when five edges become six, which is the smallest step that begins a round.
+	minYield = 10
+)
+
+// beginAbove returns the number of sessions that is clearly more than a share. A random
+// balancer alone causes differences of about the square root.
+func beginAbove(fair int) int { return fair + max(fair/5, 3*root(fair), 20) }
+
+// stopAt returns the number of sessions that is close enough to a share.
+func stopAt(fair int) int { return fair + max(fair/10, root(fair)) }
+
+func root(n int) int { return int(math.Sqrt(float64(n))) }
+
+// A Planner makes the decisions of one edge. The zero value is ready; calls must not overlap.
+//
+// It works in rounds. A round begins with a trial of a few clients, and continues at full pace
+// only while the emptier edges report that clients arrive.
+type Planner struct {
+	state     rpc.EdgeLoad_State
+	pool      uint64
+	overSince Time // since when the edge has had clearly too many clients
+	restUntil Time
+	rest      Time // the length of the last rest after a failed trial
+	movingAt  Time // when an edge of the pool was last known to be in a round
+	round     round
+
+	left, arrived [window]uint32 // by step, the newest first
+}
+
+type round struct {
+	began     Time // 0: there is no round
+	announced Time // when core first said that the pool is moving
+	askedAt   Time
+	unproven  int // clients that have left since moving was last seen to help
+}
+
+// Input is what the edge knows at a step.
+type Input struct {
+	Now      Time
+	Share    *rpc.Share // nil: there is no recent one
+	Sessions int
+	Movable  bool // some client may be asked; needed only if WantsClients
+}
+
+// WantsClients reports whether the next step needs Input.Movable, which takes time to find out.
+func (p *Planner) WantsClients(now Time) bool {
+	return p.round.began == 0 && p.overSince != 0 && now >= max(p.overSince+patience, p.restUntil)
+}
+
+// Step returns how many clients to ask now. Call Asked if any were.
+func (p *Planner) Step(in Input) int {
+	for _, counts := range []*[window]uint32{&p.left, &p.arrived} {
+		copy(counts[1:], counts[:])
+		counts[0] = 0
+	}
+	s, now := in.Share, in.Now
+	if s.GetMoving() {
+		p.movingAt = now
+	}
+	if s == nil || s.Hold {
+		p.reset()
+		return 0
+	}
+	if s.Pool != p.pool { // a new edge deserves a new trial
+		p.pool, p.rest, p.restUntil = s.Pool, 0, 0
+	}
+	// While a crowd arrives, every edge has more than the share that older numbers give.
+	sessions, fair := min(in.Sessions, int(s.Sessions)), int(s.Fair)
+	switch {
+	case p.round.began != 0:
+		return p.pace(now, s, sessions)
+	case sessions <= stopAt(fair) || len(s.Targets) == 0:
+		p.reset()
+	case sessions <= beginAbove(fair): // the rest goes on: a failed trial can bring an edge just below the limit
+		p.state, p.overSince = rpc.EdgeLoad_IDLE, 0
+	case p.overSince == 0:
+		p.overSince = now
+	case !p.WantsClients(now):
+	case in.Movable:
+		p.state, p.round = rpc.EdgeLoad_MOVING, round{began: now, askedAt: now}
+	default:
+		p.state, p.restUntil = rpc.EdgeLoad_WAITING, now+window
+	}
+	return 0
+}
+
+func (p *Planner) reset() {
+	p.state, p.round, p.overSince, p.rest, p.restUntil = rpc.EdgeLoad_IDLE, round{}, 0, 0, 0
+}
+
+// pace is Step during a round.
+func (p *Planner) pace(now Time, s *rpc.Share, sessions int) int {
+	r, fair := &p.round, int(s.Fair)
+	if s.Moving && r.announced == 0 {
+		r.announced = now
+	}
+	helps := s.Arrived > 0 && uint64(s.Arrived)*minYield >= uint64(s.Left)
+	if helps {
+		r.unproven = 0
+	}
+	if now-r.askedAt >= verdict {
+		p.endRound(now, sessions <= stopAt(fair))
+		return 0
+	}
+	if r.announced == 0 || now < r.announced+notice || sessions <= stopAt(fair) || len(s.Targets) == 0 || r.unproven >= trialSize {
+		return 0
+	}
+	pace := trialPace
+	if helps {
+		pace = min(max(int(float64(sessions)*pacePart), minPace), maxPace)
+	}
+	return min(pace, (sessions-fair)/slowDown+1)
+}
+
+func (p *Planner) endRound(now Time, even bool) {
+	switch {
+	case even:
+		p.reset()
+	case p.round.unproven >= trialSize:
+		p.rest = min(max(2*p.rest, firstRest), maxRest)
+		p.state, p.restUntil = rpc.EdgeLoad_STUCK, now+p.rest
+	default:
+		p.state, p.restUntil = rpc.EdgeLoad_WAITING, now+window
+	}
+	p.round = round{}
+}
+
+// Asked notes that clients were asked to move.
+func (p *Planner) Asked(now Time) { p.round.askedAt = now }
+
+// Left notes that an asked client has closed its connection.
+func (p *Planner) Left() {
+	p.left[0]++
+	p.round.unproven++
+}
+
+// Load returns what the edge reports to core.
+func (p *Planner) Load() *rpc.EdgeLoad {
+	load := &rpc.EdgeLoad{State: max(p.state, rpc.EdgeLoad_IDLE)}
+	for i := range window {
+		load.Left += p.left[i]
+		load.Arrived += p.arrived[i]
+	}
+	return load
+}

@@ -1,0 +1,60 @@
+package routing
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/transport"
+)
+
+// Targets has, by the name of a transport, one list of URLs for each edge that its clients can be
+// sent to. Server-Sent Events have none, because their readers cannot move without a break.
+type Targets map[string][][]string
+
+// Targets returns the ways to some edges of this region. Each list ends with this edge's own
+// URLs: a client that cannot reach its target then comes back, instead of trying other regions.
+func (r *Router) Targets(incarnations []uint64) Targets {
+	o := r.routes()
+	urlsOf := func(incarnation uint64) []string {
+		i := slices.IndexFunc(o.state.GetEdges(), func(e *rpc.Edge) bool { return e.GetIncarnation() == incarnation })
+		if i < 0 || o.state.Edges[i].GetDraining() {
+			return nil
+		}
+		if balancers := slices.Clone(rpc.RegionOf(o.state, r.region).GetEndpoints()); len(balancers) > 0 {
+			rand.Shuffle(len(balancers), func(a, b int) { balancers[a], balancers[b] = balancers[b], balancers[a] })
+			return balancers
+		}
+		return o.state.Edges[i].GetEndpoints()
+	}
+	targets, own := Targets{}, urlsOf(r.cluster.Incarnation())
+	for _, incarnation := range incarnations {
+		urls := urlsOf(incarnation)
+		for _, kind := range transport.Kinds() {
+			list := usable(urls, kind)
+			if len(list) == 0 || kind.UDP && slices.Contains(own, list[0]) { // a balancer sends all datagrams of an address to one edge
+				continue
+			}
+			for _, url := range usable(own, kind) {
+				if !slices.Contains(list, url) {
+					list = append(list, url)
+				}
+			}
+			targets[kind.Name] = append(targets[kind.Name], list)
+		}
+	}
+	return targets
+}
+
+// usable returns the URLs that keep a client on its transport. A connection without TLS may come
+// from a proxy that has terminated it.
+func usable(urls []string, kind transport.Kind) []string {
+	list := slices.DeleteFunc(slices.Clone(urls), func(url string) bool {
+		other := transport.KindOf(url)
+		return other.Class != kind.Class || kind.Encrypted && !other.Encrypted
+	})
+	if len(list) > 0 && kind.Class == "webtransport" { // the JavaScript SDK finds it by the WebSocket URL
+		list = append(list, usable(urls, transport.KindOf("wss:"))...)
+	}
+	return list
+}

@@ -1,0 +1,177 @@
+package session
+
+import (
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/rebalance"
+	"github.com/barrage-im/barrage/edge-node/routing"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// lingerFor is how long a moved user stays in the member list of this edge, in steps. Otherwise
+// core could hear of the leave before the new edge's join, and announce both.
+const lingerFor = 5
+
+// balance is the server's state of rebalancing.
+type balance struct {
+	mu        sync.Mutex // guards the fields below; no session's lock is taken while it is held
+	planner   rebalance.Planner
+	lingering [lingerFor][]lingerer // by step, the newest first
+}
+
+type lingerer struct{ room, user string }
+
+func seconds(nano int64) rebalance.Time { return rebalance.Time(nano / int64(time.Second)) }
+
+func (s *Server) seconds() rebalance.Time { return seconds(steady.Nano(s.now())) }
+
+// plan calls f with the planner.
+func (s *Server) plan(f func(*rebalance.Planner)) {
+	s.balance.mu.Lock()
+	defer s.balance.mu.Unlock()
+	f(&s.balance.planner)
+}
+
+// watchShare runs in its own goroutine. It asks clients to move while this edge has too many.
+func (s *Server) watchShare() {
+	tick := time.NewTicker(rebalance.StepEvery)
+	defer tick.Stop()
+	for was := rpc.EdgeLoad_OFF; ; {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		share, served := s.Core.Share(), s.Core.Service().Problem == nil
+		if !served || s.draining.Load() {
+			share = nil
+		}
+		load := s.rebalance(share)
+		switch {
+		case !served:
+			load.State = rpc.EdgeLoad_UNAVAILABLE
+		case s.Core.State().GetLevel() < rpc.LevelRebalancing:
+			load.State = rpc.EdgeLoad_OFF
+		}
+		load.Capacity = uint32(max(s.cfg.MaxConnections, 0))
+		s.Core.ReportLoad(load)
+		s.met.share.Set(float64(share.GetFair()))
+		if load.State != was {
+			s.met.setRebalancing(load.State)
+			s.logRebalancing(was, load.State, share)
+			was = load.State
+		}
+		s.endLingering()
+	}
+}
+
+func (s *Server) logRebalancing(was, is rpc.EdgeLoad_State, share *rpc.Share) {
+	log := s.Log.With("sessions", s.Count(), "share", share.GetFair())
+	switch {
+	case is == rpc.EdgeLoad_MOVING:
+		log.Info("this edge has more than its share of clients; asking some to move")
+	case is == rpc.EdgeLoad_STUCK:
+		log.Warn("moved clients do not reach the emptier edges; trying again later. Check that the load balancer uses all edges and is not sticky, and that clients can reach the URLs in advertise")
+	case is == rpc.EdgeLoad_WAITING:
+		log.Info("this edge has more than its share of clients, but they have moved recently, ignore the request or cannot move")
+	case was == rpc.EdgeLoad_MOVING:
+		log.Info("rebalancing has ended", "state", strings.ToLower(is.String()))
+	}
+}
+
+// rebalance does one step of the planner.
+func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
+	in := rebalance.Input{Now: s.seconds(), Share: share, Sessions: s.Count()}
+	var wanted bool
+	s.plan(func(p *rebalance.Planner) { wanted = p.WantsClients(in.Now) })
+	in.Movable = wanted && len(s.choose(1, in.Now, s.Router.Targets(share.GetTargets()))) > 0
+	var n int
+	s.plan(func(p *rebalance.Planner) { n, load = p.Step(in), p.Load() })
+	if n == 0 {
+		return load
+	}
+	targets := s.Router.Targets(share.GetTargets())
+	for i, c := range s.choose(n, in.Now, targets) {
+		s.plan(func(p *rebalance.Planner) { p.Asked(in.Now) })
+		s.met.rebalanced.Inc()
+		c.mu.Lock()
+		c.mark = rebalance.AskedAt(in.Now)
+		c.mu.Unlock()
+		ways := targets[c.transport]
+		c.sendReconnect("rebalancing", 0, rebalance.StepEvery, ways[i%len(ways)])
+	}
+	return load
+}
+
+// choose returns up to n sessions to ask.
+func (s *Server) choose(n int, now rebalance.Time, targets routing.Targets) []*Session {
+	var chooser rebalance.Chooser
+	s.plan(func(p *rebalance.Planner) { chooser = p.Chooser(now) })
+	all := s.wheel.all()
+	return rebalance.Choose(chooser, n, func(yield func(*Session, rebalance.Client) bool) {
+		for i := range all { // in random order, because neighbours in the wheel are often alike
+			j := i + rand.N(len(all)-i)
+			c := all[j]
+			all[j] = all[i]
+			if len(targets[c.transport]) == 0 {
+				continue
+			}
+			c.mu.Lock()
+			client := rebalance.Client{Mark: c.mark, Published: rebalance.Time(c.published.Load())}
+			movable := c.phase == connected && c.greeted && !c.beat.IsProbe()
+			c.mu.Unlock()
+			if movable && !yield(c, client) {
+				return
+			}
+		}
+	})
+}
+
+// arrived returns the mark of a new connection, and the resume for the client's next one.
+func (s *Server) arrived(last resume) (mark rebalance.Mark, next resume) {
+	next.edge = uint32(s.Core.Incarnation())
+	if last.session == "" {
+		return mark, next
+	}
+	now, control := s.seconds(), s.Core.ControlTime()/1000
+	if last.moves > 0 && last.moved >= control-rebalance.Settled {
+		mark = rebalance.Mark{At: now - rebalance.Time(max(control-last.moved, 0)), Moves: last.moves}
+	}
+	s.plan(func(p *rebalance.Planner) { mark = p.Arrived(now, mark, last.edge != next.edge) })
+	if mark.At != 0 {
+		next.moves, next.moved = mark.Moves, control-int64(now-mark.At)
+	}
+	return mark, next
+}
+
+// followed notes that a client has left because it was asked. Call it before the session leaves its rooms.
+func (s *Server) followed(claims *auth.Claims, seats []joinedRoom) {
+	var stays []lingerer
+	for _, seat := range seats {
+		if seat.joined && seat.member.Room().Policy().GetPresenceEvents() {
+			s.Core.Enter(seat.room, claims.User, claims.Name)
+			stays = append(stays, lingerer{seat.room, claims.User})
+		}
+	}
+	s.balance.mu.Lock()
+	defer s.balance.mu.Unlock()
+	s.balance.planner.Left()
+	s.balance.lingering[0] = append(s.balance.lingering[0], stays...)
+}
+
+func (s *Server) endLingering() {
+	b := &s.balance
+	b.mu.Lock()
+	due := b.lingering[lingerFor-1]
+	copy(b.lingering[1:], b.lingering[:])
+	b.lingering[0] = nil
+	b.mu.Unlock()
+	for _, l := range due {
+		s.Core.Exit(l.room, l.user)
+	}
+}

@@ -1,0 +1,229 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/transport"
+)
+
+// Clients on both SDKs publish while two edges become four behind a random balancer.
+func TestClientsSpreadOverNewEdges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes and a browser")
+	}
+	t.Parallel()
+	r := startBalancedRegion(t)
+	op := r.command(t, 0)
+	says(t, op.run(t, "region", "rebalance", "local", "pause", "--reason", "cup final"), "is paused")
+	op.fail(t, []string{"unknown region"}, "region", "rebalance", "mars", "pause")
+	op.fail(t, []string{"pause or resume"}, "region", "rebalance", "pause", "local")
+	r.addEdges(t, 2, "--lease", "1m") // the numbers must not wait for its renewals
+	l := r.startLoad(t, loadOptions{rooms: 20, perRoom: 10, pause: 4 * time.Second}, nil)
+	r.endpoints = []string{r.ws.url}
+	web := startWebCrowd(t, l, 24, 4*time.Second)
+	await.True(t, "all are connected", func() bool { return r.total(t, "barrage_edge_connections") >= 248 })
+	r.addEdges(t, 2, "--lease", "1m")
+	await.True(t, "the pause is shown", func() bool { return strings.Contains(op.run(t, "region", "show", "local"), "paused") })
+	op.run(t, "region", "rebalance", "local", "resume")
+
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	eventually(t, ctx, "the clients spread", func() error {
+		time.Sleep(time.Second / 2) // real processes, real time
+		all, pages := r.each(t, "barrage_edge_connections"), r.each(t, `barrage_edge_sessions{transport="ws"}`)
+		if slices.Max(all) > 95 || pages[2]+pages[3] == 0 {
+			return fmt.Errorf("the edges have %v clients, of which %v use the JavaScript SDK", all, pages)
+		}
+		return nil
+	})
+	t.Logf("%d Go clients have moved; %d breaks, %d leaves", r.moves.Load(), r.breaks.Load(), r.leaves.Load())
+	// A machine that stalls breaks connections, and then their users do leave.
+	if r.breaks.Load() == 0 && r.leaves.Load() > r.moves.Load()/2 {
+		t.Error("moves were announced as leaves")
+	}
+	web.finish(t, l)
+}
+
+// Two edges with 10,000 clients become five, with the default settings.
+func TestFullRebalancing(t *testing.T) {
+	const clients, mean, necessary = 10_000, 2000, 6000
+	r := startBalancedRegion(t)
+	r.addEdges(t, 2)
+	l := r.startLoad(t, loadOptions{rooms: clients / 20, perRoom: 20, pause: 2 * time.Minute}, r.tcp)
+	began := time.Now()
+	r.addEdges(t, 3)
+	var evenAfter time.Duration
+	for second := 0; time.Since(began) < 2*time.Minute; second++ {
+		time.Sleep(time.Second) // real processes, real time
+		all := r.each(t, "barrage_edge_connections")
+		if slices.Max(all) > mean*1.2 || slices.Min(all) < mean*0.8 {
+			evenAfter = 0
+		} else if evenAfter == 0 {
+			evenAfter = time.Since(began)
+		}
+		if second%10 == 0 {
+			t.Logf("%3.0f s: %v", time.Since(began).Seconds(), all)
+		}
+	}
+	asked := r.total(t, "barrage_edge_rebalance_asked_total")
+	t.Logf("%v, within 20 %% after %.0f s; %d asked, %d moves, %d clients moved more than once; %d breaks, %d leaves",
+		r.each(t, "barrage_edge_connections"), evenAfter.Seconds(), asked, r.moves.Load(), r.repeats.Load(), r.breaks.Load(), r.leaves.Load())
+	if evenAfter == 0 || asked > 2*necessary || r.breaks.Load() > 0 || r.leaves.Load() > 0 {
+		t.Errorf("want an even region, at most %d asked, no breaks and no leaves", 2*necessary)
+	}
+	for _, m := range l.members[:len(l.rooms)] {
+		if page, err := m.in.Members(t.Context(), "", 1); err != nil || page.Total != 20 {
+			t.Fatalf("%s has %d members, want 20: %v", m.room, page.Total, err)
+		}
+	}
+	l.finish(t)
+}
+
+// A balancedRegion is a cluster whose edges are behind balancers.
+type balancedRegion struct {
+	*cluster
+	tcp, ws *randomBalancer
+
+	moves, repeats, breaks, leaves atomic.Int64 // as the Go clients see them
+}
+
+func startBalancedRegion(t *testing.T) *balancedRegion {
+	t.Helper()
+	r := &balancedRegion{cluster: startCluster(t, clusterOptions{noEdges: true}), tcp: startBalancer(t, "tcp"), ws: startBalancer(t, "ws")}
+	r.setPolicies(t, &rpc.Policy{Pattern: "*", RetainMessages: 1_000_000, UserRate: 1000, UserBurst: 1000, PresenceEvents: true})
+	await.True(t, "the cluster's level allows rebalancing", func() bool {
+		_, err := r.command(t, 0).try(t, "region", "rebalance", "local", "resume")
+		return err == nil
+	})
+	return r
+}
+
+func (r *balancedRegion) addEdges(t *testing.T, n int, flags ...string) {
+	t.Helper()
+	for range n {
+		name, http, tcp, ops := fmt.Sprint("e", len(r.edges)+1), freeAddress(t), freeAddress(t), freeAddress(t)
+		_, tlsDir := r.issue(t, pki.Edge, name)
+		p := newProcess(t, name, barrage(t, ""), ops, append([]string{
+			"edge-node", "--name", name, "--core", r.addresses[len(r.edges)%coreCount], "--tls", tlsDir, "--ops-listen", ops,
+			"--listen-http", http, "--listen-tcp", tcp, "--advertise", r.ws.url + "," + r.tcp.url, "--listen-origins", "loopback",
+			"--auth-keys", "EdDSA:" + r.publicFile,
+		}, flags...)...)
+		t.Cleanup(p.kill) // a drain would take long
+		launch(t, p)
+		r.edges = append(r.edges, p)
+		r.tcp.add(tcp)
+		r.ws.add(http)
+	}
+}
+
+// startLoad connects Go clients over TCP.
+func (r *balancedRegion) startLoad(t *testing.T, o loadOptions, dialer client.Dialer) *load {
+	t.Helper()
+	r.endpoints = []string{r.tcp.url}
+	o.onPresence = func(p client.Presence) { r.leaves.Add(int64(len(p.Left))) }
+	o.configure = func(cfg *client.Config) {
+		moves, connected := 0, false
+		cfg.Dialer = dialer
+		cfg.OnState = func(s client.State) {
+			if s.Moved {
+				r.moves.Add(1)
+				if moves++; moves == 2 {
+					r.repeats.Add(1)
+				}
+			}
+			if connected && s.Phase != client.Connected {
+				r.breaks.Add(1)
+			}
+			connected = s.Phase == client.Connected
+		}
+	}
+	return startLoad(t, r.cluster, o)
+}
+
+// each returns a metric of every edge.
+func (r *balancedRegion) each(t *testing.T, name string) (values []int) {
+	t.Helper()
+	for _, p := range r.edges {
+		values = append(values, int(metric(t, p, name)))
+	}
+	return values
+}
+
+func (r *balancedRegion) total(t *testing.T, name string) (sum int) {
+	t.Helper()
+	for _, n := range r.each(t, name) {
+		sum += n
+	}
+	return sum
+}
+
+// A randomBalancer forwards each TCP connection to a random back end.
+type randomBalancer struct {
+	url string
+
+	mu       sync.Mutex // guards the field below
+	backEnds []string
+}
+
+func startBalancer(t *testing.T, scheme string) *randomBalancer {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	succeed(t, err)
+	b := &randomBalancer{url: transport.KindOf(scheme).URL(ln.Addr().String())}
+	var running sync.WaitGroup
+	t.Cleanup(func() {
+		_ = ln.Close()
+		running.Wait() // the edges have ended by now
+	})
+	pipe := func(to, from net.Conn) {
+		_, _ = io.Copy(struct{ io.Writer }{to}, struct{ io.Reader }{from}) // splicing would need more descriptors
+		_ = to.Close()
+	}
+	running.Go(func() {
+		for front, err := ln.Accept(); err == nil; front, err = ln.Accept() {
+			back, err := new(net.Dialer).DialContext(t.Context(), "tcp", b.pick())
+			if err != nil {
+				_ = front.Close()
+				continue
+			}
+			running.Go(func() { pipe(front, back) })
+			running.Go(func() { pipe(back, front) })
+		}
+	})
+	return b
+}
+
+func (b *randomBalancer) add(address string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.backEnds = append(b.backEnds, address)
+}
+
+func (b *randomBalancer) pick() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.backEnds) == 0 {
+		return ""
+	}
+	return b.backEnds[rand.N(len(b.backEnds))]
+}
+
+// Dial makes the balancer's choice in the client, which needs a third of the descriptors.
+func (b *randomBalancer) Dial(ctx context.Context, _ string) (client.Conn, error) {
+	return transport.Dial(ctx, "tcp://"+b.pick(), transport.DialOptions{Encoding: protocol.Proto})
+}
