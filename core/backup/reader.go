@@ -1,0 +1,153 @@
+package backup
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Damage says where a backup is not as it was written. In an encrypted file, the places are those after decryption.
+type Damage struct {
+	From, To int64 // the first and the last byte that may be wrong
+	What     string
+}
+
+func (d *Damage) Error() string {
+	return fmt.Sprintf("bytes %d to %d: %s; use another copy, or an older backup", d.From, d.To, d.What)
+}
+
+// A Reader reads and checks a backup.
+type Reader struct {
+	Header Header
+
+	from         io.Reader
+	zstd         *zstd.Decoder
+	sum          uint32
+	start, count int64 // where the part that was read last begins, and ends
+
+	kind           byte // of the frame that was read last
+	content, pairs []byte
+}
+
+// NewReader reads the header, and nothing after it.
+func NewReader(from io.Reader) (*Reader, error) {
+	r := &Reader{from: from, sum: crc32.Checksum([]byte(Magic), castagnoli)}
+	err := r.read(len(Magic))
+	if d, ok := errors.AsType[*Damage](err); ok && d.To < int64(len(Magic)) || err == nil && string(r.content) != Magic {
+		return nil, r.damage("this is not a backup of Barrage, or its beginning is damaged")
+	}
+	if err == nil {
+		err = r.next()
+	}
+	if err != nil {
+		return nil, err
+	}
+	h := &r.Header
+	err = json.Unmarshal(r.content, h)
+	switch {
+	case h.Format > format || h.Level > rpc.Level:
+		return nil, fmt.Errorf("this backup has format %d and level %d, and this program reads up to format %d and level %d: use version %q, which wrote it, or a newer one",
+			h.Format, h.Level, format, rpc.Level, h.Version)
+	case err != nil || r.kind != kindHeader || len(h.Shards) < 2 || h.Shards[0].ID != 0 || h.Content != All && h.Content != Settings:
+		return nil, r.damage("the header is invalid")
+	}
+	r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxFrame))
+	return r, err
+}
+
+// Each visits the pairs of a shard, and skips those before. Shards must be read in the order of the header. With the last
+// one, the end is checked. The slices are valid only during the call.
+func (r *Reader) Each(shard uint32, visit func(key, value []byte) error) error {
+	for r.kind != kindEnd {
+		if r.kind == kindPairs {
+			switch id := binary.BigEndian.Uint32(r.content); {
+			case id > r.Header.Shards[len(r.Header.Shards)-1].ID:
+				return r.damage("the header does not name this shard")
+			case id > shard:
+				return nil
+			case id == shard:
+				if err := r.eachPair(visit); err != nil {
+					return err
+				}
+			}
+		}
+		if err := r.next(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Reader) eachPair(visit func(key, value []byte) error) (err error) {
+	if r.pairs, err = r.zstd.DecodeAll(r.content[4:], r.pairs[:0]); err != nil {
+		return r.damage(err.Error())
+	}
+	for rest := r.pairs; len(rest) > 0; {
+		key, n := protowire.ConsumeBytes(rest)
+		value, m := protowire.ConsumeBytes(rest[max(n, 0):])
+		if len(key) == 0 || m < 0 {
+			return r.damage("a record is invalid")
+		}
+		if err := visit(key, value); err != nil {
+			return err
+		}
+		rest = rest[n+m:]
+	}
+	return nil
+}
+
+// next reads a frame.
+func (r *Reader) next() error {
+	if err := r.readChecked(1 + 4); err != nil {
+		return err
+	}
+	kind, size := r.content[0], binary.BigEndian.Uint32(r.content[1:])
+	if valid := kind == kindHeader && r.kind == 0 || kind == kindPairs && size > 4 || kind == kindEnd; !valid || size > maxFrame {
+		return r.damage("a frame is invalid")
+	}
+	if err := r.readChecked(int(size)); err != nil {
+		return err
+	}
+	if kind == kindEnd {
+		switch n, err := io.ReadFull(r.from, make([]byte, 1)); {
+		case n > 0:
+			return &Damage{r.count, r.count, "the file goes on after the end of the backup"}
+		case !errors.Is(err, io.EOF):
+			return err
+		}
+	}
+	r.kind = kind
+	return nil
+}
+
+func (r *Reader) readChecked(size int) error {
+	if err := r.read(size + 4); err != nil {
+		return err
+	}
+	if r.sum = crc32.Update(r.sum, castagnoli, r.content[:size]); r.sum != binary.BigEndian.Uint32(r.content[size:]) {
+		return r.damage("the backup is damaged")
+	}
+	r.content = r.content[:size]
+	return nil
+}
+
+func (r *Reader) read(size int) error {
+	r.content = slices.Grow(r.content[:0], size)[:size]
+	n, err := io.ReadFull(r.from, r.content)
+	r.start, r.count = r.count, r.count+int64(size)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return r.damage(fmt.Sprintf("the backup is incomplete: it ends after %d bytes", r.start+int64(n)))
+	}
+	return err
+}
+
+func (r *Reader) damage(what string) error { return &Damage{r.start, r.count - 1, what} }
