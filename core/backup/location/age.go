@@ -1,0 +1,89 @@
+package location
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/barrage-im/barrage/core/backup"
+)
+
+const (
+	ageMagic = "age-encryption.org/"
+	// ageChunk is the size of the parts that age authenticates.
+	ageChunk = 64 << 10
+)
+
+// Recipients are the public keys that a backup is encrypted to. Without any, it is not encrypted.
+type Recipients []age.Recipient
+
+// ParseRecipients reads public keys. Its error does not repeat them, because one may be a secret key.
+func ParseRecipients(keys []string) (all Recipients, _ error) {
+	for i, key := range keys {
+		parsed, err := age.ParseRecipients(strings.NewReader(key))
+		if err != nil {
+			return nil, fmt.Errorf("key %d is not a public key of age: it begins with age1, and \"age-keygen -y KEYFILE\" prints it", i+1)
+		}
+		all = append(all, parsed...)
+	}
+	return all, nil
+}
+
+func (r Recipients) encrypting(write func(io.Writer) error) func(io.Writer) error {
+	if len(r) == 0 {
+		return write
+	}
+	return func(to io.Writer) error {
+		w, err := age.Encrypt(to, r...)
+		if err != nil {
+			return err
+		}
+		if err := write(w); err != nil {
+			return err
+		}
+		return w.Close()
+	}
+}
+
+// Identities are the secret keys with which backups are decrypted.
+type Identities []age.Identity
+
+// ParseIdentities reads the text of a file of age-keygen.
+func ParseIdentities(text string) (Identities, error) {
+	all, err := age.ParseIdentities(strings.NewReader(text))
+	if err != nil {
+		return nil, errors.New("this is not a file of age-keygen, with lines that begin with AGE-SECRET-KEY-; with other keys, use: age --decrypt")
+	}
+	return all, nil
+}
+
+func (ids Identities) decrypt(from io.Reader) (io.Reader, error) {
+	if len(ids) == 0 {
+		return nil, errors.New("this backup is encrypted: name the file with its secret key in --identity")
+	}
+	r, err := age.Decrypt(from, ids...)
+	if _, none := errors.AsType[*age.NoIdentityMatchError](err); none {
+		return nil, errors.New("no key in --identity fits: this backup was encrypted to other keys, or its encryption header is damaged")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the encryption header is damaged: %w", err)
+	}
+	return &decrypted{from: r}, nil
+}
+
+// decrypted adds the place to the errors of age.
+type decrypted struct {
+	from  io.Reader
+	count int64
+}
+
+func (d *decrypted) Read(p []byte) (int, error) {
+	n, err := d.from.Read(p)
+	if d.count += int64(n); err != nil && !errors.Is(err, io.EOF) {
+		err = &backup.Damage{From: d.count, To: d.count + ageChunk - 1, What: "the encrypted backup is damaged or incomplete: " + err.Error()}
+	}
+	return n, err
+}

@@ -1,0 +1,93 @@
+package location
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/core/backup"
+)
+
+const (
+	// partialFiles is the pattern of files that are being written.
+	partialFiles = ".barrage-*.partial"
+	// abandonedAfter is for how long such a file must be unchanged until it counts as that of a killed process.
+	abandonedAfter = time.Hour
+)
+
+// The name of a backup has its cluster, so that backups of a cluster that has lost everything and begun anew never push
+// out those that are needed. The files may be encrypted, so only names can tell.
+var backupName = regexp.MustCompile(`^barrage-([a-z]+)-\d{8}T\d{6}Z-(\w+)\.backup$`)
+
+func fileName(h backup.Header) string {
+	return fmt.Sprintf("barrage-%s-%s-%.8s.backup", h.Content, h.Time.UTC().Format("20060102T150405Z"), h.Cluster)
+}
+
+// seriesOf returns what the names of all backups with the same content and cluster share, or "" for other names.
+func seriesOf(name string) string {
+	if m := backupName.FindStringSubmatch(name); m != nil {
+		return m[1] + m[2]
+	}
+	return ""
+}
+
+// list returns the paths of a folder's backups by series, the oldest first.
+func list(dir string) (map[string][]string, error) {
+	entries, err := os.ReadDir(dir)
+	all := map[string][]string{}
+	for _, e := range entries {
+		if series := seriesOf(e.Name()); series != "" {
+			all[series] = append(all[series], filepath.Join(dir, e.Name()))
+		}
+	}
+	return all, err
+}
+
+func newestIn(dir string) (paths []string, err error) {
+	all, err := list(dir)
+	for _, series := range slices.Sorted(maps.Keys(all)) {
+		paths = append(paths, slices.Max(all[series]))
+	}
+	if err == nil && len(paths) == 0 {
+		err = fmt.Errorf("%s has neither a node's data nor backups with the names that barrage gives them: name the files", dir)
+	}
+	return paths, err
+}
+
+func (t Target) storeInFolder(h backup.Header, write func(io.Writer) error) (string, error) {
+	path := filepath.Join(t.Name, fileName(h))
+	if err := t.storeFile(path, write); err != nil || t.Keep == 0 {
+		return path, err
+	}
+	all, err := list(t.Name)
+	var others []string
+	// The backups of replaced clusters expire too, or erased text would stay for ever.
+	for _, h.Cluster = range append(slices.Clone(h.RenewedFrom), h.Cluster) {
+		others = append(others, all[seriesOf(fileName(h))]...)
+	}
+	others = slices.DeleteFunc(others, func(other string) bool { return other == path }) // a clock may have gone back
+	for ; err == nil && len(others) >= t.Keep; others = others[1:] {
+		err = os.Remove(others[0])
+	}
+	if err != nil {
+		err = fmt.Errorf("%s is complete, but older backups could not be removed: %w", path, err)
+	}
+	return path, err
+}
+
+// removeAbandoned removes what killed backups have left. If that fails, the next backup tries again.
+func removeAbandoned(dir string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if partial, _ := filepath.Match(partialFiles, e.Name()); partial {
+			if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > abandonedAfter {
+				_ = os.Remove(filepath.Join(dir, e.Name()))
+			}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package location_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/backup/location"
+)
+
+func text(content string, then error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := io.WriteString(w, backup.Magic+content)
+		return errors.Join(err, then)
+	}
+}
+
+// contents reads all backups at a place.
+func contents(t *testing.T, place string, stdin io.Reader, ids ...age.Identity) (all string, _ error) {
+	t.Helper()
+	files, err := location.Find(t.Context(), place, stdin, t.TempDir())
+	for _, f := range files {
+		r, closer, err := f.Open(ids)
+		if err != nil {
+			return "", err
+		}
+		content, err := io.ReadAll(r)
+		if err = errors.Join(err, closer.Close()); err != nil {
+			return "", err
+		}
+		all += strings.TrimPrefix(string(content), backup.Magic) + " "
+	}
+	return strings.TrimSpace(all), err
+}
+
+func TestAFolderKeepsTheBackupsThatAreNeeded(t *testing.T) {
+	target := location.Target{Name: t.TempDir(), Keep: 2, Progress: func() {}}
+	for day, step := range []struct {
+		header backup.Header
+		fails  error
+		files  int
+		newest string // days
+	}{
+		{backup.Header{Cluster: "A", Content: backup.All}, nil, 1, "0"},
+		{backup.Header{Cluster: "A", Content: backup.Settings}, nil, 2, "0 1"},
+		{backup.Header{Cluster: "A", Content: backup.All}, nil, 3, "2 1"},
+		{backup.Header{Cluster: "A", Content: backup.All}, nil, 3, "3 1"},
+		{backup.Header{Cluster: "A", Content: backup.All}, io.ErrShortWrite, 3, "3 1"},
+		// All volumes are lost, and the nodes create an empty cluster.
+		{backup.Header{Cluster: "B", Content: backup.All}, nil, 4, "3 5 1"},
+		{backup.Header{Cluster: "B", Content: backup.All}, nil, 5, "3 6 1"},
+		{backup.Header{Cluster: "B", Content: backup.All}, nil, 5, "3 7 1"},
+		// After the restore, the earlier backups stay until the new cluster has enough of its own.
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 3, "3 8 1"},
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 3, "9 1"},
+	} {
+		step.header.Time = time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
+		if _, err := target.Store(t.Context(), step.header, text(fmt.Sprint(day), step.fails)); !errors.Is(err, step.fails) {
+			t.Fatal(err)
+		}
+		files, _ := os.ReadDir(target.Name)
+		if newest, err := contents(t, target.Name, nil); err != nil || newest != step.newest || len(files) != step.files {
+			t.Fatalf("day %d: the newest are %q of %v, %v", day, newest, files, err)
+		}
+	}
+}
+
+func TestEveryChangedByteOfAnEncryptedBackupIsRefused(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	target := location.Target{Name: filepath.Join(t.TempDir(), "b"), Recipients: location.Recipients{key.Recipient()}, Progress: func() {}}
+	_, err = target.Store(t.Context(), backup.Header{}, text("private", nil))
+	whole, _ := os.ReadFile(target.Name)
+	if got, bad := contents(t, target.Name, nil, key); err != nil || got != "private" || bytes.Contains(whole, []byte("private")) {
+		t.Fatal(got, err, bad)
+	}
+	for at := range whole {
+		changed := bytes.Clone(whole)
+		changed[at] ^= 1
+		if _, err := contents(t, location.Pipe, bytes.NewReader(changed), key); err == nil {
+			t.Fatalf("byte %d is not checked", at)
+		}
+	}
+}
+
+func TestAPipeCarriesSeveralBackupsAsAnArchive(t *testing.T) {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	if err := errors.Join(w.AddFS(fstest.MapFS{"d/a": {Data: []byte("one")}, "d/b": {Data: []byte("two")}}), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := contents(t, location.Pipe, &archive); got != "one two" {
+		t.Error(got, err)
+	}
+	if _, err := contents(t, location.Pipe, strings.NewReader("")); err == nil {
+		t.Error("an empty pipe is accepted")
+	}
+}

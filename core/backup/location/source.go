@@ -1,0 +1,115 @@
+package location
+
+import (
+	"archive/tar"
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/barrage-im/barrage/core/backup"
+)
+
+// A File is a backup that can be read several times.
+type File struct {
+	Name string // for people
+	path string
+}
+
+// Find returns the backups at a place: a file, a URL, Pipe, or the newest of each kind in a folder. What can be read only
+// once is copied into scratch, and may be a tar archive of several backups.
+func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (files []File, err error) {
+	if err := checkScheme(name); err != nil {
+		return nil, err
+	}
+	switch info, err := os.Stat(name); {
+	case name == Pipe:
+		return spool("standard input", stdin, scratch)
+	case isURL(name):
+		err := download(ctx, name, func(body io.Reader) (err error) {
+			files, err = spool(Public(name), body, scratch)
+			return err
+		})
+		return files, err
+	case err != nil:
+		return nil, err
+	case info.Mode().IsRegular():
+		return []File{{name, name}}, nil
+	case info.IsDir():
+		paths, err := newestIn(name)
+		for _, path := range paths {
+			files = append(files, File{path, path})
+		}
+		return files, err
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return spool(name, f, scratch)
+}
+
+func spool(name string, from io.Reader, scratch string) (files []File, _ error) {
+	add := func(name string, from io.Reader) error {
+		f, err := os.CreateTemp(scratch, "backup")
+		if err != nil {
+			return err
+		}
+		files = append(files, File{name, f.Name()})
+		_, err = io.Copy(f, from)
+		return errors.Join(err, f.Close())
+	}
+	r := bufio.NewReader(from)
+	if begins(r, backup.Magic) || begins(r, ageMagic) {
+		err := add(name, r)
+		return files, err
+	}
+	for archive := tar.NewReader(r); ; {
+		switch h, err := archive.Next(); {
+		case errors.Is(err, io.EOF) && len(files) > 0:
+			return files, nil
+		case err != nil:
+			return nil, fmt.Errorf("%s has neither a backup nor a whole tar archive of backups", name)
+		case h.Typeflag == tar.TypeReg:
+			if err := add(strings.Trim(fmt.Sprintf("%q", h.Name), `"`), archive); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// Open returns the content, decrypted if necessary.
+func (f File) Open(ids Identities) (io.Reader, io.Closer, error) {
+	file, err := os.Open(f.path)
+	if err != nil {
+		return nil, nil, err
+	}
+	r := bufio.NewReaderSize(file, ageChunk)
+	if !begins(r, ageMagic) {
+		return r, file, nil
+	}
+	plain, err := ids.decrypt(r)
+	if err != nil {
+		return nil, nil, errors.Join(err, file.Close())
+	}
+	return plain, file, nil
+}
+
+func isBackupFile(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	r := bufio.NewReader(f)
+	return begins(r, backup.Magic) || begins(r, ageMagic)
+}
+
+func begins(r *bufio.Reader, magic string) bool {
+	first, _ := r.Peek(len(magic))
+	return string(first) == magic
+}

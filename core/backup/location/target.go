@@ -1,0 +1,109 @@
+// Package location moves backups to and from where they are kept: files, folders, pipes and signed URLs, with or without
+// encryption by age. It does not look into them.
+package location
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/protocol/ops/durable"
+)
+
+// Pipe is the name of standard input and output.
+const Pipe = "-"
+
+// A Target is where a backup goes.
+type Target struct {
+	Name       string // a file, a folder, a URL or Pipe
+	Stdout     io.Writer
+	Keep       int // backups in a folder; 0: all
+	Recipients Recipients
+	// Progress is called whenever the target has accepted something.
+	Progress func()
+}
+
+// Check returns an error if the target cannot work.
+func (t Target) Check() error {
+	if t.Keep > 0 && !t.isFolder() {
+		return errors.New("--keep needs a folder as the target: end its name in /. Object storage has its own rules for expiry")
+	}
+	return checkScheme(t.Name)
+}
+
+func (t Target) isFolder() bool {
+	info, err := os.Stat(t.Name)
+	return !isURL(t.Name) && (strings.HasSuffix(t.Name, "/") || err == nil && info.IsDir())
+}
+
+// Store stores what write writes, and returns where, without secrets. After an error, no file has changed.
+func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer) error) (string, error) {
+	write = t.Recipients.encrypting(write)
+	switch info, err := os.Stat(t.Name); {
+	case t.Name == Pipe:
+		return "standard output", write(t.Stdout)
+	case isURL(t.Name):
+		return t.put(ctx, fileName(h), write)
+	case t.isFolder():
+		return t.storeInFolder(h, write)
+	case err == nil && !info.Mode().IsRegular(): // a named pipe or a device
+		f, err := os.OpenFile(t.Name, os.O_WRONLY, 0)
+		if err != nil {
+			return "", err
+		}
+		return t.Name, errors.Join(write(f), f.Close())
+	case err == nil && info.Size() > 0 && !isBackupFile(t.Name):
+		return "", fmt.Errorf("%s exists and is not a backup: choose another name", t.Name)
+	}
+	if linked, err := filepath.EvalSymlinks(t.Name); err == nil {
+		return t.Name, t.storeFile(linked, write)
+	}
+	return t.Name, t.storeFile(t.Name, write)
+}
+
+// storeFile gives the file its name only after it was synced and read again.
+func (t Target) storeFile(path string, write func(io.Writer) error) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	removeAbandoned(dir)
+	f, err := os.CreateTemp(dir, partialFiles)
+	if err != nil {
+		return err
+	}
+	written, read := sha256.New(), sha256.New()
+	if err = write(io.MultiWriter(f, written)); err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		_, err = io.Copy(read, progressReader{io.NewSectionReader(f, 0, 1<<62), t.Progress})
+	}
+	if err = errors.Join(err, f.Close()); err == nil && !bytes.Equal(written.Sum(nil), read.Sum(nil)) {
+		err = fmt.Errorf("%s returns other bytes than were written: check its disk", dir)
+	}
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return durable.SyncDir(dir)
+}
+
+type progressReader struct {
+	io.Reader
+	progress func()
+}
+
+func (r progressReader) Read(p []byte) (int, error) {
+	defer r.progress()
+	return r.Reader.Read(p)
+}

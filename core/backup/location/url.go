@@ -1,0 +1,104 @@
+package location
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// downloadStall is for how long a server may send nothing.
+const downloadStall = time.Minute
+
+func isURL(name string) bool { return strings.Contains(name, "://") }
+
+func checkScheme(name string) error {
+	if u, err := url.Parse(name); isURL(name) && (err != nil || u.Scheme != "https" && u.Scheme != "http") {
+		return errors.New("only valid https and http URLs are supported: use a signed URL, or - with a pipe to or from your storage's own tool")
+	}
+	return nil
+}
+
+// Public returns the name of a target or a source without a URL's signature and password.
+func Public(name string) string {
+	if u, err := url.Parse(name); isURL(name) && err == nil {
+		return u.Scheme + "://" + u.Host + u.EscapedPath()
+	}
+	return name
+}
+
+// put uploads from a temporary file, because object storage wants to know the size first. So only a complete backup is sent.
+func (t Target) put(ctx context.Context, name string, write func(io.Writer) error) (string, error) {
+	f, err := os.CreateTemp("", partialFiles)
+	if err != nil {
+		return "", fmt.Errorf("%w; an upload needs room for the backup in TMPDIR", err)
+	}
+	defer func() { _ = f.Close() }()
+	if err := errors.Join(os.Remove(f.Name()), write(f)); err != nil {
+		return "", err
+	}
+	size, err := f.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return "", err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, t.Name, progressReader{io.NewSectionReader(f, 0, size), t.Progress})
+	if err != nil {
+		return "", err
+	}
+	if req.URL.Path == "" || strings.HasSuffix(req.URL.Path, "/") {
+		req.URL = req.URL.JoinPath("/", name)
+	}
+	req.ContentLength = size
+	req.Header.Set("X-Ms-Blob-Type", "BlockBlob") // Azure demands it, and others ignore it
+	// A redirected PUT would become a GET, and its answer would look like success.
+	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return Public(req.URL.String()), request(client, req, func(io.Reader) error { return nil })
+}
+
+func download(ctx context.Context, address string, read func(io.Reader) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(downloadStall, func() { cancel(fmt.Errorf("the server has sent nothing for %s", downloadStall)) })
+	defer stall.Stop()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return err
+	}
+	return request(http.DefaultClient, req, func(body io.Reader) error {
+		return read(progressReader{body, func() { stall.Reset(downloadStall) }})
+	})
+}
+
+// errorCode finds the cause in an answer of object storage. The rest of the answer may repeat the signature.
+var errorCode = regexp.MustCompile(`<Code>(\w+)</Code>`)
+
+func request(client *http.Client, req *http.Request, read func(io.Reader) error) (err error) {
+	defer func() {
+		if withURL, ok := errors.AsType[*url.Error](err); ok {
+			err = withURL.Err
+		}
+		if err != nil {
+			err = fmt.Errorf("%s %s: %w", req.Method, Public(req.URL.String()), err)
+		}
+	}()
+	res, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = res.Body.Close() }()
+	if res.StatusCode/100 == 2 {
+		return read(res.Body)
+	}
+	cause := http.StatusText(res.StatusCode)
+	body, _ := io.ReadAll(io.LimitReader(res.Body, 4<<10))
+	if m := errorCode.FindSubmatch(body); m != nil {
+		cause = string(m[1])
+	}
+	return fmt.Errorf("status %d, %s: check that the URL is the final one, is signed for %s, and has not expired", res.StatusCode, cause, req.Method)
+}
