@@ -1,7 +1,6 @@
 package core_test
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -18,7 +17,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/barrage-im/barrage/core"
-	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/ops/await"
@@ -205,20 +203,21 @@ func (c *cluster) operator(n *node) rpc.OperatorClient {
 // command returns the output of "barrage core" for the operator ann. The command must succeed.
 func (c *cluster) command(n *node, args ...string) string {
 	c.t.Helper()
+	return offline(c.t, append(args, "--server", n.cfg.Advertise, "--tls", c.certificate(pki.Operator))...)
+}
+
+// certificate returns a directory with the credentials of ann, for commands.
+func (c *cluster) certificate(role pki.Role) string {
+	c.t.Helper()
 	dir := c.t.TempDir()
-	cert, err := c.ca.Issue(pki.Operator, "ann", nil, time.Hour)
+	cert, err := c.ca.Issue(role, "ann", nil, time.Hour)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	if err := cert.Write(dir); err != nil {
 		c.t.Fatal(err)
 	}
-	var out bytes.Buffer
-	args = append(args, "--server", n.cfg.Advertise, "--tls", dir)
-	if err := cmd.Command().Run(c.t.Context(), args, &out, &out); err != nil {
-		c.t.Fatalf("%v: %v", args, err)
-	}
-	return out.String()
+	return dir
 }
 
 // setPolicy sets the first policy of the cluster.

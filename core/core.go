@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/core/api"
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -47,7 +48,7 @@ type Core struct {
 	cfg     Config
 	log     *slog.Logger
 	address string
-	member  *membership
+	member  *datadir.Member
 	level   uint32 // the level that this node supports
 	server  *api.Server
 	node    *replica.Node
@@ -174,7 +175,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		if c.member, ln, err = search(ctx, cfg, opts, ln, c.address); err != nil {
 			return nil, err
 		}
-		if err := c.member.write(filepath.Join(cfg.Data, memberFile)); err != nil {
+		if err := c.member.Write(cfg.Data); err != nil {
 			return nil, err
 		}
 	}
@@ -182,9 +183,10 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	ln, opts.Dial = power.Listener(ln), power.Dial(opts.Dial)
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
 	server, err := api.New(api.Config{
-		Self: self, Cluster: c.member.cluster(), Shards: c.member.all(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock,
+		Self: self, Cluster: clusterOf(c.member), Shards: c.member.All(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock,
 		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return heldBy(cfg.LevelHold) },
-		Replaced: func(err error) { c.fail(&Mismatch{err}) },
+		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
+		Replaced:     func(err error) { c.fail(&Mismatch{err}) },
 	}, opts.Log, opts.Registry)
 	if err != nil {
 		return nil, err
@@ -221,7 +223,7 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 	}
 	return server.Replicas(replica.Config{
 		Bootstrap: first,
-		Node:      self.GetId(), Address: self.GetAddress(), Dir: c.cfg.Data, Shards: c.member.all(),
+		Node:      self.GetId(), Address: self.GetAddress(), Dir: c.cfg.Data, Shards: c.member.All(),
 		Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
 		LogBytes: int64(c.cfg.Storage.LogBytes), CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast)},
@@ -274,7 +276,7 @@ func (c *Core) becomeMember(ctx context.Context) {
 		// Otherwise this node would create the cluster again, under the same id, if it lost its logs.
 		done := *c.member
 		done.Bootstrap = false
-		if err := done.write(filepath.Join(c.cfg.Data, memberFile)); err != nil {
+		if err := done.Write(c.cfg.Data); err != nil {
 			c.log.Warn("could not record that the cluster was created; retrying at the next start", "error", err)
 		}
 	}
@@ -303,7 +305,7 @@ func (c *Core) makeCluster(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
-	err := c.server.Members().Init(ctx, c.member.init(c.cfg, c.level))
+	err := c.server.Members().Init(ctx, initOf(c.member, c.cfg, c.level))
 	if errors.Is(err, &protocol.Error{Code: protocol.BadArgument}) {
 		return nil // the cluster is already initialised
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 )
@@ -42,11 +43,11 @@ func classify(err error) error {
 	return err
 }
 
-// classifyOpen is classify for opening the replicas. Their node and cluster come from memberFile, so another one means
+// classifyOpen is classify for opening the replicas. Their node and cluster come from datadir.MemberFile, so another one means
 // that the files of the directory contradict each other.
 func classifyOpen(err error) error {
 	if errors.Is(err, replica.ErrOtherNode) || errors.Is(err, replica.ErrOtherCluster) {
-		return &Fault{fmt.Errorf("%s contradicts the other files: %w", memberFile, err)}
+		return &Fault{fmt.Errorf("%s contradicts the other files: %w", datadir.MemberFile, err)}
 	}
 	return classify(err)
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/shards"
@@ -28,7 +29,7 @@ const (
 // search returns the membership for an empty directory: in the cluster that the seeds belong to, or in a new one.
 // Meanwhile it tells other nodes on ln that this one is empty. It returns the listener to use from then on, also
 // after an error.
-func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, address string) (_ *membership, next net.Listener, _ error) {
+func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, address string) (_ *datadir.Member, next net.Listener, _ error) {
 	if len(cfg.Join) == 0 && !cfg.bootstraps() {
 		return nil, ln, errors.New("this node has no data: set nodes of the cluster with --join, or create a new cluster with --bootstrap")
 	}
@@ -67,7 +68,7 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 
 // decide returns the membership of a node without data, or what the node must wait for. A seed that does not answer
 // may have the cluster's data, so a cluster is created only if every seed has said that it is empty.
-func decide(cfg Config, answers []members.Answer) (*membership, error) {
+func decide(cfg Config, answers []members.Answer) (*datadir.Member, error) {
 	var states []*rpc.ControlState
 	var unknown []string
 	creator := "" // the lowest name of the seeds that would create a cluster
@@ -119,8 +120,8 @@ func currentCluster(states []*rpc.ControlState) (newest *rpc.ControlState, _ err
 }
 
 // founder returns the membership of the first node of a new cluster.
-func founder(cfg Config) *membership {
-	m := &membership{Node: cfg.Node, Cluster: rand.Text(), Bootstrap: true, Members: []string{cfg.Node}}
+func founder(cfg Config) *datadir.Member {
+	m := &datadir.Member{Node: cfg.Node, Cluster: rand.Text(), Bootstrap: true, Members: []string{cfg.Node}}
 	for i := range cfg.Shards {
 		m.Shards = append(m.Shards, i+1)
 	}
@@ -128,8 +129,8 @@ func founder(cfg Config) *membership {
 }
 
 // joiner returns the membership of a new node of an existing cluster.
-func joiner(cfg Config, state *rpc.ControlState) *membership {
-	m := &membership{Node: members.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
+func joiner(cfg Config, state *rpc.ControlState) *datadir.Member {
+	m := &datadir.Member{Node: members.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
 	for _, p := range state.GetPlacements() {
 		m.Shards = append(m.Shards, p.GetShards()...)
 	}

@@ -79,17 +79,17 @@ func TestExitCode3MeansDamageOnly(t *testing.T) {
 		return err
 	}
 	for err, want := range map[error]int{
-		classify(fmt.Errorf("log record 7: %w", replica.ErrCorrupt)):      3,
-		classify(fmt.Errorf("stored level: %w", machine.ErrCorrupt)):      3,
-		classify(errors.New("a write to the log has been hanging")):       1,
-		classify(fmt.Errorf("write vote: %w", syscall.EIO)):               1,
-		classify(fmt.Errorf("state store: %w", syscall.EMFILE)):           1,
-		classify(replica.ErrOtherCluster):                                 4,
-		classify(replica.ErrNewerSchema):                                  4,
-		classify(machine.ErrNewer):                                        4,
-		directory(memberFile, `{"node":`):                                 3,
-		directory(stateDir, ""):                                           3,
-		directory(memberFile, `{"node":"c2","cluster":"A","shards":[1]}`): 4,
+		classify(fmt.Errorf("log record 7: %w", replica.ErrCorrupt)):    3,
+		classify(fmt.Errorf("stored level: %w", machine.ErrCorrupt)):    3,
+		classify(errors.New("a write to the log has been hanging")):     1,
+		classify(fmt.Errorf("write vote: %w", syscall.EIO)):             1,
+		classify(fmt.Errorf("state store: %w", syscall.EMFILE)):         1,
+		classify(replica.ErrOtherCluster):                               4,
+		classify(replica.ErrNewerSchema):                                4,
+		classify(machine.ErrNewer):                                      4,
+		directory("MEMBER", `{"node":`):                                 3,
+		directory("state", ""):                                          3,
+		directory("MEMBER", `{"node":"c2","cluster":"A","shards":[1]}`): 4,
 	} {
 		got := 1
 		var coded interface{ ExitCode() int }

@@ -1,14 +1,12 @@
 package core_test
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -31,18 +29,13 @@ func TestOneNodesDataBecomeANewLife(t *testing.T) {
 	}
 
 	dir := filepath.Join(t.TempDir(), "new")
-	run := func(args ...string) (string, error) {
-		var out bytes.Buffer
-		err := cmd.Command().Run(t.Context(), append([]string{"renew"}, args...), &out, &out)
-		return out.String(), err
-	}
 	old := c.nodes[0].cfg.Data
 	// An operator who has renewed a cluster before keeps its data under this name.
 	if err := os.Rename(old, dir+".new"); err != nil {
 		t.Fatal(err)
 	}
 	old = dir + ".new"
-	out, err := run("--data", old, "--to", dir, "-o", "json")
+	out, err := run(t, "renew", "--data", old, "--to", dir, "-o", "json")
 	if err != nil || !strings.Contains(out, `"node": "n1"`) {
 		t.Fatalf("%s, %v", out, err)
 	}
@@ -54,9 +47,7 @@ func TestOneNodesDataBecomeANewLife(t *testing.T) {
 		"no such file":   {"--data", t.TempDir(), "--to", dir + "2"},
 		"required":       {"--data", old},
 	} {
-		if _, err := run(args...); err == nil || !strings.Contains(err.Error(), why) {
-			t.Errorf("renew %v: %v; want %q", args, err, why)
-		}
+		refuses(t, why, append([]string{"renew"}, args...)...)
 	}
 	if _, err := os.Stat(dir + "2"); err == nil {
 		t.Error("a failed command has left a directory")

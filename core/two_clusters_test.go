@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -181,16 +180,14 @@ func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
 		n.kill(t)
 	}
 	dir := filepath.Join(t.TempDir(), "new")
-	id, _, err := core.Renew(first.cfg.Data, dir, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	offline(t, "renew", "--data", first.cfg.Data, "--to", dir)
 	first.cfg.Data = dir
 	c.start(second)
 	c.start(third)
 	c.ready(second) // the old majority has leaders again
 	c.start(first)
 	c.ready(first)
+	id, err := first.Cluster(), error(nil)
 	eventually(t, "an old node to end", func() bool {
 		select {
 		case err = <-second.Failed():
@@ -331,9 +328,7 @@ func TestANodeRefusesAnOlderReleaseThatItHasDialled(t *testing.T) {
 			if k.renewed {
 				n.kill(t)
 				dir := filepath.Join(t.TempDir(), "new")
-				if _, _, err := core.Renew(n.cfg.Data, dir, slog.New(slog.DiscardHandler)); err != nil {
-					t.Fatal(err)
-				}
+				offline(t, "renew", "--data", n.cfg.Data, "--to", dir)
 				n.cfg.Data = dir
 				c.start(n)
 				c.ready(n)

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -34,8 +32,11 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: fmt.Sprintf("the pattern of rooms has %d bytes; the limit is %d", len(pattern), rpc.MaxPattern)}, nil
 	}
 	if req.GetCursor() == "" {
-		if err := s.catchUp(ctx); err != nil {
+		if err := s.catchUp(ctx, s.shards.All()[1:]); err != nil {
 			return &rpc.EraseUserResponse{Code: uint32(protocol.Unavailable), Message: err.Error()}, nil
+		}
+		if res := s.recordErasure(ctx, &rpc.Erasure{User: req.GetUser(), Rooms: pattern}); res.Err() != nil {
+			return &rpc.EraseUserResponse{Code: res.GetCode(), Message: "record the erasure for later restores: " + res.GetMessage()}, nil
 		}
 	}
 	out := &rpc.EraseUserResponse{Cursor: req.GetCursor()}
@@ -78,6 +79,14 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 		out.Cursor, out.Message = "", note
 	}
 	return out, nil
+}
+
+// recordErasure tells control of an erasure, if its level allows that.
+func (s *Server) recordErasure(ctx context.Context, e *rpc.Erasure) *rpc.ControlResult {
+	if !s.shards.Control().Allows(rpc.LevelBackups) {
+		return nil
+	}
+	return s.control.Change(ctx, &rpc.ControlCommand{Actor: call.Actor(ctx), Op: &rpc.ControlCommand_Erasure{Erasure: e}})
 }
 
 // eraseIn purges what the user has written in one room, if there is anything.
@@ -127,68 +136,4 @@ func (s *Server) roomsAfter(cursor string, match func(string) bool) (names []str
 	}
 	slices.Sort(names)
 	return names[:min(len(names), maxRoomPage)]
-}
-
-// catchUp waits until this node has every message that the leaders of the room shards have acknowledged. It also waits
-// for elections to end.
-func (s *Server) catchUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
-	defer cancel()
-	for _, shard := range s.shards.All() {
-		for shard.ID() != shards.ControlID {
-			applied, err := s.appliedByLeader(ctx, shard)
-			if err == nil && shard.AppliedIndex() >= applied {
-				break
-			}
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("this node may not have the newest messages of shard %d: try again, or ask another node: %w", shard.ID(), cmp.Or(err, errBehind))
-			case <-time.After(call.RetryPause):
-			}
-		}
-	}
-	return nil
-}
-
-var errBehind = errors.New("it is behind the shard's leader")
-
-// appliedByLeader asks the leader of a shard how far it has applied the log. Everything that was acknowledged before the
-// call is included.
-func (s *Server) appliedByLeader(ctx context.Context, shard *replica.Shard) (uint64, error) {
-	_, address, ok := shard.Leader()
-	if !ok {
-		return 0, errors.New("the shard has no leader")
-	}
-	var head *rpc.HeadResponse
-	var err error
-	if shard.IsLeader() {
-		head, err = appliedHere(ctx, shard)
-	} else {
-		conn, dialErr := s.peers.Conn(address)
-		if dialErr != nil {
-			return 0, dialErr
-		}
-		head, err = rpc.NewPeerClient(conn).Head(ctx, &rpc.HeadRequest{Shard: shard.ID()})
-	}
-	if err != nil {
-		return 0, fmt.Errorf("the leader does not respond: %w", err)
-	}
-	if code := protocol.Code(head.GetCode()); code != protocol.OK {
-		return 0, errors.New("the shard's leader has just changed")
-	}
-	return head.GetIndex(), nil
-}
-
-// appliedHere answers only if this node leads the shard. shard may be nil.
-func appliedHere(ctx context.Context, shard *replica.Shard) (*rpc.HeadResponse, error) {
-	if shard == nil {
-		return &rpc.HeadResponse{Code: uint32(protocol.Unavailable)}, nil
-	}
-	switch err := shard.Verify(ctx); {
-	case errors.Is(err, replica.ErrNotLeader):
-		return &rpc.HeadResponse{Code: uint32(protocol.NotLeader)}, nil
-	case err != nil:
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	return &rpc.HeadResponse{Index: shard.AppliedIndex()}, nil
 }

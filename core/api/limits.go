@@ -26,6 +26,10 @@ const (
 	maxRoomPage = 500
 	// maxPushes bounds the concurrent filter pushes through this node. Each keeps up to control.MaxBundle in memory.
 	maxPushes = 2
+	// maxBackups bounds the backups that this node sends at once: one of each content, and one by hand.
+	maxBackups = 3
+	// backupStall is how long a caller may accept nothing of its backup. Meanwhile the store cannot free disk space.
+	backupStall = 10 * time.Minute
 	// pushTimeout bounds one push: 64 chunks, each committed across regions, over an operator's slow connection.
 	pushTimeout = time.Minute
 	// maxFetches bounds the edges that fetch a bundle at the same time; further ones wait. Each fetch keeps one chunk

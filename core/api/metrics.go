@@ -11,6 +11,8 @@ type metrics struct {
 	denied        *prometheus.CounterVec
 	declined      *prometheus.CounterVec
 	reactCommands prometheus.Counter
+	lastBackup    *prometheus.GaugeVec
+	backupMaxAge  *prometheus.GaugeVec
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -28,6 +30,14 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barrage_core_reaction_commands_total",
 			Help: "Sums of reactions in the shards' logs, repeated ones included. Every node counts them.",
 		}),
+		lastBackup: with.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "barrage_core_backup_last_timestamp_seconds",
+			Help: "When the cluster's last good backup was stored; 0: never. A backup of everything also counts for the settings.",
+		}, []string{"content"}),
+		backupMaxAge: with.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "barrage_core_backup_max_age_seconds",
+			Help: "How old the last good backup may be. It is missing unless it is configured.",
+		}, []string{"content"}),
 	}
 	// An alert on an increase misses the first event of a series that does not start at 0.
 	for _, reason := range []string{"identity", "role"} {

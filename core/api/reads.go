@@ -148,8 +148,8 @@ func (s *Server) headHere(ctx context.Context, shard *replica.Shard, req *rpc.He
 
 // Head answers only if this node leads the room's shard. It does not forward the request.
 func (p peerService) Head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadResponse, error) {
-	if id := req.GetShard(); id != 0 {
-		return appliedHere(ctx, p.s.shards.RoomShard(id))
+	if id := req.GetShard(); id != 0 || req.GetRoom() == "" {
+		return appliedHere(ctx, p.s.shards.Get(id))
 	}
 	shard := p.s.shards.OfRoom(req.GetRoom())
 	if shard == nil {

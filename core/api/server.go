@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
+	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/duty"
 	"github.com/barrage-im/barrage/core/events"
@@ -52,6 +53,8 @@ type Config struct {
 	// LevelPinnedBy returns the reason why the cluster must not use a new level yet, or "" if it may. nil: it always
 	// may.
 	LevelPinnedBy func() string
+	// BackupMaxAge says how old the last backup may be, by its content. It is only exported, for the alert.
+	BackupMaxAge map[backup.Content]time.Duration
 	// Replaced is called when a member's address is served by a cluster that was renewed from this one. The node must
 	// end: what it acknowledges from then on would be lost.
 	Replaced func(error)
@@ -87,7 +90,7 @@ type Server struct {
 
 	shares atomic.Pointer[share.Table] // nil until followShares has run
 
-	historyReads, fetches, pushes call.Slots
+	historyReads, fetches, pushes, backups call.Slots
 }
 
 // New makes a server. It serves only after Start and Serve.
@@ -99,6 +102,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s := &Server{
 		cfg: cfg, log: log, metrics: newMetrics(reg), started: time.Now(), shards: shards.NewSet(cfg.Self), networks: networks.New(),
 		historyReads: make(call.Slots, maxHistoryReads), fetches: make(call.Slots, maxFetches), pushes: make(call.Slots, maxPushes),
+		backups: make(call.Slots, maxBackups),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	self := cfg.Credentials.Identity().String()
@@ -136,6 +140,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	rpc.RegisterPeerServer(s.port, peerService{s: s})
 	rpc.RegisterOperatorServer(s.port, operatorService{s: s})
 	rpc.RegisterEventsServer(s.port, eventsService{s: s})
+	rpc.RegisterBackupsServer(s.port, backupService{s: s})
 	return s, nil
 }
 
@@ -160,6 +165,7 @@ func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
 		comparer.Check(ctx)
 		if shard.ID() == shards.ControlID {
 			s.health.Check(ctx)
+			s.reportBackups()
 			s.feeds.Sweep(time.Now())
 		} else {
 			s.lanes.ResetStale(shard)

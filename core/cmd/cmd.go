@@ -26,7 +26,7 @@ func Command() *cli.Command {
 		Name: "core", Summary: "Run a core node, or manage a cluster of them",
 		About: `
 Core nodes order, store and replicate the messages of all rooms. Without a command, this runs
-a node. The commands call a running node, except for renew.`,
+a node. The commands call a running node, except for inspect, restore, renew and set-aside.`,
 		Examples: `
 # Start the first node of a new cluster, and add a second one:
 barrage core --node c1 --data data/c1 --tls pki/c1 --listen 10.0.0.1:7000 --bootstrap
@@ -71,8 +71,43 @@ possible. "release" lets it rise at once.`,
 				Action:   operator.Do(defaults, decideLevel),
 			},
 			{
+				Name: "backup", Summary: "Save the data of a running cluster",
+				About: `
+The backup has everything that was acknowledged before the command began, and is checked while
+it is written. --server may name several nodes, with commas: the first one that is up to date
+is used. The certificate may have the role operator or backup. --timeout is how long the node
+or the target may make no progress.`,
+				Examples: `
+barrage core backup --out backups/ --keep 7
+barrage core backup --out settings.backup --only settings`,
+				Action: cli.Do(defaultBackupOptions, takeBackup),
+			},
+			{
+				Name: "inspect", Args: "SOURCE...", Summary: "Check backups or data directories, and show what they hold",
+				About:    aboutSources + " The exit code is 1 if one is damaged.",
+				Examples: "barrage core inspect backups/\nbarrage core inspect data/c1 data/c2",
+				Action:   cli.Do(nil, inspect),
+			},
+			{
+				Name: "restore", Summary: "Create a new cluster from backups or the data of stopped nodes",
+				About: `
+Says what will be missing, asks, and writes the data directory of the new cluster's first node.
+The other nodes then join with empty directories. Follow the runbook lost-majority.
+` + aboutSources,
+				Examples: `
+barrage core restore --from backups/ --dry-run
+barrage core restore --from backups/,old/c2 --data data/c1 --node c1`,
+				Action: cli.Do(nil, restoreData),
+			},
+			{
+				Name: "set-aside", Summary: "Empty a stopped node's data directory without deleting anything",
+				About:    "Moves the data into a folder within the directory. That folder can be a source of a restore.",
+				Examples: "barrage core set-aside --data data/c1",
+				Action:   cli.Do(nil, setAside),
+			},
+			{
 				Name: "renew", Summary: "Create a new cluster from the data of a stopped node",
-				About:    "Use this when a majority of the nodes is lost permanently. Follow the runbook lost-majority.",
+				About:    "This is \"barrage core restore\" from one directory, without a question.",
 				Examples: "barrage core renew --data data/c1 --to data/c1-new",
 				Action:   cli.Do(nil, renew),
 			},

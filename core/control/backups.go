@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -79,14 +78,13 @@ func (c *Control) loadErasure(key []byte) bool {
 
 // Erasures reads the recorded erasures, the oldest first.
 func Erasures(r machine.Reader) (list []*rpc.Erasure, err error) {
-	var bad error
-	err = r.Scan([]byte{keyErasure}, []byte{keyErasure + 1}, false, func(key, value []byte) bool {
-		var content []byte
-		if content, bad = machine.OpenValue(key, value); bad == nil {
-			list = append(list, &rpc.Erasure{})
-			bad = proto.Unmarshal(content, list[len(list)-1])
+	err = machine.Each(r, keyErasure, keyErasure+1, func(key, value []byte) error {
+		content, err := machine.OpenValue(key, value)
+		if err != nil {
+			return err
 		}
-		return bad == nil
+		list = append(list, &rpc.Erasure{})
+		return proto.Unmarshal(content, list[len(list)-1])
 	})
-	return list, cmp.Or(err, bad)
+	return list, err
 }

@@ -124,13 +124,8 @@ func (c *Control) Load(r machine.Reader) error {
 	var bad error
 	visit := func(key, value []byte) bool {
 		var content []byte
-		content, bad = machine.OpenValue(key, value)
-		switch {
-		case bad != nil:
-		case string(key) == levelKey:
-			bad = c.loadLevel(content)
-		case !c.load(key, content):
-			bad = fmt.Errorf("stored record %q: %w", key, machine.ErrCorrupt)
+		if content, bad = machine.OpenValue(key, value); bad == nil {
+			bad = c.loadPair(key, content)
 		}
 		return bad == nil
 	}
@@ -148,6 +143,16 @@ func (c *Control) Load(r machine.Reader) error {
 		return fmt.Errorf("load control: %w", err)
 	}
 	c.build()
+	return nil
+}
+
+func (c *Control) loadPair(key, content []byte) error {
+	if string(key) == levelKey {
+		return c.loadLevel(content)
+	}
+	if !c.load(key, content) {
+		return fmt.Errorf("stored record %q: %w", key, machine.ErrCorrupt)
+	}
 	return nil
 }
 
@@ -243,31 +248,4 @@ func (c *Control) load(key, content []byte) bool {
 		return true
 	}
 	return false
-}
-
-// Move converts a stored pair for a cluster with another ID, whose only member is node. The other nodes count as
-// removed, so that their IDs are not used again.
-func Move(key, value []byte, cluster, node string) (k, v []byte, err error) {
-	switch {
-	case len(key) == 1 && key[0] == keyInit:
-		in := &rpc.Init{}
-		value, err = rewrite(key, value, in, func() { in.RenewedFrom, in.Cluster = append(in.RenewedFrom, in.Cluster), cluster })
-	case len(key) > 1 && key[0] == keyNode && string(key[1:]) != node:
-		n := &rpc.Node{}
-		value, err = rewrite(key, value, n, func() { n.Removed, n.Voter = true, false })
-	}
-	return key, value, err
-}
-
-// rewrite decodes a stored value into m, calls change, and returns the new value.
-func rewrite(key, value []byte, m proto.Message, change func()) ([]byte, error) {
-	content, err := machine.OpenValue(key, value)
-	if err != nil {
-		return nil, err
-	}
-	if err := proto.Unmarshal(content, m); err != nil {
-		return nil, fmt.Errorf("stored record %q: %w: %w", key, machine.ErrCorrupt, err)
-	}
-	change()
-	return machine.EndValue(key, encode(machine.BeginValue(nil), m)), nil
 }

@@ -2,6 +2,8 @@
 // (core/room and core/control). It is pure and imports neither side.
 package machine
 
+import "cmp"
+
 // Machine is a deterministic state machine. One goroutine calls Apply and Load. All other readers use the replica's
 // View, which never overlaps with Apply.
 //
@@ -66,3 +68,26 @@ type Reader interface {
 	// the call.
 	Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error
 }
+
+// Store is a key space that is changed outside a log, by a restore.
+type Store interface {
+	Reader
+	Batch
+	// Commit makes the writes visible to the Reader.
+	Commit() error
+	// Put is Set for many pairs: it commits from time to time.
+	Put(key, value []byte) error
+}
+
+// Each visits the pairs with lo <= key < hi in order, up to the first error.
+func Each(r Reader, lo, hi byte, visit func(key, value []byte) error) error {
+	var bad error
+	err := r.Scan([]byte{lo}, []byte{hi}, false, func(key, value []byte) bool {
+		bad = visit(key, value)
+		return bad == nil
+	})
+	return cmp.Or(err, bad)
+}
+
+// All is Each for the whole key space. Every key begins with a letter.
+func All(r Reader, visit func(key, value []byte) error) error { return Each(r, 0, 0xff, visit) }

@@ -113,7 +113,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 		return nil, err
 	}
 	n.disk = newDiskGuard(n)
-	if n.store, err = openStore(cfg.Dir, cfg.CacheBytes, log, cfg.Work, n.fatal); err != nil {
+	if n.store, err = openStore(cfg, log, n.fatal); err != nil {
 		return nil, err
 	}
 	n.counted = n.readClocks()
@@ -193,13 +193,14 @@ func (n *Node) Shards() []*Shard { return n.shards }
 func (n *Node) Disk() (free, total uint64) { return n.disk.free.Load(), n.disk.total.Load() }
 
 const (
-	lockFile    = "LOCK"
+	// LockFile is locked by the process that uses a data directory.
+	LockFile    = "LOCK"
 	clusterFile = "CLUSTER"
 	nodeFile    = "NODE"
 )
 
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -131,8 +131,10 @@ type Config struct {
 	// does, the shards stay stopped.
 	Fatal func(error)
 
-	salvage bool  // open a damaged log as far as it can be read; only for the copy that Renew makes
-	hooks   hooks // inject faults, for tests
+	salvage bool // open a damaged log as far as it can be read; only for the copy that OpenCopy makes
+
+	memTableBytes uint64 // 0: the default
+	hooks         hooks  // inject faults, for tests
 }
 
 // DiskLimits define when a disk is too full. A limit is reached when the free space is below both the fraction and

@@ -233,6 +233,10 @@ func (s *Shard) View(f func(m machine.Machine, r machine.Reader)) {
 func (s *Shard) Reader() (machine.Reader, io.Closer) {
 	s.view.RLock()
 	defer s.view.RUnlock()
+	return s.readerLocked()
+}
+
+func (s *Shard) readerLocked() (machine.Reader, io.Closer) {
 	if err := s.storeLocked(); err != nil {
 		return failedReader{err}, failedReader{err}
 	}

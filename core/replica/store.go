@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -58,16 +59,10 @@ type position struct {
 	restored   uint64 // the index of the last snapshot that was installed from a peer
 }
 
-func openStore(dir string, cacheBytes int64, log *slog.Logger, work chan<- struct{}, fatal func(error)) (*store, error) {
-	announce := func() {
-		select {
-		case work <- struct{}{}:
-		default:
-		}
-	}
+func openStore(cfg Config, log *slog.Logger, fatal func(error)) (*store, error) {
 	opts := &pebble.Options{
-		CacheSize:                   cacheBytes,
-		MemTableSize:                memTableBytes,
+		CacheSize:                   cfg.CacheBytes,
+		MemTableSize:                cmp.Or(cfg.memTableBytes, memTableBytes),
 		DisableWAL:                  true, // see store
 		MemTableStopWritesThreshold: storeMemStopAll,
 		L0CompactionThreshold:       storeL0Compact,
@@ -76,8 +71,8 @@ func openStore(dir string, cacheBytes int64, log *slog.Logger, work chan<- struc
 		FormatMajorVersion:          storeFormat,
 		Logger:                      pebbleLog{log, fatal},
 		EventListener: &pebble.EventListener{
-			FlushBegin:      func(pebble.FlushInfo) { announce() },
-			CompactionBegin: func(pebble.CompactionInfo) { announce() },
+			FlushBegin:      func(pebble.FlushInfo) { cfg.announceWork() },
+			CompactionBegin: func(pebble.CompactionInfo) { cfg.announceWork() },
 			BackgroundError: func(err error) { fatal(storeError(fmt.Errorf("state store: %w", err))) },
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				fatal(fmt.Errorf("state store %s: %w: %w", i.Path, ErrCorrupt, i.Details))
@@ -89,11 +84,18 @@ func openStore(dir string, cacheBytes int64, log *slog.Logger, work chan<- struc
 	// inherits it from the level above.
 	opts.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	opts.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
-	db, err := pebble.Open(filepath.Join(dir, "state"), opts)
+	db, err := pebble.Open(filepath.Join(cfg.Dir, "state"), opts)
 	if err != nil {
 		return nil, storeError(fmt.Errorf("open state store: %w", err))
 	}
 	return &store{db: db}, nil
+}
+
+func (c *Config) announceWork() {
+	select {
+	case c.Work <- struct{}{}:
+	default:
+	}
 }
 
 // storeError turns Pebble's reports of damage into ErrCorrupt. It leaves other errors as they are.

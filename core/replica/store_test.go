@@ -13,7 +13,7 @@ import (
 
 func openTestStore(t *testing.T, dir string) *store {
 	t.Helper()
-	s, err := openStore(dir, 1<<20, slog.New(slog.DiscardHandler), nil, func(err error) { t.Error(err) })
+	s, err := openStore(Config{Dir: dir, CacheBytes: 1 << 20}, slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -155,7 +155,7 @@ func (e *roomEntry) nameOf(user, name string) {
 
 // append encodes h for the store.
 func (h *happening) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, h.epoch) // first, so that Move finds it
+	dst = binary.AppendUvarint(dst, h.epoch) // first, so that move finds it
 	dst = appendText(dst, h.room)
 	flags := uint64(0)
 	if h.occupied {

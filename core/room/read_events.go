@@ -42,9 +42,13 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 		return nil, after, err
 	}
 	e := eventReader{store: r, shard: shard, queue: int(queue), hook: newHook(w), batch: &rpc.RoomEvents{Cursor: after}}
+	if e.shifts, err = readShifts(r); err != nil {
+		return nil, after, err
+	}
 	if from := first[queue]; after+1 < from {
 		e.add(&rpc.RoomEvent{
-			Id: fmt.Sprintf("%d-%d-%d-to-%d", shard, queue, after+1, from-1), Type: rpc.EventLost, TimeMs: lost, Seq: after + 1, Last: from - 1,
+			Id:   fmt.Sprintf("%d-%d-%d-to-%d", shard, queue, e.shifts.original(e.queue, after+1), e.shifts.original(e.queue, from-1)),
+			Type: rpc.EventLost, TimeMs: lost, Seq: after + 1, Last: from - 1,
 			Reason: rpc.LostBehind,
 		})
 		after = from - 1
@@ -71,10 +75,11 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 
 // eventReader expands references to events.
 type eventReader struct {
-	store machine.Reader
-	shard uint32
-	queue int
-	hook  *hook
+	store  machine.Reader
+	shard  uint32
+	queue  int
+	hook   *hook
+	shifts shifts
 
 	done    uint64           // number of the last reference that was read completely
 	index   int              // of the next event in its reference
@@ -207,7 +212,7 @@ func (e *eventReader) find(x *rpc.RoomEvent) {
 // id returns the id of the next event of a reference.
 func (e *eventReader) id() string {
 	e.index++
-	return fmt.Sprintf("%d-%d-%d-%d", e.shard, e.queue, e.done+1, e.index-1)
+	return fmt.Sprintf("%d-%d-%d-%d", e.shard, e.queue, e.shifts.original(e.queue, e.done+1), e.index-1)
 }
 
 // messages finds the events of a block.

@@ -49,6 +49,10 @@ import (
 //	f length user until rooms  in the rooms of a pattern, events of members up to the time until (uvarint) have no display
 //	                           name. The value is empty
 //
+// After a restore, at any level, because older releases skip it:
+//
+//	g                          by how much the numbers of events were shifted: see shifts
+//
 // Every value has a checksum (machine.EndValue).
 const (
 	keyClock    = 'm'
@@ -73,6 +77,7 @@ const (
 	keyEvent    = 'o'
 	keyAway     = 'd'
 	keyErasure  = 'f'
+	keyShifts   = 'g'
 
 	keyReactions = 'i'
 	keyReacted   = 'j'

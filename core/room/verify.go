@@ -145,10 +145,5 @@ func openRoom(key, value []byte) (*room, error) {
 
 // scanKind visits all pairs of one kind of key, up to the first error.
 func scanKind(store machine.Reader, kind byte, visit func(key, value []byte) error) error {
-	var bad error
-	err := store.Scan([]byte{kind}, []byte{kind + 1}, false, func(key, value []byte) bool {
-		bad = visit(key, value)
-		return bad == nil
-	})
-	return cmp.Or(err, bad)
+	return machine.Each(store, kind, kind+1, visit)
 }

@@ -119,3 +119,12 @@ func Keys(r machine.Reader, kind byte) (keys [][]byte) {
 	}
 	return keys
 }
+
+// Put is Set, for machine.Store.
+func (m *Memory) Put(key, value []byte) error {
+	m.Set(key, value)
+	return nil
+}
+
+// Commit does nothing, because writes are visible at once.
+func (*Memory) Commit() error { return nil }

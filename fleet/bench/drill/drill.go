@@ -17,6 +17,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	corecmd "github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -146,6 +147,7 @@ func Command() *cli.Command {
 					return start(ctx, c, &drill{options: o.options, Delay: o.Delay, part: rpc.PartSlow})
 				}),
 			},
+			corecmd.DrillCommand(),
 		},
 	}
 }

@@ -1,0 +1,65 @@
+package cmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+)
+
+type renewOptions struct {
+	Data string `yaml:"data" value:"DIR" help:"data directory of a stopped core node, which is only read"`
+	To   string `yaml:"to" value:"DIR" help:"data directory to create for the first node of the new cluster"`
+}
+
+func (o *renewOptions) Validate() error {
+	if o.Data == "" || o.To == "" {
+		return errors.New("both --data and --to are required")
+	}
+	return nil
+}
+
+// renew is "barrage core renew": a restore from one directory, without a question.
+func renew(ctx context.Context, c *cli.Call, o *renewOptions) error {
+	if _, err := datadir.ReadMember(o.Data); err != nil {
+		return err
+	}
+	r, err := (&restoreOptions{From: []string{o.Data}, Data: o.To, Yes: true}).run(ctx, c)
+	if err != nil {
+		return err
+	}
+	return c.Printf(map[string]string{"cluster": r.Cluster, "node": r.Node, "data": o.To}, "%s", r.nextSteps())
+}
+
+type setAsideOptions struct {
+	Data string `yaml:"data" value:"DIR" help:"data directory of a stopped core node"`
+	Name string `yaml:"name" value:"NAME" help:"the data goes to DIR/set-aside-NAME; empty: the time"`
+}
+
+func (o *setAsideOptions) Validate() error {
+	switch {
+	case o.Data == "":
+		return errors.New("--data is required")
+	case strings.Contains(o.Name, "/"):
+		return fmt.Errorf("--name %q: use a name without /, because the data stays within its directory", o.Name)
+	}
+	return nil
+}
+
+// setAside is "barrage core set-aside".
+func setAside(_ context.Context, c *cli.Call, o *setAsideOptions) error {
+	to, err := datadir.SetAside(o.Data, cmp.Or(o.Name, time.Now().UTC().Format("20060102T150405Z")))
+	switch result := map[string]string{"data": o.Data, "moved_to": to}; {
+	case err != nil:
+		return err
+	case to == "":
+		return c.Printf(result, "%s has no node's data, so nothing was moved", o.Data)
+	default:
+		return c.Printf(result, "moved the data to %s; delete that folder when you no longer need it", to)
+	}
+}

@@ -1,0 +1,112 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+)
+
+const (
+	drillNode = "drill"
+	// drillReady bounds the wait for the restored node's elections, once it has loaded its data.
+	drillReady = time.Minute
+)
+
+type drillOptions struct {
+	From []string `yaml:"from" value:"SOURCE,SOURCE" help:"backups to restore"`
+
+	SourceOptions `yaml:",inline"`
+
+	Scratch  string        `yaml:"scratch" value:"DIR" help:"folder with room for the restored data; empty: TMPDIR"`
+	Recovery time.Duration `yaml:"recovery" help:"fail if it takes longer until the node serves; 0: no limit"`
+}
+
+func (o *drillOptions) Validate() error {
+	if len(o.From) == 0 {
+		return errors.New("--from is required")
+	}
+	return nil
+}
+
+// DrillCommand returns the command "barrage drill restore".
+func DrillCommand() *cli.Command {
+	return &cli.Command{
+		Name: "restore", Summary: "Rehearse a restore, and measure how long it takes",
+		About: `
+Restores into a scratch directory, compares every message and setting with the sources, starts
+a node on the result, and removes it again. It needs no cluster and no certificate, and the
+node connects to nothing.
+` + aboutSources,
+		Examples: "barrage drill restore --from backups/ --recovery 5m",
+		Action:   cli.Do(nil, drillRestore),
+	}
+}
+
+func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
+	return inScratch(o.Scratch, func(scratch string) error {
+		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = ln.Close() }()
+		began := time.Now()
+		r, err := (&restoreOptions{
+			From: o.From, SourceOptions: o.SourceOptions, Data: filepath.Join(scratch, "data"), Node: drillNode, Advertise: ln.Addr().String(), Yes: true,
+		}).run(ctx, c)
+		if err != nil {
+			return err
+		}
+		written := time.Since(began)
+		c.Progressf("starting a node")
+		ready, err := serveOnce(ctx, r.Data, ln)
+		if err != nil {
+			return fmt.Errorf("start a node on the restored data: %w", err)
+		}
+		took := ready.Sub(began)
+		var rooms, messages uint64
+		for _, s := range r.Plan.Shards {
+			rooms, messages = rooms+s.Rooms, messages+s.Messages
+		}
+		err = c.Printf(map[string]any{"rooms": rooms, "messages": messages, "restore_seconds": written.Seconds(), "seconds": took.Seconds(), "plan": r.Plan},
+			"%s, %s and all settings are the same as in the sources\na node served them after %s: %s to restore, %s to start",
+			human.Count(rooms, "room", "rooms"), human.Count(messages, "message", "messages"), seconds(took), seconds(written), seconds(took-written))
+		if err == nil && o.Recovery > 0 && took > o.Recovery {
+			err = fmt.Errorf("the restore took longer than --recovery %s", o.Recovery)
+		}
+		return err
+	})
+}
+
+// serveOnce starts a node that no other process can talk to, and returns when it was ready.
+func serveOnce(ctx context.Context, dir string, ln net.Listener) (ready time.Time, _ error) {
+	ca, err := pki.NewCA(drillNode, time.Now())
+	if err != nil {
+		return ready, err
+	}
+	certificate, err := ca.Issue(pki.Core, drillNode, nil, 24*time.Hour)
+	if err != nil {
+		return ready, err
+	}
+	opts := core.Options{Listener: ln, Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }}
+	if opts.Credentials, err = certificate.Credentials(); err != nil {
+		return ready, err
+	}
+	cfg := core.Default()
+	cfg.Node, cfg.Data = drillNode, dir
+	node, err := core.Start(ctx, cfg, opts)
+	if err != nil {
+		return ready, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, drillReady)
+	defer cancel()
+	err, ready = node.WaitReady(ctx), time.Now()
+	return ready, errors.Join(err, node.Kill())
+}

@@ -1,0 +1,157 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/core/restore"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
+)
+
+const aboutSources = `
+A source is a backup file, a signed URL, - for standard input, a folder of backups, or the
+data directory of a stopped node. Sources are only read.`
+
+// SourceOptions are the flags of the commands that read backups.
+type SourceOptions struct {
+	Identity string `yaml:"identity" value:"FILE" help:"file of age-keygen with the secret key of encrypted backups"`
+}
+
+// open returns an empty set of sources.
+func (o SourceOptions) open(c *cli.Call, scratch string) (all *restore.Sources, err error) {
+	all = &restore.Sources{Scratch: scratch, Stdin: c.In, Log: slog.New(warnings{call: c})}
+	if o.Identity == "" {
+		return all, nil
+	}
+	if strings.HasPrefix(o.Identity, "AGE-SECRET-KEY-") {
+		return nil, ops.Usagef("--identity: name the file that has the secret key, not the key itself")
+	}
+	text, err := readText(o.Identity)
+	if err == nil {
+		all.Identities, err = location.ParseIdentities(text)
+	}
+	if err != nil {
+		return nil, ops.Usagef("--identity: %v", err)
+	}
+	return all, nil
+}
+
+// maxTextFile bounds a file that a flag names, in bytes. It has room for 100,000 users to erase.
+const maxTextFile = 32 << 20
+
+// readText reads a file however an editor has saved it.
+func readText(path string) (string, error) {
+	text, err := textfile.ReadFile(path, maxTextFile)
+	if err == nil {
+		text, _, err = textfile.Decode(text)
+	}
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), err
+}
+
+// inScratch calls f with a temporary folder in parent, or in the system's place for such folders.
+func inScratch(parent string, f func(dir string) error) error {
+	dir, err := os.MkdirTemp(parent, "barrage-scratch-")
+	if err != nil {
+		return err
+	}
+	return explainFull(errors.Join(f(dir), os.RemoveAll(dir)))
+}
+
+// inspect is "barrage core inspect".
+func inspect(ctx context.Context, c *cli.Call, o *SourceOptions) error {
+	return inScratch("", func(scratch string) error {
+		all, err := o.open(c, scratch)
+		if err != nil {
+			return err
+		}
+		var errs []error
+		for _, name := range c.Args {
+			c.Progressf("checking %s", location.Public(name))
+			errs = append(errs, all.Add(ctx, name))
+		}
+		for _, s := range all.List {
+			for _, p := range s.Shards {
+				if p.Problem != "" {
+					errs = append(errs, fmt.Errorf("%s: shard %d cannot be used: %s", s.Name, p.ID, p.Problem))
+				}
+			}
+		}
+		printed := c.Print(map[string]any{"sources": append([]*restore.Source{}, all.List...)}, func(w io.Writer) error { return printSources(w, all.List) })
+		return errors.Join(append(errs, printed, all.Close())...)
+	})
+}
+
+func printSources(w io.Writer, list []*restore.Source) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for i, s := range list {
+		if i > 0 {
+			fmt.Fprintln(t)
+		}
+		kind := map[backup.Content]string{backup.All: "backup of everything", backup.Settings: "backup of the settings"}[s.Content]
+		if s.Directory {
+			kind = "data directory"
+		}
+		fmt.Fprintf(t, "%s: %s, from node %s of cluster %s, level %d\n%s\nSHARD\tTERM\tINDEX\tUP TO\tAGE\tROOMS\tMESSAGES\tCHECK\n", s.Name, kind, s.Node, s.Cluster, s.Level, holdings(s))
+		for _, p := range s.Shards {
+			check := map[bool]string{false: "ok", true: "differed from the other replicas"}[p.Differs]
+			if p.Problem != "" {
+				fmt.Fprintf(t, "%d\t-\t-\t-\t-\t-\t-\tcannot be used\n", p.ID)
+				continue
+			}
+			fmt.Fprintf(t, "%d\t%d\t%d\t%s\t%s\t%d\t%d\t%s\n", p.ID, p.Term, p.Index, human.Time(p.Time), human.Duration(time.Since(p.Time).Round(time.Second)), p.Rooms, p.Messages, check)
+		}
+	}
+	return t.Flush()
+}
+
+// holdings says in one line what a source has.
+func holdings(s *restore.Source) string {
+	n := s.Total()
+	parts := []string{
+		human.Count(n.Sanctions, "sanction", "sanctions"), human.Count(n.Policies, "policy", "policies"), human.Count(n.WordLists, "word list", "word lists"),
+		human.Count(n.Webhooks, "webhook", "webhooks"), human.Count(n.Erasures, "erasure", "erasures"), human.Count(n.Audit, "audit record", "audit records"),
+	}
+	if s.Content == backup.All {
+		parts = slices.Insert(parts, 0, human.Count(n.Rooms, "room", "rooms"), human.Count(n.Messages, "message", "messages"))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// warnings is a slog.Handler that prints the replicas' warnings as the command's. Their errors are also returned, so it
+// leaves those out.
+type warnings struct{ call *cli.Call }
+
+func (warnings) Enabled(_ context.Context, level slog.Level) bool { return level == slog.LevelWarn }
+func (w warnings) WithAttrs([]slog.Attr) slog.Handler             { return w }
+func (w warnings) WithGroup(string) slog.Handler                  { return w }
+
+func (w warnings) Handle(_ context.Context, r slog.Record) error {
+	text := r.Message
+	for a := range r.Attrs {
+		text += ", " + a.String()
+	}
+	w.call.Warnf("%s", text)
+	return nil
+}

@@ -1,0 +1,97 @@
+package control
+
+import (
+	"hash/maphash"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Census collects what the stored pairs of control hold.
+type Census struct {
+	Audit, Erasures uint64
+	Sum             uint64 // of hashes of the pairs; it can be compared within one process
+
+	control *Control
+}
+
+var censusSeed = maphash.MakeSeed()
+
+// NewCensus returns an empty census.
+func NewCensus() *Census { return &Census{control: New()} }
+
+// Add checks and counts a pair. The pairs must come in order.
+func (c *Census) Add(key, value []byte) error {
+	content, err := machine.OpenValue(key, value)
+	if err != nil {
+		return err
+	}
+	c.Sum += maphash.Comparable(censusSeed, [2]string{string(key), string(content)})
+	switch key[0] {
+	case keyAudit:
+		c.Audit++
+	case keyErasure:
+		c.Erasures++
+	case keyChunk:
+	default:
+		return c.control.loadPair(key, content)
+	}
+	return nil
+}
+
+// State returns the state that the pairs make, and the time of day of its last entry.
+func (c *Census) State() (state *rpc.ControlState, dayMS int64) {
+	c.control.build()
+	return c.control.state, c.control.day.Of(c.control.time)
+}
+
+// A Renewal makes the state of an old cluster that of a new one.
+type Renewal struct {
+	Cluster     string
+	RenewedFrom []string
+	Node        string // the only member. The others count as removed, so that their ids are not used again
+	DayMS       int64  // the time of day now
+	Detail      string // for the audit log
+	// Tables are the room shards' copies. Control may be older than they are, and they would then ignore its next changes.
+	Tables []*rpc.ControlState
+}
+
+// Renew changes a store that has a copy of the old state.
+func Renew(store machine.Store, r Renewal) error {
+	c := New()
+	if err := c.Load(store); err != nil {
+		return err
+	}
+	c.batch = store
+	c.init.Cluster, c.init.RenewedFrom = r.Cluster, r.RenewedFrom
+	c.putMessage([]byte{keyInit}, c.init)
+	for _, n := range c.nodes {
+		if n.Id != r.Node {
+			n.Removed, n.Voter = true, false
+			c.putMessage(append([]byte{keyNode}, n.Id...), n)
+		}
+	}
+	store.Delete([]byte{keyDrill}) // one that was under way must not begin again
+	for _, t := range r.Tables {
+		keepNewer(c, keyPolicies, &c.table, t.GetPolicies())
+		keepNewer(c, keySanction, &c.sanctions, t.GetSanctions())
+		keepNewer(c, keyWebhooks, &c.hooks, t.GetWebhooks())
+	}
+	c.day.Update(c.time, r.DayMS) // only for this record: the clock is not stored
+	c.record("restore", "restore", r.Detail)
+	return store.Commit()
+}
+
+type versioned interface {
+	proto.Message
+	GetVersion() uint64
+}
+
+func keepNewer[T versioned](c *Control, kind byte, own *T, other T) {
+	if other.GetVersion() > (*own).GetVersion() {
+		*own = other
+		c.putMessage([]byte{kind}, other)
+	}
+}

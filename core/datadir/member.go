@@ -1,0 +1,65 @@
+// Package datadir treats a core node's data directory as a whole: whose it is, and how its data is replaced or set
+// aside so that no node starts with half of it. What is inside belongs to core/replica.
+package datadir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/ops/durable"
+)
+
+// MemberFile has the data that a node needs before it can open its replicas.
+const MemberFile = "MEMBER"
+
+// ErrDamaged means that MemberFile cannot be understood.
+var ErrDamaged = errors.New("damaged")
+
+// Member is the identity of a data directory. Only Bootstrap ever changes.
+type Member struct {
+	Node      string   `json:"node"`      // never used by another data directory
+	Cluster   string   `json:"cluster"`   // random id of the cluster
+	Shards    []uint32 `json:"shards"`    // the room shards, without control
+	Bootstrap bool     `json:"bootstrap"` // whether this node still has to create the cluster
+
+	// As in port.Cluster. Releases before level 3 neither write nor read them.
+	RenewedFrom []string `json:"renewed_from,omitempty"`
+	Level       uint32   `json:"level,omitempty"`
+	Members     []string `json:"members,omitempty"`
+}
+
+// ReadMember reads the identity of a directory. The error wraps os.ErrNotExist if there is none.
+func ReadMember(dir string) (*Member, error) {
+	if err := unfinished(dir, restoring, settingAside); err != nil {
+		return nil, err
+	}
+	path := filepath.Join(dir, MemberFile)
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	m := &Member{}
+	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 {
+		return nil, fmt.Errorf("%s is %w", path, ErrDamaged)
+	}
+	return m, nil
+}
+
+// All returns the shards that the node opens, control first.
+func (m *Member) All() []uint32 { return append([]uint32{shards.ControlID}, m.Shards...) }
+
+// Write stores the identity in a directory, which it creates if necessary.
+func (m *Member) Write(dir string) error {
+	b, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return durable.Write(filepath.Join(dir, MemberFile), 0o600, b)
+}

@@ -1,0 +1,60 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/barrage-im/barrage/core/machine"
+)
+
+// Scans of a whole state work in bursts that are shorter than a commit, and pause in between.
+const (
+	scanBurst = 250 * time.Microsecond
+	scanPause = 2  // times the length of the burst
+	scanCheck = 16 // pairs between two looks at the clock
+	// maxScanPause bounds a pause, because a long burst has waited for its visitor and not worked.
+	maxScanPause = 10 * time.Millisecond
+)
+
+// Frozen is the state of a shard after one entry, for reading all of it beside the live work. Its scans pause often.
+type Frozen struct {
+	machine.Reader
+	io.Closer
+	Index, Term uint64
+
+	shard *Shard
+	stop  <-chan struct{}
+}
+
+// Freeze returns the current state. Its scans end with ctx. The caller must close it.
+func (s *Shard) Freeze(ctx context.Context) *Frozen {
+	s.view.RLock()
+	defer s.view.RUnlock()
+	r, closer := s.readerLocked()
+	return &Frozen{Reader: r, Closer: closer, Index: s.position.index, Term: s.position.term, shard: s, stop: ctx.Done()}
+}
+
+// Verify checks that the parts of the state fit together.
+func (f *Frozen) Verify() error { return f.shard.verify(f) }
+
+// Scan implements machine.Reader.
+func (f *Frozen) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
+	var stopped error
+	pairs, since := 0, time.Now()
+	err := f.Reader.Scan(lo, hi, reverse, func(key, value []byte) bool {
+		if pairs++; pairs%scanCheck == 0 && time.Since(since) > scanBurst {
+			f.shard.node.cfg.announceWork()
+			select {
+			case <-f.stop:
+				stopped = context.Canceled
+				return false
+			case <-time.After(min(scanPause*time.Since(since), maxScanPause)):
+				since = time.Now()
+			}
+		}
+		return visit(key, value)
+	})
+	return errors.Join(err, stopped)
+}

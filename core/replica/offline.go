@@ -1,0 +1,231 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/core/machine"
+)
+
+// offlineMemory is the size of an Offline's cache and memory table. It reads and writes each pair once, in order.
+const offlineMemory = 8 << 20
+
+// ErrNoMember is an error of Offline.Replay.
+var ErrNoMember = errors.New("this node was not a member of the shard when it stopped")
+
+// An Offline is a data directory that is open without Raft, for a restore. Its methods must not overlap.
+type Offline struct {
+	node   *Node
+	source *os.File // lock of the directory that this one is a copy of; may be nil
+}
+
+// OpenCopy opens the data of a stopped node. cfg names the node, its directory, its shards and its machines. Opening a
+// directory repairs and replays it, so that happens in a copy in scratch, which the caller removes.
+func OpenCopy(cfg Config, scratch string, log *slog.Logger) (o *Offline, err error) {
+	lock, err := shareDir(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if err = copyData(cfg.Dir, scratch); err == nil {
+		cfg.Dir, cfg.salvage, cfg.Address = scratch, true, "unknown"
+		o, err = openOffline(cfg, log)
+	}
+	if err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	o.source = lock
+	return o, nil
+}
+
+// Create creates the data directory of the only node of a new cluster. It is durable after Close.
+func Create(cfg Config, log *slog.Logger) (*Offline, error) {
+	cfg.Bootstrap = []Peer{{ID: cfg.Node, Address: cfg.Address, Voter: true}}
+	return openOffline(cfg, log)
+}
+
+func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
+	cfg.Fatal = func(error) {} // see watched
+	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
+	cfg.CacheBytes, cfg.memTableBytes = offlineMemory, offlineMemory
+	n, err := openDir(cfg, log, nil)
+	return &Offline{node: n}, err
+}
+
+// Close closes the directory.
+func (o *Offline) Close() error {
+	err := o.watched(o.node.Close)
+	if o.source != nil {
+		err = errors.Join(err, o.source.Close())
+	}
+	return err
+}
+
+// watched calls f, and abandons it at a fatal error. On a full disk, the store would wait for ever.
+func (o *Offline) watched(f func() error) error {
+	if err := o.node.fatalErr(); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return cmp.Or(o.node.fatalErr(), storeError(err))
+	case <-o.node.dead:
+		return o.node.fatalErr()
+	}
+}
+
+// Replayed is the state of a stopped replica. It can be read until its Offline is closed.
+type Replayed struct {
+	machine.Reader
+	Index, Term uint64
+	Address     string // of the node, in the newest list of members
+	Differs     bool   // a majority of the replicas had another state
+}
+
+// Replay applies all entries of a shard's log, even those that may not have reached a majority, and verifies the state.
+func (o *Offline) Replay(id uint32) (*Replayed, error) {
+	r := &Replayed{}
+	return r, o.watched(func() error {
+		s, err := loadShard(o.node, id)
+		if err != nil {
+			return err
+		}
+		if r.Address, err = s.lastAddress(); err == nil {
+			err = s.replay(math.MaxUint64)
+		}
+		if err == nil {
+			r.Reader, r.Index, r.Term, r.Differs = viewReader{s}.open(), s.position.index, s.position.term, s.differs.isSet()
+			err = s.verify(r)
+		}
+		return errors.Join(err, s.logs.Close())
+	})
+}
+
+// A Draft is the state of a new shard while it is filled. It is a machine.Store.
+type Draft struct {
+	reader
+	*batch
+	of *Offline
+
+	Index uint64 // at which the shard's log begins
+}
+
+// NewShard creates an empty shard.
+func (o *Offline) NewShard(id uint32) (*Draft, error) {
+	d := &Draft{of: o}
+	return d, o.watched(func() error {
+		s, err := loadShard(o.node, id)
+		if err != nil {
+			return err
+		}
+		db, under := o.node.store.db, prefix(id, s.position.generation)
+		d.reader, d.batch, d.Index = reader{db, under}, &batch{b: db.NewBatch(), prefix: under}, s.position.index
+		return s.logs.Close()
+	})
+}
+
+// Commit makes the writes visible.
+func (d *Draft) Commit() error {
+	return d.of.watched(func() error {
+		defer d.b.Reset()
+		return errors.Join(d.err, d.b.Commit(pebble.NoSync))
+	})
+}
+
+// Put is Set, and commits from time to time.
+func (d *Draft) Put(key, value []byte) error {
+	if d.Set(key, value); d.b.Len() < maxBatchBytes {
+		return nil
+	}
+	return d.Commit()
+}
+
+// IsData reports whether a name in a data directory belongs to the replicas' data.
+func IsData(name string) bool {
+	return name == "state" || strings.HasPrefix(name, "shard-") || name == clusterFile || name == nodeFile || name == clockFile
+}
+
+// Lock keeps nodes out of a data directory. The error is ErrLocked, wrapped, if one is using it.
+func Lock(dir string) (io.Closer, error) { return lockDir(dir) }
+
+// shareDir locks a data directory against its node, without writing to it.
+func shareDir(dir string) (*os.File, error) {
+	f, err := os.Open(filepath.Join(dir, LockFile))
+	if errors.Is(err, os.ErrNotExist) { // a backup may have left it out
+		return os.Open(dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return flock(f, dir, unix.LOCK_SH)
+}
+
+// copyData copies the logs and the state of a data directory. The store's tables never change, so they are linked.
+func copyData(from, to string) error {
+	from, err := filepath.Abs(from)
+	if err != nil {
+		return err
+	}
+	return fs.WalkDir(os.DirFS(from), ".", func(name string, d fs.DirEntry, err error) error {
+		source, target := filepath.Join(from, name), filepath.Join(to, name)
+		switch {
+		case err != nil:
+			return err
+		case name != "." && !strings.HasPrefix(name, "shard-") && !strings.HasPrefix(name, "state"):
+			if d.IsDir() {
+				return fs.SkipDir // such as lost+found
+			}
+			return nil
+		case d.IsDir():
+			return os.MkdirAll(target, 0o700)
+		case filepath.Ext(name) == ".sst":
+			return os.Symlink(source, target)
+		}
+		b, err := os.ReadFile(source) // a file of the log has a few MiB
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(target, b, 0o600)
+	})
+}
+
+// lastAddress returns this node's address in the newest list of members.
+func (s *Shard) lastAddress() (address string, err error) {
+	last, err := s.logs.LastIndex()
+	if err != nil {
+		return "", err
+	}
+	var members raft.Configuration
+	if marks, _ := s.snaps.List(); len(marks) > 0 {
+		members = marks[0].Configuration
+	}
+	for i := s.snaps.index() + 1; i <= last; i++ {
+		l := &raft.Log{}
+		if err := s.logs.GetLog(i, l); err != nil {
+			return "", err
+		}
+		if l.Type == raft.LogConfiguration {
+			members = raft.DecodeConfiguration(l.Data)
+		}
+	}
+	for _, m := range members.Servers {
+		if string(m.ID) == s.node.cfg.Node {
+			return string(m.Address), nil
+		}
+	}
+	return "", ErrNoMember
+}

@@ -1,0 +1,162 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/members"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Node is the first node of the new cluster.
+type Node struct {
+	ID      string
+	Address string
+	Learner bool // whether it had no vote in the old cluster
+}
+
+// Node completes the description of the first node. Without a name, it is the node that control comes from. Without an
+// address, it has its old one.
+func (p *Plan) Node(name, address string) (Node, error) {
+	source, state := p.control().source, p.control().state
+	name = cmp.Or(name, shards.BaseName(source.Node))
+	n := Node{ID: members.NextID(state, name)}
+	var names []string
+	for _, old := range state.GetNodes() {
+		if old.GetRemoved() {
+			continue
+		}
+		if names = append(names, shards.BaseName(old.GetId())); shards.BaseName(old.GetId()) == name {
+			n = Node{old.GetId(), old.GetAddress(), !old.GetVoter()}
+		}
+	}
+	if name == shards.BaseName(source.Node) {
+		n.Address = cmp.Or(source.address, n.Address)
+	}
+	if n.Address = cmp.Or(address, n.Address); n.Address == "" {
+		return n, fmt.Errorf("the old cluster had the nodes %v: choose one of them, or give the address of %s with --advertise", names, name)
+	}
+	return n, nil
+}
+
+// A Build carries a plan out.
+type Build struct {
+	Plan     *Plan
+	Node     Node
+	Replaces []string       // further clusters whose edges should follow
+	Erasures []*rpc.Erasure // in addition to those that control has recorded
+	Now      time.Time
+	Log      *slog.Logger
+
+	// Set by Run.
+	Cluster  string
+	Repeated int // retractions and purges that were applied again
+}
+
+// Run writes a data directory. It compares each shard with its sources, and loads it as a node will. After an error, the
+// directory must be removed.
+func (b *Build) Run(ctx context.Context, dir string) error {
+	b.Cluster = rand.Text()
+	m := &datadir.Member{Node: b.Node.ID, Cluster: b.Cluster, Members: []string{shards.BaseName(b.Node.ID)}, RenewedFrom: b.Plan.clusters}
+	for _, id := range b.Replaces {
+		if !slices.Contains(m.RenewedFrom, id) {
+			m.RenewedFrom = append([]string{id}, m.RenewedFrom...) // as the oldest, so that its backups never win
+		}
+	}
+	for _, c := range b.Plan.Shards[1:] {
+		m.Shards = append(m.Shards, c.ID)
+	}
+	cfg := replicaConfig(m, dir)
+	cfg.Address = b.Node.Address
+	node, err := replica.Create(cfg, b.Log)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(b.fill(ctx, node, m), node.Close()); err != nil {
+		return err
+	}
+	return m.Write(dir)
+}
+
+func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Member) error {
+	from := b.Plan.control()
+	store, err := node.NewShard(shards.ControlID)
+	if err != nil {
+		return err
+	}
+	if err := copyPart(ctx, from, store.Put, store); err != nil {
+		return err
+	}
+	erasures, err := control.Erasures(store)
+	if err = cmp.Or(err, compare(store, b.Plan.Shards[0])); err != nil {
+		return err
+	}
+	erasures = append(erasures, b.Erasures...)
+	renewal := control.Renewal{
+		Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node, DayMS: b.Now.UnixMilli(),
+		Detail: fmt.Sprintf("cluster %s from the data of cluster %s at %s", m.Cluster, from.source.Cluster, from.Time.Format(time.RFC3339)),
+	}
+	for _, c := range b.Plan.Shards[1:] {
+		tables, err := b.fillRooms(ctx, node, c, erasures)
+		if err != nil {
+			return fmt.Errorf("shard %d: %w", c.ID, err)
+		}
+		renewal.Tables = append(renewal.Tables, tables)
+	}
+	return control.Renew(store, renewal)
+}
+
+func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice, erasures []*rpc.Erasure) (tables *rpc.ControlState, _ error) {
+	store, err := node.NewShard(c.ID)
+	if err != nil {
+		return nil, err
+	}
+	x := &room.Restore{ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history}
+	if c.history != nil {
+		x.OldIndex = c.history.Index
+		err = copyPart(ctx, c.history, x.AddHistory, store)
+	}
+	if err == nil && x.NewerSettings {
+		err = copyPart(ctx, c.settings, x.AddSetting, store)
+	}
+	if err == nil {
+		err = compare(store, c)
+	}
+	if err == nil {
+		err = x.Finish(erasures)
+	}
+	b.Repeated += x.Repeated
+	return x.Tables, err
+}
+
+func copyPart(ctx context.Context, from *Part, add visitor, to machine.Store) error {
+	if err := from.each(ctx, add); err != nil {
+		return fmt.Errorf("copy from %s: %w", from.source.Name, err)
+	}
+	return to.Commit()
+}
+
+// compare reads a new shard back, and checks that it has what its sources had when the plan was made.
+func compare(store machine.Reader, c Choice) error {
+	var found Part
+	found.ID = c.ID
+	if err := found.count(func(visit visitor) error { return machine.All(store, visit) }); err != nil {
+		return err
+	}
+	if found.Counts != c.Counts || found.settings != c.settings.settings || c.history != nil && found.history != c.history.history {
+		return errors.New("the restored data differs from its source: check that the source is not being changed, and check the disk")
+	}
+	return nil
+}

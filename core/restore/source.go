@@ -1,0 +1,214 @@
+// Package restore makes a new cluster of one node from backups and from the data directories of stopped nodes. Both are
+// sources, which give the stored pairs of each shard. Sources are only read.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Source is a backup or a data directory that has been read completely.
+type Source struct {
+	Name        string         `json:"name"`
+	Directory   bool           `json:"directory"`
+	Content     backup.Content `json:"content"`
+	Cluster     string         `json:"cluster"`
+	RenewedFrom []string       `json:"renewed_from,omitempty"`
+	Node        string         `json:"node"`
+	Version     string         `json:"version,omitempty"`
+	Level       uint32         `json:"level"`
+	Shards      []*Part        `json:"shards"` // control first
+
+	address string // of the node, for a directory
+	each    func(shard uint32, visit visitor) error
+}
+
+type visitor = func(key, value []byte) error
+
+// A Part is what a source has of one shard.
+type Part struct {
+	backup.Shard
+	Time    time.Time `json:"time"`              // of the backup, or of a directory's last entry
+	Problem string    `json:"problem,omitempty"` // why this part of a directory cannot be used
+	Differs bool      `json:"differs,omitempty"` // a majority of the replicas had another state
+	Counts
+
+	source            *Source
+	state             *rpc.ControlState // of control
+	history, settings uint64            // as in room.Census
+}
+
+// Counts say how much a shard holds.
+type Counts struct {
+	Rooms     uint64 `json:"rooms"`
+	Messages  uint64 `json:"messages"`
+	Sanctions uint64 `json:"sanctions"`
+	Audit     uint64 `json:"audit_records"`
+	Policies  int    `json:"policies,omitempty"`
+	WordLists int    `json:"word_lists,omitempty"`
+	Webhooks  int    `json:"webhooks,omitempty"`
+	Erasures  uint64 `json:"erasures,omitempty"`
+}
+
+// Sources reads sources, and keeps them open until Close.
+type Sources struct {
+	Scratch    string // a folder, which the caller removes after Close
+	Stdin      io.Reader
+	Identities location.Identities
+	Log        *slog.Logger
+
+	List []*Source
+	open []io.Closer
+}
+
+// Add reads and checks what is at a place: see location.Find. It may also be a data directory.
+func (all *Sources) Add(ctx context.Context, name string) error {
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		if _, err := datadir.ReadMember(name); !errors.Is(err, os.ErrNotExist) {
+			return all.addDirectory(ctx, name)
+		}
+	}
+	files, err := location.Find(ctx, name, all.Stdin, all.Scratch)
+	for i := 0; i < len(files) && err == nil; i++ {
+		if err = all.addBackup(ctx, files[i]); err != nil {
+			err = fmt.Errorf("%s: %w", files[i].Name, err)
+		}
+	}
+	return err
+}
+
+// Close closes the sources.
+func (all *Sources) Close() (err error) {
+	for _, c := range all.open {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}
+
+func (all *Sources) addBackup(ctx context.Context, file location.File) error {
+	// One pass checks, and one restores. Both are opened now, because a scheduled backup may replace the file meanwhile.
+	var passes [2]*backup.Reader
+	for i := range passes {
+		content, closer, err := file.Open(all.Identities)
+		if err != nil {
+			return err
+		}
+		all.open = append(all.open, closer)
+		if passes[i], err = backup.NewReader(content); err != nil {
+			return err
+		}
+	}
+	s, err := Check(ctx, passes[0])
+	if err == nil {
+		s.Name, s.each = file.Name, passes[1].Each
+		all.List = append(all.List, s)
+	}
+	return err
+}
+
+// Check reads a backup to its end, checks every record, and describes it.
+func Check(ctx context.Context, r *backup.Reader) (*Source, error) {
+	h := r.Header
+	s := &Source{Content: h.Content, Cluster: h.Cluster, RenewedFrom: h.RenewedFrom, Node: h.Node, Version: h.Version, Level: h.Level, each: r.Each}
+	for _, shard := range h.Shards {
+		p := &Part{Shard: shard, source: s}
+		if err := p.count(func(visit visitor) error { return p.each(ctx, visit) }); err != nil {
+			return nil, err
+		}
+		p.Time = h.Time
+		s.Shards = append(s.Shards, p)
+	}
+	return s, nil
+}
+
+// addDirectory is Add for a data directory. A shard that is damaged gets a Problem, because another source may have it.
+func (all *Sources) addDirectory(ctx context.Context, dir string) error {
+	m, err := datadir.ReadMember(dir)
+	if err != nil {
+		return err
+	}
+	offline, err := replica.OpenCopy(replicaConfig(m, dir), filepath.Join(all.Scratch, fmt.Sprint("copy-", len(all.open))), all.Log)
+	if errors.Is(err, replica.ErrLocked) {
+		return fmt.Errorf("%w: stop its node, or take a backup of the running cluster", err)
+	} else if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	all.open = append(all.open, offline)
+	states := map[uint32]machine.Reader{}
+	s := &Source{Name: dir, Directory: true, Content: backup.All, Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node}
+	s.each = func(shard uint32, visit visitor) error { return machine.All(states[shard], visit) }
+	for _, id := range m.All() {
+		p := &Part{Shard: backup.Shard{ID: id}, source: s}
+		state, err := offline.Replay(id)
+		if err == nil {
+			states[id], s.address, p.Index, p.Term, p.Differs = state, state.Address, state.Index, state.Term, state.Differs
+			err = p.count(func(visit visitor) error { return p.each(ctx, visit) })
+		}
+		switch {
+		case errors.Is(err, replica.ErrCorrupt), errors.Is(err, machine.ErrCorrupt), errors.Is(err, replica.ErrNoMember), errors.Is(err, errNoCluster):
+			p.Problem = err.Error()
+		case err != nil:
+			return fmt.Errorf("%s: %w", dir, err)
+		}
+		s.Shards = append(s.Shards, p)
+	}
+	s.Level = s.Shards[0].state.GetLevel()
+	all.List = append(all.List, s)
+	return nil
+}
+
+func replicaConfig(m *datadir.Member, dir string) replica.Config {
+	return replica.Config{Node: m.Node, Dir: dir, Shards: m.All(), Machine: shards.NewMachine, Codec: shards.NewCodec}
+}
+
+func (p *Part) each(ctx context.Context, visit visitor) error {
+	return p.source.each(p.ID, func(key, value []byte) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return visit(key, value)
+	})
+}
+
+var errNoCluster = errors.New("the cluster had not been created yet")
+
+// count fills in what follows from the pairs.
+func (p *Part) count(each func(visitor) error) error {
+	if p.ID != shards.ControlID {
+		var c room.Census
+		err := each(c.Add)
+		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
+		p.Time, p.history, p.settings = time.UnixMilli(c.DayMS).UTC(), c.History, c.Settings
+		return err
+	}
+	c := control.NewCensus()
+	if err := each(c.Add); err != nil {
+		return err
+	}
+	state, day := c.State()
+	if state.GetCluster() == "" {
+		return errNoCluster
+	}
+	p.Time, p.state, p.settings = time.UnixMilli(day).UTC(), state, c.Sum
+	p.Counts = Counts{
+		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: c.Erasures,
+		Policies: len(state.GetPolicies().GetPolicies()), WordLists: len(state.GetFilters()), Webhooks: len(state.GetWebhooks().GetWebhooks()),
+	}
+	return nil
+}

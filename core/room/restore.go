@@ -1,0 +1,220 @@
+package room
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// restoreActor is the sender of the retractions that a restore repeats.
+const restoreActor = "restore"
+
+// A Restore fills the store of a new cluster's shard from an old one. Call AddHistory, then AddSetting if
+// the settings are newer, and then Finish.
+type Restore struct {
+	ID       uint32
+	Store    machine.Store
+	Index    uint64 // at which the new log begins
+	OldIndex uint64 // of the history; 0: there is none
+	// NewerSettings says that the settings come from AddSetting, and not with the history.
+	NewerSettings bool
+
+	// Tables are the shard's copies of control's tables. Finish sets them.
+	Tables *rpc.ControlState
+	// Repeated counts the retractions and purges that Finish has added to the history.
+	Repeated int
+
+	shard *Shard
+	later []*rpc.Moderate // retractions and purges that the history lacks
+}
+
+// AddHistory takes a pair of a whole state. All rooms get new epochs, because clients may have read further.
+func (x *Restore) AddHistory(key, value []byte) error {
+	if x.NewerSettings && isSetting(key[0]) {
+		return nil
+	}
+	key, value, err := move(key, value, x.Index-x.OldIndex)
+	if err != nil {
+		return err
+	}
+	return x.Store.Put(key, value)
+}
+
+// AddSetting takes a pair of a backup of the settings. The history, if there is one, must have been committed.
+func (x *Restore) AddSetting(key, value []byte) error {
+	switch kind := key[0]; {
+	case isSetting(kind), kind == keyClock && x.OldIndex == 0:
+		return x.Store.Put(key, value)
+	case kind == keyTombstone, kind == keyPurge:
+		return x.noteRetraction(key, value)
+	}
+	return nil
+}
+
+// noteRetraction keeps a retraction or a purge if it is newer than the history of its room.
+func (x *Restore) noteRetraction(key, value []byte) error {
+	content, err := machine.OpenValue(key, value)
+	if err != nil {
+		return err
+	}
+	epoch, name, rest, _ := cutRoomKey(key[1:])
+	roomKey := append([]byte{keyRoom}, name...)
+	stored, ok, err := x.Store.Get(roomKey)
+	if err != nil || !ok {
+		return err
+	}
+	r, err := openRoom(roomKey, stored)
+	if by, _ := binary.Uvarint(content); err != nil || r.epoch != epoch+x.Index-x.OldIndex || by <= r.head {
+		return err
+	}
+	if key[0] == keyPurge {
+		x.later = append(x.later, &rpc.Moderate{Room: r.name, Action: protocol.Purge, User: string(rest)})
+	} else if len(rest) == 8 {
+		x.later = append(x.later, &rpc.Moderate{Room: r.name, Action: protocol.Retract, Seq: binary.BigEndian.Uint64(rest)})
+	}
+	return nil
+}
+
+// Finish loads the committed store as a node will, and brings it up to date: members leave until their edges report them
+// again, and what was retracted or erased later is retracted here too. An erasure without a time covers all messages.
+func (x *Restore) Finish(erasures []*rpc.Erasure) error {
+	x.shard = New(x.ID)
+	if err := x.shard.Verify(x.Store); err != nil {
+		return err
+	}
+	if err := x.shard.Load(x.Store); err != nil {
+		return err
+	}
+	for _, step := range []func() error{x.readTables, x.keepEventIDs, x.endLeases, x.retractLater} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return x.erase(erasures)
+}
+
+func (x *Restore) readTables() error {
+	t := &rpc.ControlState{Policies: &rpc.Policies{}, Sanctions: &rpc.PatternSanctions{}, Webhooks: &rpc.Webhooks{}}
+	x.Tables = t
+	read := func(kind byte, table proto.Message) error {
+		return scanKind(x.Store, kind, func(key, value []byte) error {
+			content, err := machine.OpenValue(key, value)
+			return cmp.Or(err, proto.Unmarshal(content, table))
+		})
+	}
+	return errors.Join(read(keyPolicies, t.Policies), read(keyPatterns, t.Sanctions), read(keyWebhooks, t.Webhooks))
+}
+
+func (x *Restore) keepEventIDs() error {
+	if x.shard.outbox == nil {
+		return nil
+	}
+	earlier, err := readShifts(x.Store)
+	if err != nil {
+		return err
+	}
+	x.shard.batch = x.Store
+	x.shard.put([]byte{keyShifts}, earlier.encodeAfter(x.Index-x.OldIndex, x.shard.outbox))
+	return x.Store.Commit()
+}
+
+// endLeases makes the edges report all members anew. Otherwise users who have left since would stay for ever.
+func (x *Restore) endLeases() error {
+	if len(x.shard.lanes) == 0 {
+		return nil
+	}
+	for _, l := range x.shard.lanes {
+		l.until, x.shard.nextLeaseEnd = 0, 0
+	}
+	_, err := x.apply(0, &rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}})
+	return err
+}
+
+func (x *Restore) retractLater() error {
+	for wait := uint64(0); len(x.later) > 0; {
+		m := x.later[0]
+		if m.Action == protocol.Purge && x.shard.Level() < rpc.LevelPurge {
+			return fmt.Errorf("data of level 1 cannot erase user %q: restore without the list and without newer settings, and use barrage room erase once the level has risen", m.User)
+		}
+		m.Actor, m.Rank = restoreActor, uint32(rpc.Rank_OPERATOR)
+		res, err := x.apply(wait, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
+		switch code := protocol.Code(res.GetCode()); {
+		case err != nil:
+			return err
+		case code == protocol.KeysFull:
+			wait = res.RetryAfterMs + 1
+			continue
+		case code == protocol.OK:
+			x.Repeated++
+		case code != protocol.NotFound && code != protocol.Trimmed && code != protocol.Future: // with these, the history lacks the message
+			return fmt.Errorf("%s in room %s: %s", m.Action, m.Room, code)
+		}
+		x.later, wait = x.later[1:], 0
+	}
+	return nil
+}
+
+// erase purges the users in the rooms that show a message from before their erasure, and erases their names in events.
+func (x *Restore) erase(erasures []*rpc.Erasure) error {
+	s, byUser := x.shard, map[string][]*rpc.Erasure{}
+	for _, e := range erasures {
+		byUser[e.User] = append(byUser[e.User], e)
+		if s.outbox == nil || s.Level() < rpc.LevelEraseName || e.TimeMs != 0 && e.TimeMs < s.day.Of(s.time)-keepEventsMS {
+			continue
+		}
+		res, err := x.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms}}})
+		if code := protocol.Code(res.GetCode()); err != nil || code != protocol.OK {
+			return cmp.Or(err, fmt.Errorf("erase the name of user %q in events: %s", e.User, code))
+		}
+	}
+	if len(byUser) == 0 {
+		return nil
+	}
+	found := map[[2]string]bool{}
+	err := scanKind(x.Store, keyBlock, func(key, value []byte) error {
+		b, err := openBlock(key, value)
+		if err != nil {
+			return err
+		}
+		r, _ := s.roomOfKey(key[1:]) // Verify has found it
+		covers := func(e *rpc.Erasure) bool {
+			about, known := aboutRoom(r.name)
+			return (e.TimeMs == 0 || b.day <= e.TimeMs) && (!known || protocol.MatchPattern(e.Rooms, about) || protocol.MatchPattern(e.Rooms, r.name))
+		}
+		return b.eachRecord(func(seq uint64, _ protocol.RecordMark, record []byte) {
+			if !slices.ContainsFunc(byUser[string(protocol.RecordSender(record))], covers) {
+				return
+			}
+			if user := string(protocol.RecordSender(record)); !found[[2]string{r.name, user}] && seq > s.purgedBy(r, user) {
+				found[[2]string{r.name, user}] = true
+				x.later = append(x.later, &rpc.Moderate{Room: r.name, Action: protocol.Purge, User: user})
+			}
+		})
+	})
+	if err = cmp.Or(err, s.failed); err != nil {
+		return err
+	}
+	return x.retractLater()
+}
+
+// apply applies a command as the leader's, afterMS after the last entry.
+func (x *Restore) apply(afterMS uint64, cmd *rpc.Command) (*rpc.Result, error) {
+	encoded, err := proto.Marshal(cmd)
+	if err != nil {
+		return nil, err
+	}
+	entry := AppendEntry(nil, x.shard.time+int64(afterMS), AppendSection(nil, 0, 0, 1, rpc.PackCommands(encoded)))
+	effects, err := x.shard.Apply(x.Index, entry, x.Store)
+	if err != nil {
+		return nil, err
+	}
+	return effects.(*Effects).Sections[0].Results[0], x.Store.Commit()
+}
