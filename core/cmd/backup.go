@@ -223,7 +223,8 @@ func (t *taking) report() error {
 
 // explainFull adds the remedy to the error of a full disk.
 func explainFull(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	// The store reports some errors only as text.
+	if strings.Contains(fmt.Sprint(err), syscall.ENOSPC.Error()) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w; the disk is full: free some space, or choose another place. No earlier data or backup has changed", err)
 	}
 	return err

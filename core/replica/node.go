@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,10 +114,11 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 		return nil, err
 	}
 	n.disk = newDiskGuard(n)
-	if n.store, err = openStore(cfg, log, n.fatal); err != nil {
+	var opened *store
+	if err := n.watched(func() (err error) { opened, err = openStore(cfg, log, n.fatal); return err }); err != nil {
 		return nil, err
 	}
-	n.counted = n.readClocks()
+	n.store, n.counted = opened, n.readClocks()
 	return n, nil
 }
 
@@ -181,6 +183,21 @@ func (n *Node) fatalErr() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.why
+}
+
+// watched calls f, and abandons it at a fatal error. On a full disk, the store would wait for ever.
+func (n *Node) watched(f func() error) error {
+	if err := n.fatalErr(); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return cmp.Or(n.fatalErr(), storeError(err))
+	case <-n.dead:
+		return n.fatalErr()
+	}
 }
 
 // Shard returns a shard of this node, or nil if this node does not have it.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -66,26 +65,11 @@ func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
 
 // Close closes the directory.
 func (o *Offline) Close() error {
-	err := o.watched(o.node.Close)
+	err := o.node.watched(o.node.Close)
 	if o.source != nil {
 		err = errors.Join(err, o.source.Close())
 	}
 	return err
-}
-
-// watched calls f, and abandons it at a fatal error. On a full disk, the store would wait for ever.
-func (o *Offline) watched(f func() error) error {
-	if err := o.node.fatalErr(); err != nil {
-		return err
-	}
-	done := make(chan error, 1)
-	go func() { done <- f() }()
-	select {
-	case err := <-done:
-		return cmp.Or(o.node.fatalErr(), storeError(err))
-	case <-o.node.dead:
-		return o.node.fatalErr()
-	}
 }
 
 // Replayed is the state of a stopped replica. It can be read until its Offline is closed.
@@ -99,7 +83,7 @@ type Replayed struct {
 // Replay applies all entries of a shard's log, even those that may not have reached a majority, and verifies the state.
 func (o *Offline) Replay(id uint32) (*Replayed, error) {
 	r := &Replayed{}
-	return r, o.watched(func() error {
+	return r, o.node.watched(func() error {
 		s, err := loadShard(o.node, id)
 		if err != nil {
 			return err
@@ -127,7 +111,7 @@ type Draft struct {
 // NewShard creates an empty shard.
 func (o *Offline) NewShard(id uint32) (*Draft, error) {
 	d := &Draft{of: o}
-	return d, o.watched(func() error {
+	return d, o.node.watched(func() error {
 		s, err := loadShard(o.node, id)
 		if err != nil {
 			return err
@@ -140,7 +124,7 @@ func (o *Offline) NewShard(id uint32) (*Draft, error) {
 
 // Commit makes the writes visible.
 func (d *Draft) Commit() error {
-	return d.of.watched(func() error {
+	return d.of.node.watched(func() error {
 		defer d.b.Reset()
 		return errors.Join(d.err, d.b.Commit(pebble.NoSync))
 	})
