@@ -1,0 +1,154 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+)
+
+var backupMessages = flag.Int("backup-messages", 1_000_000, "messages for TestFullBackupFigures")
+
+const (
+	backupRooms = 100_000
+	// backupMeasured is for how long publishes are measured with backups, and as long without.
+	backupMeasured = 30 * time.Second
+)
+
+// TestFullBackupFigures prints what a backup and a restore cost. It fails if data is missing, not because of a figure.
+func TestFullBackupFigures(t *testing.T) {
+	c := startCluster(t, clusterOptions{})
+	c.fillRooms(t, *backupMessages)
+	time.Sleep(150 * time.Second) // the messages become history: their keys expire, and the stores are compacted
+	follower := (c.leader(t) + 1) % coreCount
+	o, file := c.command(t, follower), filepath.Join(t.TempDir(), "backup")
+	var with, without []time.Duration
+	for spent := time.Duration(0); spent < backupMeasured; {
+		var took time.Duration
+		with = append(with, c.latencies(t, func() {
+			before, most := memoryDuring(c.cores[follower].pid(), func() {
+				took, _ = measure(t, o.bin, "core", "backup", "--out", file, "--server", o.server, "--tls", o.dir)
+			})
+			t.Logf("the node had %d MB before, and at most %d MB", before, most)
+		})...)
+		without = append(without, c.latencies(t, func() { time.Sleep(min(took, backupMeasured)) })...)
+		spent += took
+	}
+	for what, list := range map[string][]time.Duration{"during backups": with, "between them": without} {
+		slices.Sort(list)
+		t.Logf("%d publishes %s: median %s, 99th percentile %s", len(list), what, list[len(list)/2], list[len(list)*99/100])
+	}
+
+	c.loseCores(t)
+	began := time.Now()
+	_, out := measure(t, o.bin, "core", "restore", "--from", file, "--data", filepath.Join(c.dir, "c1"), "--node", "c1", "--yes")
+	says(t, out, fmt.Sprint(backupRooms+1, " rooms"))
+	launch(t, c.cores[0])
+	waitReady(t, c.edges...)
+	conn, err := c.dialAs(t.Context(), "ann", c.endpoints[1])
+	succeed(t, err)
+	defer conn.Close()
+	if ack, err := conn.Publish(t.Context(), "room-7", client.Message{Text: "hello"}); err != nil || ack.Seq != uint64(*backupMessages/backupRooms+1) {
+		t.Errorf("the room continues at %d: %v", ack.Seq, err)
+	}
+	t.Logf("a publish was acknowledged %s after the restore began", time.Since(began))
+}
+
+// fillRooms publishes to one room after the other, so that every message is stored by itself, as in quiet rooms.
+func (c *cluster) fillRooms(t *testing.T, messages int) {
+	t.Helper()
+	const users, window = 500, 4 // a connection may publish to 256 rooms
+	var running errgroup.Group
+	for user := range users {
+		conn, err := c.dialAs(t.Context(), fmt.Sprint("user-", user), c.endpoints[1])
+		succeed(t, err)
+		defer conn.Close()
+		for i := range window {
+			running.Go(func() (err error) {
+				for n := user*window + i; n < messages && err == nil; n += users * window {
+					text := fmt.Sprintf("%024d %024d %024d %025d", n, rand.Int64(), rand.Int64(), rand.Int64())
+					_, err = conn.Publish(t.Context(), fmt.Sprint("room-", n%backupRooms), client.Message{Text: text})
+				}
+				return err
+			})
+		}
+	}
+	succeed(t, running.Wait())
+}
+
+// latencies publishes 500 messages a second while f runs, and returns how long each one took.
+func (c *cluster) latencies(t *testing.T, f func()) (list []time.Duration) {
+	t.Helper()
+	conn, err := c.dialAs(t.Context(), "ann", c.endpoints[1])
+	succeed(t, err)
+	defer conn.Close()
+	var mu sync.Mutex // guards list
+	var publishing sync.WaitGroup
+	every(2*time.Millisecond, func() {
+		publishing.Go(func() {
+			began := time.Now()
+			if _, err := conn.Publish(t.Context(), "live", client.Message{Text: "hello"}); err != nil {
+				t.Error(err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			list = append(list, time.Since(began))
+		})
+	}, f)
+	publishing.Wait()
+	return list
+}
+
+// measure runs a command, and prints its time and memory.
+func measure(t *testing.T, bin string, args ...string) (time.Duration, string) {
+	t.Helper()
+	var out strings.Builder
+	cmd, began := exec.CommandContext(t.Context(), bin, args...), time.Now()
+	cmd.Stdout, cmd.Stderr = &out, &out
+	err := cmd.Start()
+	succeed(t, err)
+	_, most := memoryDuring(cmd.Process.Pid, func() { err = cmd.Wait() })
+	t.Logf("%s took %s and %d MB:\n%s", args[1], time.Since(began), most, &out)
+	succeed(t, err)
+	return time.Since(began), out.String()
+}
+
+// memoryDuring returns the resident memory of a process before f, and the most during f, in MB.
+func memoryDuring(pid int, f func()) (before, most uint64) {
+	read := func() uint64 {
+		used, _ := proc.Read([]int{pid}) // 0 once it has ended
+		return used.RSS / 1e6
+	}
+	before = read()
+	every(50*time.Millisecond, func() { most = max(most, read()) }, f)
+	return before, most
+}
+
+// every calls tick at intervals while f runs.
+func every(interval time.Duration, tick, f func()) {
+	var ticking sync.WaitGroup
+	defer ticking.Wait()
+	stop := make(chan struct{})
+	defer close(stop)
+	ticking.Go(func() {
+		for ticks := time.Tick(interval); ; tick() {
+			select {
+			case <-stop:
+				return
+			case <-ticks:
+			}
+		}
+	})
+	f()
+}
