@@ -56,6 +56,12 @@
 //	peers     calls to other nodes, and proposals to control's leader
 //	call      the caller's identity, and the timeouts of calls
 //
+// # Backups
+//
+//	backup    the file format; backup/location has files, folders, URLs and encryption
+//	restore   makes a new cluster from backups and from the directories of stopped nodes
+//	datadir   whose a data directory is, and how its data is replaced safely
+//
 // # Versions
 //
 // Nodes of two versions run side by side during an upgrade, and all replicas must compute the same state. So a new kind
