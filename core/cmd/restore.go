@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -10,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -162,23 +160,10 @@ func (o *restoreOptions) ask(ctx context.Context, c *cli.Call, b *restore.Build)
 	if err := printPlan(c.Err, b); err != nil || o.Yes {
 		return err
 	}
-	if !isTerminal(c.In) || slices.Contains(o.From, location.Pipe) {
-		return errors.New("nothing was restored, because there is no terminal to ask on: add --yes")
+	if err := c.Confirm(ctx, "Restore?"); err != nil {
+		return fmt.Errorf("nothing was restored, because %w", err)
 	}
-	fmt.Fprint(c.Err, "Restore? Type yes: ")
-	answer := make(chan string, 1)
-	go func() { // a read of the terminal cannot be interrupted
-		line, _ := bufio.NewReader(c.In).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-ctx.Done():
-	case line := <-answer:
-		if line == "yes" || line == "y" {
-			return nil
-		}
-	}
-	return errors.New("nothing was restored")
+	return nil
 }
 
 func printPlan(w io.Writer, b *restore.Build) error {

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/fleet/flux"
 	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/fleet/restore"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -89,6 +91,13 @@ func Command() *cli.Command {
 				Action:   cli.Do(defaultConnect, forwardCore),
 			},
 			{
+				Name: "restore", Args: "[FILE]", Summary: "Bring core back from a backup, after most or all volumes are lost",
+				About:    "It says what will be missing, and asks. Then it stops all core nodes, sets their data aside, restores\non one, and starts them. It deletes no data. If it is interrupted, run it again.",
+				Examples: "barrage fleet restore fleet/fleet.yaml\nbarrage fleet restore fleet/fleet.yaml --survivor core-us-1-0\nbarrage fleet restore --release barrage --namespace barrage --from all.backup",
+				Action:   cli.Do(defaultRestore, restoreFleet),
+			},
+			restore.VolumeCommand(),
+			{
 				Name: "secrets", Summary: "Create the keys of a Helm release, and renew its certificates",
 				About:    "The chart runs this as a Job. It creates only the Secrets that are missing, and never replaces the\nauthority or a signing key. Certificates last a year, and are renewed in their last 120 days.",
 				Examples: "barrage fleet secrets --namespace barrage --name barrage --core-nodes 3",
@@ -158,6 +167,9 @@ type target struct {
 func files(f *spec.Fleet) (render.Files, error) {
 	if err := checkProcesses(f); err != nil {
 		return nil, &ops.UsageError{Err: err}
+	}
+	if _, err := location.ParseRecipients(f.Backup.EncryptTo); err != nil {
+		return nil, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
 	}
 	o := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
 	usual, err := flux.Components(o)

@@ -66,7 +66,7 @@ func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
 		{top, "backup: {cluster: eu-1, claim: a, every: 5h}", "hours that divide a day"},
 		{top, "backup: {cluster: eu-1, claim: a, settings_every: 24h}", "less than backup.every"},
 		{top, "backup: {cluster: eu-1, claim: a, keep: 0}", "use 1 or more"},
-		{top, "backup: {cluster: eu-1, claim: a, encrypt_to: [AGE-SECRET-KEY-1]}", "want a public key"},
+		{top, "backup: {cluster: eu-1, claim: a, encrypt_to: [AGE-SECRET-KEY-1]}", "not a public key of age"},
 		{top, "backup: {cluster: eu-1, claim: a, tolerations: [{effect: Never}]}", "use NoSchedule"},
 		{top, "backup: {cluster: eu-1, url_secret: 'https://example.com/'}", "not the URL itself"},
 		{top, "backup: {cluster: eu-1, url_secret: b, keep: 3}", "nothing is deleted at a URL"},

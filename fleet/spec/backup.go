@@ -2,7 +2,6 @@ package spec
 
 import (
 	"fmt"
-	"regexp"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
@@ -51,8 +50,6 @@ func Cron(every time.Duration, minute int) string {
 	return ""
 }
 
-var recipient = regexp.MustCompile(`^age1[a-z0-9]{58,}$`)
-
 func (c *checker) backup() {
 	b := c.f.Backup
 	if b.Cluster == "" && !c.f.Has("backup") {
@@ -71,11 +68,6 @@ func (c *checker) backup() {
 		c.bad(key, "whole backups have the settings too: use less than backup.every, or 0s")
 	}
 	c.backupTarget(b)
-	for i, key := range b.EncryptTo {
-		if !recipient.MatchString(key) { // not quoted, because it may be a private key
-			c.bad(fmt.Sprintf("backup.encrypt_to[%d]", i), "want a public key, age1…, as age-keygen -y prints it")
-		}
-	}
 	c.process("backup", b.process())
 }
 

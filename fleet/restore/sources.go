@@ -1,0 +1,152 @@
+package restore
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Sources say what is restored. Without Files, Backups and Survivor, it is the newest scheduled backup.
+type Sources struct {
+	Files    []string // on this machine
+	Backups  []string // names on the volume of the scheduled backups
+	Survivor string   // a voter that still has its data
+
+	Identity, Erase []byte // the files for these flags of core restore; nil: none
+}
+
+func (s Sources) onVolume() bool { return len(s.Backups) > 0 || len(s.Files) == 0 && s.Survivor == "" }
+
+func (s Sources) String() string {
+	return cmp.Or(strings.TrimSpace(strings.Join(slices.Concat(s.Files, s.Backups, []string{s.Survivor}), " ")), "the newest backup")
+}
+
+// List returns the scheduled backups.
+func (r *Restore) List(ctx context.Context) (_ Files, err error) {
+	defer r.removeHelpers(ctx)
+	if r.backups, err = r.backupHelper(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.awaitHelpers(ctx); err != nil {
+		return nil, err
+	}
+	return r.listBackups(ctx)
+}
+
+func (r *Restore) listBackups(ctx context.Context) (files Files, err error) {
+	if err = r.backups.call(ctx, nil, &files, "fleet", "volume", "list", volumeDir); err == nil && len(files) == 0 {
+		err = fmt.Errorf("the volume %s has no backup; name other sources with --from or --survivor", r.backups.claim)
+	}
+	return files, err
+}
+
+// chooseBackups fixes the files, so that the restore reads the same ones as its dry run.
+func (r *Restore) chooseBackups(ctx context.Context) error {
+	files, err := r.listBackups(ctx)
+	if err != nil {
+		return err
+	}
+	if len(r.Sources.Backups) == 0 {
+		if r.chosen = slices.DeleteFunc(files, func(f File) bool { return !f.Newest }); len(r.chosen) == 0 {
+			return errors.New("no file on the volume has the name of a scheduled backup; name files with --backup")
+		}
+	}
+	for _, name := range r.Sources.Backups {
+		i := slices.IndexFunc(files, func(f File) bool { return f.Name == path.Base(name) })
+		if i < 0 {
+			return fmt.Errorf("the volume %s has no backup %s; --list shows the names", r.backups.claim, name)
+		}
+		r.chosen = append(r.chosen, files[i])
+	}
+	return nil
+}
+
+// give copies the file of a flag into the helper's memory.
+func (h *helper) give(ctx context.Context, flag string, content []byte) error {
+	if content == nil {
+		return nil
+	}
+	file := path.Join(memoryDir, flag)
+	h.flags = append(h.flags, "--"+flag+"="+file)
+	return h.call(ctx, bytes.NewReader(content), new(File), "fleet", "volume", "write", file)
+}
+
+// withSources calls run with the input and the arguments of core restore.
+func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, args []string) error) error {
+	var from []string
+	if r.Sources.Survivor != "" && r.journal.step == changing {
+		from = append(from, r.journal.asideDir())
+	} else if r.Sources.Survivor != "" {
+		from = append(from, dataDir)
+	}
+	args := append([]string{"core", "restore", "--node=" + r.target.name, "--advertise=" + r.target.address()}, r.target.helper.flags...)
+	if len(r.chosen)+len(r.Sources.Files) == 0 {
+		return run(nil, append(args, "--from="+from[0]))
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stdin, w := io.Pipe()
+	packed := make(chan error, 1)
+	go func() {
+		packed <- r.pack(ctx, w)
+		_ = w.Close()
+	}()
+	err := run(stdin, append(args, "--from="+strings.Join(append(from, "-"), ",")))
+	if err != nil {
+		cancel()
+	}
+	_, _ = io.Copy(io.Discard, stdin) // what the command has left unread
+	if cause := <-packed; err == nil || !errors.Is(cause, context.Canceled) {
+		return errors.Join(cause, err)
+	}
+	return err
+}
+
+// pack writes the backups as a tar archive. That also checks their sizes.
+func (r *Restore) pack(ctx context.Context, to io.Writer) error {
+	w := tar.NewWriter(to)
+	for _, f := range r.chosen {
+		err := w.WriteHeader(&tar.Header{Name: f.Name, Size: f.Bytes})
+		if err == nil {
+			err = r.backups.run(ctx, nil, w, "fleet", "volume", "read", path.Join(volumeDir, f.Name))
+		}
+		if err == nil {
+			err = w.Flush()
+		}
+		if err != nil {
+			return fmt.Errorf("read %s: %w", f.Name, err)
+		}
+	}
+	for _, name := range r.Sources.Files {
+		if err := packFile(w, name); err != nil {
+			return err
+		}
+	}
+	return w.Close()
+}
+
+func packFile(w *tar.Writer, name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if err := w.WriteHeader(&tar.Header{Name: filepath.Base(name), Size: info.Size()}); err != nil {
+		return err
+	}
+	_, err = io.Copy(w, f)
+	return err
+}
