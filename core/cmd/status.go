@@ -10,19 +10,11 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
+	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )
-
-// maxClockOff is how far a node's clock may differ from the others' before barrage core status reports it. Time
-// servers keep clocks within a few milliseconds.
-const maxClockOff = time.Second
-
-// slowWrite is the time of a write to the log from which barrage core status reports it. A node calls its disk slow
-// after three such writes.
-const slowWrite = 400 * time.Millisecond
 
 func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error {
 	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
@@ -42,18 +34,18 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "cluster\t%s\n", st.GetState().GetCluster())
 	fmt.Fprintf(w, "edges\t%d\n", len(st.GetState().GetEdges()))
-	fmt.Fprintf(w, "level\t%s\n", describeLevel(st))
+	fmt.Fprintf(w, "level\t%s\n", survey.Level(st))
 	fmt.Fprintln(w, "\nNODE\tREGION\tADDRESS\tVOTES\tLEADS\tEDGES\tDISK FREE\tVERSION\tPROBLEM")
 	for _, n := range st.GetState().GetNodes() {
 		if n.GetRemoved() {
 			continue
 		}
-		row := nodeRow(n, find(st.GetNodes(), n.GetId()), rpc.NewestShards(st.GetNodes()))
+		row := nodeRow(n, survey.Node(st.GetNodes(), n.GetId()), rpc.NewestShards(st.GetNodes()))
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
 	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS")
 	for _, s := range rpc.NewestShards(st.GetNodes()) {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\n", shardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\n", survey.ShardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
 			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms())
 	}
 	printReplicas(w, st.GetNodes())
@@ -83,7 +75,7 @@ func printReplicas(w io.Writer, nodes []*rpc.NodeStatus) {
 				if s.GetLeader() != "" {
 					lag = human.Duration((time.Duration(s.GetLagMs()) * time.Millisecond).Round(time.Second / 10))
 				}
-				row(shardName(s.GetShard())+"/"+n.GetNode().GetId(), s.GetState(), fmt.Sprint(s.GetTerm()), fmt.Sprint(s.GetLastIndex()),
+				row(survey.ShardName(s.GetShard())+"/"+n.GetNode().GetId(), s.GetState(), fmt.Sprint(s.GetTerm()), fmt.Sprint(s.GetLastIndex()),
 					entriesBehind(s, newest), lag, orNone(s.GetProblem()))
 			}
 		}
@@ -101,13 +93,6 @@ func entriesBehind(s, newest *rpc.ShardStatus) string {
 		return "all"
 	}
 	return fmt.Sprint(newest.GetAppliedIndex() - s.GetAppliedIndex())
-}
-
-func shardName(shard uint32) string {
-	if shard == shards.ControlID {
-		return "control"
-	}
-	return fmt.Sprint(shard)
 }
 
 func nodeRow(n *rpc.Node, st *rpc.NodeStatus, shards []*rpc.ShardStatus) []string {
@@ -131,36 +116,7 @@ func nodeRow(n *rpc.Node, st *rpc.NodeStatus, shards []*rpc.ShardStatus) []strin
 	if st.GetDiskTotalBytes() > 0 {
 		free = fmt.Sprintf("%d%%", 100*st.GetDiskFreeBytes()/st.GetDiskTotalBytes())
 	}
-	return append(row, fmt.Sprint(leads), fmt.Sprint(st.GetEdges()), free, n.GetVersion(), orNone(problemOf(st)))
-}
-
-// problemOf returns the problems of a node. A wrong clock is included, although it does not stop anything yet.
-func problemOf(st *rpc.NodeStatus) string {
-	var all []string
-	if p := st.GetProblem(); p != "" {
-		all = append(all, p)
-	}
-	if took := time.Duration(st.GetWriteMs()) * time.Millisecond; took >= slowWrite {
-		all = append(all, fmt.Sprintf("its latest write to the log took %s", human.Duration(took)))
-	}
-	all = append(all, st.GetWarnings()...)
-	if off := time.Duration(st.GetClockAheadMs()) * time.Millisecond; off.Abs() > maxClockOff {
-		word := "ahead"
-		if off < 0 {
-			word = "behind"
-		}
-		all = append(all, fmt.Sprintf("its clock is %s %s", human.Duration(off.Abs().Round(time.Second/10)), word))
-	}
-	return strings.Join(all, "; ")
-}
-
-func find(nodes []*rpc.NodeStatus, id string) *rpc.NodeStatus {
-	for _, n := range nodes {
-		if n.GetNode().GetId() == id {
-			return n
-		}
-	}
-	return nil
+	return append(row, fmt.Sprint(leads), fmt.Sprint(st.GetEdges()), free, n.GetVersion(), orNone(survey.Problems(st)))
 }
 
 func orNone(s string) string { return cmp.Or(s, "-") }

@@ -188,6 +188,13 @@ func Unverified(data []byte) (*Bundle, error) {
 	return p.open(data)
 }
 
+// ReadManifest checks a bundle's checksum and returns its manifest. It neither checks the
+// signature nor unpacks the lists, so it needs little memory.
+func ReadManifest(data []byte) (Manifest, error) {
+	p, err := split(data)
+	return p.manifest, err
+}
+
 // Is says whether data begins like a bundle.
 func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -17,14 +15,7 @@ import (
 
 // follow waits until the edges concerned have reported whether they applied a stage, and
 // prints the result. It returns an error if the stage is not in force on one of them.
-// before is the state before the push: an edge that refused the bundle earlier may accept
-// it this time, so an old refusal does not count.
-func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []edgeView, c *cli.Call) ([]edgeView, error) {
-	pending := func(v edgeView) bool {
-		return v.State == waiting || v.State == refused && slices.ContainsFunc(before, func(b edgeView) bool {
-			return b.Edge == v.Edge && b.Region == v.Region && b.Refused == v.Refused && b.Problem == v.Problem
-		})
-	}
+func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []remote.Uptake, c *cli.Call) ([]remote.Uptake, error) {
 	deadline := time.Now().Add(o.Wait)
 	tick := time.NewTicker(pollPause)
 	defer tick.Stop()
@@ -33,8 +24,9 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 		if err != nil {
 			return nil, err
 		}
-		views, known := concerned(state, put)
-		if known && !slices.ContainsFunc(views, pending) || !time.Now().Before(deadline) {
+		views, known := remote.Concerned(state, put)
+		pending := remote.Pending(views, before)
+		if known && pending == 0 || !time.Now().Before(deadline) {
 			c.Progressf("")
 			table := c.Out
 			if c.JSON {
@@ -42,7 +34,7 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 			}
 			return views, o.conclude(table, put, views, known)
 		}
-		c.Progressf("%d of %d edges have answered", len(slices.DeleteFunc(slices.Clone(views), pending)), len(views))
+		c.Progressf("%d of %d edges have answered", len(views)-pending, len(views))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -51,24 +43,7 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 	}
 }
 
-// concerned returns the edges that a stage is for. known says that the core node has
-// received the stage, or a newer one.
-func concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []edgeView, known bool) {
-	set := setOf(state, put.GetName())
-	for _, s := range set.GetStages() {
-		known = known || s.GetVersion() > put.GetStage().GetVersion() || proto.Equal(s, put.GetStage())
-	}
-	for _, e := range state.GetEdges() {
-		regions := put.GetStage().GetRegions()
-		if e.GetDraining() || len(regions) > 0 && !slices.Contains(regions, e.GetRegion()) {
-			continue
-		}
-		views = append(views, viewEdge(e, put.GetName(), set))
-	}
-	return views, known
-}
-
-func (o pushOptions) conclude(stdout io.Writer, put *rpc.PutFilter, views []edgeView, known bool) error {
+func (o pushOptions) conclude(stdout io.Writer, put *rpc.PutFilter, views []remote.Uptake, known bool) error {
 	switch {
 	case !known:
 		return fmt.Errorf("the rules are stored, but core node %s has not received them after %s; check its connection to the other core nodes, then run barrage filter status", o.Server, o.Wait)
@@ -83,8 +58,8 @@ func (o pushOptions) conclude(stdout io.Writer, put *rpc.PutFilter, views []edge
 	why := ""
 	for _, v := range views {
 		switch v.State {
-		case inForce:
-		case refused:
+		case remote.InForce:
+		case remote.Refused:
 			refusing++
 			why = v.Problem
 		default:

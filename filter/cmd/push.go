@@ -3,7 +3,6 @@ package cmd
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -24,8 +24,6 @@ import (
 )
 
 const (
-	pushPiece  = 256 << 10              // bytes of the bundle in one message
-	pushTime   = time.Minute            // timeout for storing a bundle; core has the same
 	pollPause  = 100 * time.Millisecond // between two checks of the edges
 	defaultSet = "default"
 )
@@ -179,11 +177,10 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 			return &ops.UsageError{Err: err}
 		}
 	}
-	digest := sha256.Sum256(p.data)
 	put := &rpc.PutFilter{Name: p.set, Rooms: o.Rooms, Stage: &rpc.FilterStage{
-		Version: p.version, Digest: digest[:], Size: uint32(len(p.data)), Mode: p.mode, Regions: o.Regions, AcceptHits: o.AcceptHits,
+		Version: p.version, Mode: p.mode, Regions: o.Regions, AcceptHits: o.AcceptHits,
 	}}
-	res, err := send(ctx, core, put, p.data)
+	res, err := remote.Send(ctx, core, put, p.data)
 	if err != nil {
 		return err
 	}
@@ -197,12 +194,12 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 	if !c.JSON {
 		_, err = fmt.Fprintf(c.Out, "%s version %d is stored (%s), mode %s\n", p.set, p.version, human.Size(len(p.data)), p.mode)
 	}
-	edges := []edgeView{}
+	edges := []remote.Uptake{}
 	if err == nil && o.Wait > 0 {
-		edges, err = o.follow(ctx, core, put, viewEdges(before, p.set), c)
+		edges, err = o.follow(ctx, core, put, remote.Uptakes(before, p.set), c)
 	}
 	if c.JSON {
-		err = errors.Join(err, ops.WriteJSON(c.Out, map[string]any{"set": p.set, "version": p.version, "mode": p.mode, "edges": append([]edgeView{}, edges...)}))
+		err = errors.Join(err, ops.WriteJSON(c.Out, map[string]any{"set": p.set, "version": p.version, "mode": p.mode, "edges": append([]remote.Uptake{}, edges...)}))
 	}
 	return err
 }
@@ -210,7 +207,7 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 // nextVersion returns a version above all that control or an edge has for a set. An edge
 // may still have versions of a set that was removed.
 func nextVersion(state *rpc.ControlState, set string) (version uint64) {
-	for _, s := range setOf(state, set).GetStages() {
+	for _, s := range remote.SetOf(state, set).GetStages() {
 		version = max(version, s.GetVersion())
 	}
 	for _, e := range state.GetEdges() {
@@ -221,24 +218,4 @@ func nextVersion(state *rpc.ControlState, set string) (version uint64) {
 		}
 	}
 	return version + 1
-}
-
-// send streams a bundle to core.
-func send(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, data []byte) (*rpc.ControlResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, pushTime)
-	defer cancel()
-	stream, err := core.PushFilter(ctx)
-	if err != nil {
-		return nil, err
-	}
-	err = stream.Send(&rpc.PushFilterRequest{Frame: &rpc.PushFilterRequest_Put{Put: put}})
-	for piece := range slices.Chunk(data, pushPiece) {
-		if err == nil {
-			err = stream.Send(&rpc.PushFilterRequest{Frame: &rpc.PushFilterRequest_Data{Data: piece}})
-		}
-	}
-	if err != nil && !errors.Is(err, io.EOF) { // EOF: core has already answered, and CloseAndRecv returns the answer or the error
-		return nil, err
-	}
-	return stream.CloseAndRecv()
 }

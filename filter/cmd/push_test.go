@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -91,7 +92,7 @@ func (f *fakeCore) PushFilter(stream rpc.Operator_PushFilterServer) error {
 func (f *fakeCore) DropFilter(_ context.Context, req *rpc.RemoveFilter) (*rpc.ControlResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if setOf(f.state, req.GetName()) == nil {
+	if remote.SetOf(f.state, req.GetName()) == nil {
 		return &rpc.ControlResult{Code: uint32(protocol.NotFound), Message: "there is no such set"}, nil
 	}
 	f.state.Filters = nil
@@ -338,12 +339,12 @@ func TestStatusAndRemove(t *testing.T) {
 				SHA256  string
 			}
 		}
-		Edges []edgeView
+		Edges []remote.Uptake
 	}
 	if err := json.Unmarshal([]byte(show("--json")), &view); err != nil {
 		t.Fatal(err)
 	}
-	if len(view.Sets) != 1 || view.Sets[0].Stages[0].Version != 1 || len(view.Sets[0].Stages[0].SHA256) != 64 || len(view.Edges) != 3 || view.Edges[1].State != refused {
+	if len(view.Sets) != 1 || view.Sets[0].Stages[0].Version != 1 || len(view.Sets[0].Stages[0].SHA256) != 64 || len(view.Edges) != 3 || view.Edges[1].State != remote.Refused {
 		t.Errorf("JSON %+v", view)
 	}
 

@@ -3,47 +3,17 @@ package cmd
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"strings"
 
+	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
-
-// setView is a set as control stores it. Scripts read its JSON.
-type setView struct {
-	Name   string      `json:"name"`
-	Rooms  string      `json:"rooms"`
-	Stages []stageView `json:"stages"`
-}
-
-type stageView struct {
-	Version    uint64   `json:"version"`
-	Mode       string   `json:"mode"`
-	Regions    []string `json:"regions"` // empty: all regions
-	Bytes      uint32   `json:"bytes"`
-	SHA256     string   `json:"sha256"`
-	AcceptHits bool     `json:"accept_hits,omitempty"`
-}
-
-func viewSets(state *rpc.ControlState) []setView {
-	views := []setView{}
-	for _, f := range state.GetFilters() {
-		v := setView{Name: f.GetName(), Rooms: f.GetRooms(), Stages: []stageView{}}
-		for _, s := range f.GetStages() {
-			v.Stages = append(v.Stages, stageView{
-				s.GetVersion(), s.GetMode(), append([]string{}, s.GetRegions()...), s.GetSize(), hex.EncodeToString(s.GetDigest()), s.GetAcceptHits(),
-			})
-		}
-		views = append(views, v)
-	}
-	return views
-}
 
 // status implements "barrage filter status": it prints which rules control wants, and
 // which ones the edges use.
@@ -53,7 +23,7 @@ func status(ctx context.Context, c *cli.Call, o *operator.Options) error {
 		if err != nil {
 			return err
 		}
-		sets, edges := viewSets(state), viewEdges(state, "")
+		sets, edges := remote.Sets(state), remote.Uptakes(state, "")
 		if c.JSON {
 			return ops.WriteJSON(c.Out, map[string]any{"sets": sets, "edges": edges})
 		}
@@ -74,7 +44,7 @@ func status(ctx context.Context, c *cli.Call, o *operator.Options) error {
 	})
 }
 
-func writeSets(w io.Writer, sets []setView) error {
+func writeSets(w io.Writer, sets []remote.FilterSet) error {
 	t := newTable(w, "SET", "ROOMS", "VERSION", "MODE", "REGIONS", "SIZE", "SHA-256")
 	for _, f := range sets {
 		for _, s := range f.Stages {

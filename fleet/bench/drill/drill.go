@@ -25,6 +25,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
+	"github.com/barrage-im/barrage/protocol/rpc/survey"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -225,8 +226,8 @@ func (d *drill) prepare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("ask core node %s: %w", d.Server, err)
 	}
-	if missing := st.GetUnreachable(); len(missing) > 0 {
-		return fmt.Errorf("%s cannot be reached: fix that before you start a drill; see barrage core status", strings.Join(missing, ", "))
+	if err := survey.FitForDrill(st); err != nil {
+		return fmt.Errorf("%w; see barrage core status", err)
 	}
 	if err := d.known(st.GetState()); err != nil {
 		return err

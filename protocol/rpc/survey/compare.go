@@ -1,0 +1,94 @@
+package survey
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// comparePause is the wait between two requests for the checksums.
+const comparePause = 200 * time.Millisecond
+
+// A Checksum is that of one replica.
+type Checksum struct {
+	Shard    uint32 `json:"shard"`
+	Index    uint64 `json:"index"`
+	Node     string `json:"node"`
+	Version  string `json:"version"`
+	Checksum string `json:"checksum" doc:"empty: the node has not reported one"`
+}
+
+// Compare has all replicas calculate the checksum of their state, and collects them until ctx ends.
+// It returns none if the node that is asked is not a member of a cluster.
+func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, all int)) ([]Checksum, error) {
+	st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return nil, err
+	}
+	var sums []Checksum
+	for _, shard := range rpc.NewestShards(st.GetNodes()) {
+		res, err := core.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})
+		if err := cmp.Or(err, (&rpc.ControlResult{Code: res.GetCode(), Message: res.GetMessage()}).Err()); err != nil {
+			return nil, err
+		}
+		for _, n := range st.GetState().GetNodes() {
+			if !n.GetRemoved() {
+				sums = append(sums, Checksum{Shard: shard.GetShard(), Index: res.GetIndex(), Node: n.GetId(), Version: n.GetVersion()})
+			}
+		}
+	}
+	for waiting := len(sums) > 0; waiting && ctx.Err() == nil; {
+		done := slices.DeleteFunc(slices.Clone(sums), func(s Checksum) bool { return s.Checksum == "" })
+		progress(len(done), len(sums))
+		select {
+		case <-ctx.Done():
+		case <-time.After(comparePause):
+		}
+		if st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{}); err == nil { // Agreement reports what is still missing
+			waiting = collect(sums, st)
+		}
+	}
+	return sums, nil
+}
+
+// collect fills in checksums. It returns whether one is missing from a node that answers.
+func collect(sums []Checksum, st *rpc.ClusterStatusResponse) (waiting bool) {
+	for i, want := range sums {
+		node := Node(st.GetNodes(), want.Node)
+		for _, s := range node.GetShards() {
+			if s.GetShard() == want.Shard && s.GetChecksumIndex() == want.Index {
+				sums[i].Checksum = fmt.Sprintf("%x", s.GetChecksum())
+			}
+		}
+		waiting = waiting || node != nil && sums[i].Checksum == ""
+	}
+	return waiting
+}
+
+// ErrNotCompared says that a checksum is missing.
+var ErrNotCompared = errors.New("was not compared")
+
+// Agreement returns an error if replicas of the same version differ, or a checksum is missing.
+func Agreement(sums []Checksum) error {
+	var differing []string
+	for _, a := range sums {
+		if !slices.Contains(differing, ShardName(a.Shard)) && slices.ContainsFunc(sums, func(b Checksum) bool {
+			return a.Shard == b.Shard && a.Version == b.Version && a.Checksum != "" && b.Checksum != "" && a.Checksum != b.Checksum
+		}) {
+			differing = append(differing, ShardName(a.Shard))
+		}
+	}
+	if len(differing) > 0 {
+		return fmt.Errorf("the replicas of shard %s differ: keep all data directories, and follow the runbook replica-differs", strings.Join(differing, " and "))
+	}
+	if i := slices.IndexFunc(sums, func(s Checksum) bool { return s.Checksum == "" }); i >= 0 {
+		return fmt.Errorf("node %s %w: it does not respond, is behind, or has so much data that it needs more time", sums[i].Node, ErrNotCompared)
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+// Package survey judges what the core nodes report: their problems, the level, and whether
+// replicas agree. The commands and the admin API share it, so they say the same.
+package survey
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// maxClockOff is how far a node's clock may differ from the others' before it is reported. Time
+// servers keep clocks within a few milliseconds.
+const maxClockOff = time.Second
+
+// slowWrite is the time of a write to the log from which it is reported. A node calls its disk slow
+// after three such writes.
+const slowWrite = 400 * time.Millisecond
+
+// Problems returns the problems of a node. A wrong clock is included, although it does not stop anything yet.
+func Problems(st *rpc.NodeStatus) string {
+	var all []string
+	if p := st.GetProblem(); p != "" {
+		all = append(all, p)
+	}
+	if took := time.Duration(st.GetWriteMs()) * time.Millisecond; took >= slowWrite {
+		all = append(all, fmt.Sprintf("its latest write to the log took %s", human.Duration(took)))
+	}
+	all = append(all, st.GetWarnings()...)
+	if off := time.Duration(st.GetClockAheadMs()) * time.Millisecond; off.Abs() > maxClockOff {
+		word := "ahead"
+		if off < 0 {
+			word = "behind"
+		}
+		all = append(all, fmt.Sprintf("its clock is %s %s", human.Duration(off.Abs().Round(time.Second/10)), word))
+	}
+	return strings.Join(all, "; ")
+}
+
+// Node returns the answer of a node, or nil if it has not answered.
+func Node(nodes []*rpc.NodeStatus, id string) *rpc.NodeStatus {
+	for _, n := range nodes {
+		if n.GetNode().GetId() == id {
+			return n
+		}
+	}
+	return nil
+}
+
+// ShardName names a shard for people.
+func ShardName(shard uint32) string {
+	if shard == 0 {
+		return "control"
+	}
+	return fmt.Sprint(shard)
+}
+
+// FitForDrill returns an error if a node is down. Control's own check of the majority counts
+// every member as up.
+func FitForDrill(st *rpc.ClusterStatusResponse) error {
+	if missing := st.GetUnreachable(); len(missing) > 0 {
+		return fmt.Errorf("%s cannot be reached: fix that before you start a drill", strings.Join(missing, ", "))
+	}
+	return nil
+}
