@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -18,6 +20,9 @@ const drillLead = 1_000
 func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	if in.GetName() == "" || tooLong(in.Name, in.Reason) {
 		return protocol.Errorf(protocol.BadArgument, "a drill needs a name; the name and the reason must have at most %d bytes each", maxText)
+	}
+	if in.ForMs == 0 && rpc.IsLinkDrill(in) && c.Level() >= rpc.LevelLinkDrills {
+		return c.endLinkDrill(actor, in)
 	}
 	if d := ms(int64(in.ForMs)); d < rpc.MinDrill || d > rpc.MaxDrill {
 		return protocol.Errorf(protocol.BadArgument, "a drill must last from %v to %v, not %v", rpc.MinDrill, rpc.MaxDrill, d)
@@ -94,6 +99,20 @@ func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
 		what = fmt.Sprintf("is %v slower", delay)
 	}
 	c.beginDrill(actor, d, fmt.Sprintf("the link between %s and %s %s", d.Name, d.Other, what))
+	return nil
+}
+
+// endLinkDrill shortens the running drill of a link, so that it ends now. Other drills cannot be ended, because a
+// process that is off the network would not hear of it.
+func (c *Control) endLinkDrill(actor string, in *rpc.Drill) *protocol.Error {
+	if d := c.drill; d.GetPart() != in.Part || d.Name != in.Name || d.Other != in.Other || c.time >= rpc.DrillEnd(d) {
+		return protocol.Errorf(protocol.NotFound, "no drill of this link is running")
+	}
+	c.drill = proto.CloneOf(c.drill) // readers share the old one
+	c.drill.BeginsMs = min(c.drill.BeginsMs, c.time)
+	c.drill.ForMs = uint32(c.time - c.drill.BeginsMs)
+	c.putMessage([]byte{keyDrill}, c.drill)
+	c.record(actor, "end_drill", fmt.Sprintf("the link between %s and %s is restored after %v", in.Name, in.Other, ms(int64(c.drill.ForMs))))
 	return nil
 }
 

@@ -105,4 +105,15 @@ func TestADrillOfALinkHasItsBounds(t *testing.T) {
 		t.Fatalf("a link to a region without a vote: %v", e.Results)
 	}
 	refused("still disturbing the link between eu and ap", &rpc.Drill{Part: "region", Name: "ap"})
+	for _, end := range []struct {
+		other   string
+		changes bool
+	}{{"us", false}, {"ap", true}, {"ap", false}} {
+		if e := r.must(t, 3000, putDrill(&rpc.Drill{Part: "slow", Name: "eu", Other: end.other})); e.Changed != end.changes {
+			t.Errorf("ending the drill between eu and %s: %v", end.other, e.Results)
+		}
+	}
+	if end := rpc.DrillEnd(r.State().Drill); end != 3000 {
+		t.Errorf("the drill ends at %d", end)
+	}
 }

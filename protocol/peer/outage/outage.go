@@ -93,7 +93,7 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 		state, changed := watch()
 		d, now := state.GetDrill(), now()
 		link := newLinkFault(state, region)
-		if d.GetBeginsMs() == done || now >= rpc.DrillEnd(d) || link == nil && !rpc.DrillHits(d, region, part, name) {
+		if d.GetBeginsMs() == done || d.GetForMs() == 0 || now >= rpc.DrillEnd(d) || link == nil && !rpc.DrillHits(d, region, part, name) {
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -110,13 +110,12 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 		} else {
 			log.Warn("a drill cuts this process off from the network", "in", max(lead, 0), "for", rest, "reason", d.GetReason())
 		}
-		if !pause(ctx, lead) {
-			return
+		if pause(ctx, lead, d, watch) {
+			begin()
+			pause(ctx, rest, d, watch)
+			end()
 		}
-		begin()
-		back := pause(ctx, rest)
-		end()
-		if !back {
+		if ctx.Err() != nil {
 			return
 		}
 		log.Warn("the drill is over: this process is back on the network")
@@ -125,13 +124,22 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// pause waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+// pause waits during a drill. It returns false if ctx ends first, or if core ends or replaces the
+// drill of a link.
+func pause(ctx context.Context, wait time.Duration, d *rpc.Drill, watch Watch) bool {
+	for over := time.After(wait); ; {
+		state, changed := watch()
+		if next := state.GetDrill(); rpc.IsLinkDrill(d) && next != nil && rpc.DrillEnd(next) != rpc.DrillEnd(d) {
+			return false
+		}
+		select {
+		case <-changed:
+		case <-over:
+			return ctx.Err() == nil
+		case <-ctx.Done():
+			return false
+		}
 	}
-	return ctx.Err() == nil
 }
 
 // Listener returns ln with an outage applied to the connections that it accepts.
