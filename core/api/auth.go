@@ -20,7 +20,7 @@ import (
 
 // allowed lists the roles that may call each method. A method that is not listed is refused. Core nodes may make an
 // operator's changes because the node that the operator called forwards them to the leaders. Federation may do only
-// what its own API offers: operators change nodes and filter rules directly.
+// what its own API offers.
 var allowed = map[string][]pki.Role{
 	rpc.Core_Attach_FullMethodName:      {pki.Edge},
 	rpc.Core_Feed_FullMethodName:        {pki.Edge},
@@ -35,7 +35,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Peer_FindSpans_FullMethodName:       {pki.Core},
 
 	rpc.Peer_BeginChecksum_FullMethodName:       {pki.Core},
-	rpc.Operator_CompareReplicas_FullMethodName: {pki.Operator},
+	rpc.Operator_CompareReplicas_FullMethodName: {pki.Operator, pki.Federation},
 
 	rpc.Core_FindKeys_FullMethodName:    {pki.Edge},
 	rpc.Peer_EraseName_FullMethodName:   {pki.Core},
@@ -59,7 +59,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_GetPolicies_FullMethodName:      {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_Audit_FullMethodName:            {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_HeartbeatClasses_FullMethodName: {pki.Operator, pki.Federation, pki.Core},
-	rpc.Operator_DropNode_FullMethodName:         {pki.Operator, pki.Core},
+	rpc.Operator_DropNode_FullMethodName:         {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_TransferLeader_FullMethodName:   {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_SetPolicies_FullMethodName:      {pki.Operator, pki.Federation},
 
@@ -81,12 +81,12 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_ModerateRoom_FullMethodName:   {pki.Operator, pki.Federation},
 	rpc.Operator_DropUser_FullMethodName:       {pki.Operator, pki.Federation},
 	rpc.Operator_EraseUser_FullMethodName:      {pki.Operator, pki.Federation},
-	rpc.Operator_PushFilter_FullMethodName:     {pki.Operator},
-	rpc.Operator_DropFilter_FullMethodName:     {pki.Operator},
+	rpc.Operator_PushFilter_FullMethodName:     {pki.Operator, pki.Federation},
+	rpc.Operator_DropFilter_FullMethodName:     {pki.Operator, pki.Federation},
 	rpc.Operator_SetRebalancing_FullMethodName: {pki.Operator, pki.Federation},
 	rpc.Operator_SetRegion_FullMethodName:      {pki.Operator, pki.Federation},
-	rpc.Operator_StartDrill_FullMethodName:     {pki.Operator},
-	rpc.Operator_DecideLevel_FullMethodName:    {pki.Operator},
+	rpc.Operator_StartDrill_FullMethodName:     {pki.Operator, pki.Federation},
+	rpc.Operator_DecideLevel_FullMethodName:    {pki.Operator, pki.Federation},
 	rpc.Operator_TraceMessage_FullMethodName:   {pki.Operator, pki.Federation},
 }
 

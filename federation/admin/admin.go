@@ -24,7 +24,7 @@ import (
 
 const (
 	// maxBody limits a request's body, in bytes. The largest possible table of
-	// policies fits.
+	// policies fits, and a bundle of 100,000 words.
 	maxBody = 2 << 20
 	// callTimeout limits a request. Core has 10 s for a change, and the cluster's
 	// status is read before and after it.

@@ -8,6 +8,7 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/federation/webhook"
+	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
@@ -38,6 +39,8 @@ func describe(routes []route) ([]byte, error) {
 			"gone":     {protocol.GoneRetracted, protocol.GoneWithheld},
 			"state":    {rpc.RegionActive, rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost},
 			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoMajority},
+			"part":     drillParts,
+			"mode":     {bundle.Enforce, bundle.Report},
 			"event":    webhook.EventTypes(),
 		},
 		Types: map[string]any{"message": (*eventMessage)(nil)},
@@ -70,7 +73,7 @@ func (r *route) statuses() map[int]string {
 	if changes {
 		all[http.StatusRequestEntityTooLarge] = "The request is too large."
 	}
-	if named {
+	if named || r.Pattern == startDrillPattern {
 		all[http.StatusNotFound] = "It does not exist, or no longer."
 	}
 	if changes || named {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -18,6 +19,32 @@ type nodeList struct {
 func (a *API) listNodes(_ context.Context, in *placeIn) (*nodeList, error) {
 	out := &nodeList{Nodes: []region.Node{}}
 	return out, a.each(in.Region, func(r *region.Region) { out.Nodes = append(out.Nodes, r.Nodes...) })
+}
+
+type nodeIn struct {
+	Node string `path:"node" doc:"an id from GET /v1/nodes"`
+}
+
+type removal struct {
+	Removed string `json:"removed"`
+}
+
+func (a *API) removeNode(ctx context.Context, in *nodeIn) (*removal, error) {
+	st, err := a.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	gone := func(st *rpc.ClusterStatusResponse) bool {
+		return !slices.ContainsFunc(st.GetState().GetNodes(), func(n *rpc.Node) bool { return n.GetId() == in.Node && !n.GetRemoved() })
+	}
+	if gone(st) {
+		return nil, notFound("%.80q is not a member of the cluster; GET /v1/nodes lists the ids", in.Node)
+	}
+	if err := failure(a.core.DropNode(ctx, &rpc.RemoveNode{Id: in.Node})); err != nil {
+		return nil, err
+	}
+	a.await(ctx, rpc.Hearsay, gone)
+	return &removal{in.Node}, nil
 }
 
 type edgeList struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -23,6 +24,13 @@ func notFound(format string, args ...any) *Problem {
 
 func conflict(code, hint, format string, args ...any) *Problem {
 	return &Problem{Status: http.StatusConflict, Code: code, Message: fmt.Sprintf(format, args...), Hint: hint}
+}
+
+func coreTooOld() *Problem {
+	return &Problem{
+		Status: http.StatusServiceUnavailable, Code: "core_too_old", Message: "the core node runs an older version, which does not offer this to the admin API",
+		Hint: "upgrade all core nodes; until then, use the barrage command with an operator's certificate",
+	}
 }
 
 // statuses are the HTTP statuses for core's refusals. Others are a bad request.
@@ -90,6 +98,8 @@ func problemOf(err error) *Problem {
 		p.Status, p.Code, p.Message, p.Hint = http.StatusGatewayTimeout, "timeout", "core did not answer in time", "check whether the change was made before you try again"
 	case code == codes.Aborted:
 		p.Code, p.Message, p.Hint = "unknown", "the outcome is unknown; it is safe to repeat the command: "+rpc.Detail(err), "check whether the change was made before you try again"
+	case code == codes.Unimplemented, code == codes.PermissionDenied && strings.Contains(rpc.Detail(err), " may not call "):
+		p = coreTooOld() // this process has checked its own role when it started
 	case code == codes.PermissionDenied, code == codes.Unauthenticated:
 		p.Code, p.Message, p.Hint = "misconfigured", "core refuses connections of this process: "+rpc.Detail(err), "its certificate (tls) must be of role federation: barrage cert issue --role federation"
 	case code == codes.InvalidArgument:

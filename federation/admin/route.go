@@ -14,7 +14,16 @@ type route struct {
 }
 
 func op[In, Out any](role access.Role, pattern, summary string, do func(context.Context, *In) (Out, error)) route {
-	r := route{rest.Op(pattern, summary, do), role}
+	return withRole(role, rest.Op(pattern, summary, do))
+}
+
+// strictOp is op with the checks of rest.StrictOp, so that an invented option such as "dry_run" is never ignored.
+func strictOp[In, Out any](role access.Role, pattern, summary string, do func(context.Context, *In) (Out, error)) route {
+	return withRole(role, rest.StrictOp(pattern, summary, do))
+}
+
+func withRole(role access.Role, operation rest.Route) route {
+	r := route{operation, role}
 	r.Access, r.Public = "Role: "+role.String()+".", role == access.Public
 	return r
 }

@@ -6,7 +6,10 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 )
 
-const putWebhookPattern = "PUT /v1/webhooks/{webhook}"
+const (
+	putWebhookPattern = "PUT /v1/webhooks/{webhook}"
+	startDrillPattern = "POST /v1/drill"
+)
 
 // table has all operations of the API and the roles that they need. A viewer sees
 // machines and numbers. A moderator also sees users and their messages.
@@ -24,9 +27,22 @@ func (a *API) table() []route {
 		op(access.Operator, "PUT /v1/regions/{region}/rebalancing", "Pause or resume the rebalancing of clients between the region's edges.", a.setRebalancing),
 
 		op(access.Viewer, "GET /v1/nodes", "All core nodes.", a.listNodes),
+		strictOp(access.Admin, "DELETE /v1/nodes/{node}", "Remove a core node for good, unless a shard would lose its majority. Then stop it, and delete its data.", a.removeNode),
 		op(access.Viewer, "GET /v1/edges", "All edges that are attached to core.", a.listEdges),
 		op(access.Viewer, "GET /v1/shards", "All shards, with their leaders and voters.", a.listShards),
 		op(access.Operator, "POST /v1/shards/{shard}/transfer", "Transfer the leadership of a shard.", a.transfer),
+		op(access.Viewer, "GET /v1/replicas", "The disk and the problems of each core node, and how far its replicas are.", a.listReplicas),
+		strictOp(access.Operator, "POST /v1/replicas/compare", "Have all replicas calculate a checksum of their state, and compare them.", a.compare),
+		op(access.Viewer, "GET /v1/level", "The level that the cluster uses, and why it is not a higher one.", a.showLevel),
+		strictOp(access.Admin, "PUT /v1/level", "Pin the level, or let it rise at once. After it has risen, older versions cannot run.", a.decideLevel),
+
+		op(access.Viewer, "GET /v1/drill", "The running drill, or the last one. Earlier ones are in the audit log.", a.showDrill),
+		strictOp(access.Operator, startDrillPattern, "Cause a real outage, which begins in a second and ends by itself. It starts no test clients.", a.startDrill),
+		strictOp(access.Operator, "DELETE /v1/drill", "End a partition or a slow link now. Other drills cannot be ended early.", a.endDrill),
+
+		op(access.Viewer, "GET /v1/filters", "The sets of word lists, and which version each edge applies.", a.listFilters),
+		strictOp(access.Admin, "PUT /v1/filters/{set}", "Store a signed bundle of word lists, and wait up to 10 s for the edges to apply it.", a.pushFilter),
+		strictOp(access.Admin, "DELETE /v1/filters/{set}", "Remove a set of word lists from all regions.", a.removeFilter),
 
 		op(access.Viewer, "GET /v1/rooms", "Rooms by name, in pages.", a.listRooms),
 		op(access.Viewer, "GET /v1/rooms/{room}", "One room, with its policy and the failures that it survives.", a.showRoom),

@@ -40,8 +40,7 @@ const (
 var silence = alive.Limits{Quiet: 10 * time.Second, Wait: 5 * time.Second}
 
 // Nodes are connections to several core nodes that are used like one. Calls go to the
-// node that answered last, and to the next one if it does not answer. It only
-// supports the unary calls of rpc.OperatorClient.
+// node that answered last, and to the next one if it does not answer.
 type Nodes struct {
 	conns   []*grpc.ClientConn
 	current atomic.Int32
@@ -98,6 +97,10 @@ var changes = map[string]bool{
 	rpc.Operator_SetPolicies_FullMethodName:    true,
 	rpc.Operator_ModerateRoom_FullMethodName:   true,
 	rpc.Operator_TransferLeader_FullMethodName: true,
+	rpc.Operator_DropNode_FullMethodName:       true,
+	rpc.Operator_DropFilter_FullMethodName:     true,
+	rpc.Operator_StartDrill_FullMethodName:     true,
+	rpc.Operator_DecideLevel_FullMethodName:    true,
 	rpc.Operator_SetWebhook_FullMethodName:     true,
 	rpc.Operator_DropWebhook_FullMethodName:    true,
 
@@ -140,7 +143,7 @@ func (n *Nodes) ask(ctx context.Context, conn *grpc.ClientConn, method string, a
 	return to.Addr != nil, err
 }
 
-// NewStream always fails, because no call here is a stream.
-func (n *Nodes) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, status.Error(codes.Unimplemented, "federation makes unary calls only")
+// NewStream opens a stream to the node that answered last. It tries no other node.
+func (n *Nodes) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	return n.conns[n.current.Load()].NewStream(ctx, desc, method, opts...)
 }

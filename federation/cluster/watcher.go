@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +32,8 @@ type Status struct {
 	State *rpc.ControlState
 	At    time.Time // when core reported it
 	Err   error     // why there is no newer status; nil if this is the newest
+
+	Answer *rpc.ClusterStatusResponse // all that core reported; nil if Err is set
 
 	began time.Time // when the reading of this status began
 }
@@ -127,12 +130,13 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		}
 	default:
 		next.View, next.State, next.At = region.NewView(answer.GetState(), answer.GetNodes()), answer.GetState(), time.Now().UTC()
+		next.Answer = answer
 		w.looks.WithLabelValues("ok").Inc()
 		if before.Err != nil {
 			w.log.Info("core can be reached again", "cluster", answer.GetState().GetCluster())
 		}
-		if len(answer.GetUnreachable()) >= len(answer.GetNodes()) {
-			w.nodes.Skip() // this node may be the one that is cut off
+		if len(answer.GetUnreachable()) >= len(answer.GetNodes()) || missesRemoval(answer) {
+			w.nodes.Skip() // this node may be the one that is cut off or removed
 		}
 	}
 	w.latest.Store(&next)
@@ -144,6 +148,14 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		w.ready(next.Err)
 	}
 	return next
+}
+
+// missesRemoval reports whether the state has a member that another node knows as removed. A
+// removed node receives no more changes, but keeps answering until it is stopped.
+func missesRemoval(st *rpc.ClusterStatusResponse) bool {
+	return slices.ContainsFunc(st.GetState().GetNodes(), func(n *rpc.Node) bool {
+		return !n.GetRemoved() && slices.ContainsFunc(st.GetNodes(), func(other *rpc.NodeStatus) bool { return slices.Contains(other.GetRemoved(), n.GetId()) })
+	})
 }
 
 // markDrained marks regions without clients and leaders as drained. Every federation

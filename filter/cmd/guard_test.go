@@ -19,10 +19,10 @@ func TestTheCommonestWordsOfALanguageAreRefused(t *testing.T) {
 		must(t, "check", list, "--max-hits", "100")
 
 		flags, _ := serve(t, newFakeCore())
-		if err := remote(t, "push", io.Discard, append(flags, list)); err == nil || !strings.Contains(err.Error(), "--accept-hits") {
+		if err := runAgainst(t, "push", io.Discard, append(flags, list)); err == nil || !strings.Contains(err.Error(), "--accept-hits") {
 			t.Errorf("%s: push: %v", language, err)
 		}
-		if err := remote(t, "push", io.Discard, append(flags, list, "--accept-hits")); err != nil {
+		if err := runAgainst(t, "push", io.Discard, append(flags, list, "--accept-hits")); err != nil {
 			t.Errorf("%s: push: %v", language, err)
 		}
 	}

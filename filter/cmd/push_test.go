@@ -114,8 +114,8 @@ func serve(t *testing.T, f *fakeCore) (flags []string, key ed25519.PrivateKey) {
 	return flags, key
 }
 
-// remote runs a subcommand that talks to core.
-func remote(t *testing.T, name string, out io.Writer, args []string) error {
+// runAgainst runs a subcommand that talks to core.
+func runAgainst(t *testing.T, name string, out io.Writer, args []string) error {
 	t.Helper()
 	return Command().Run(t.Context(), append([]string{name}, args...), out, io.Discard)
 }
@@ -135,7 +135,7 @@ func TestListsArePushedAndFollowed(t *testing.T) {
 	f.state.Edges[0].Filters = []*rpc.FilterReport{{Name: "default", Refused: 7}} // from a set that was removed
 	flags, key := serve(t, f)
 	var out bytes.Buffer
-	if err := remote(t, "push", &out, append(flags, "--mode", "report", "--accept-hits", write(t, "rude.txt", twoWords))); err != nil {
+	if err := runAgainst(t, "push", &out, append(flags, "--mode", "report", "--accept-hits", write(t, "rude.txt", twoWords))); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	stage := f.state.GetFilters()[0].GetStages()[0]
@@ -161,7 +161,7 @@ func TestPushReadsListsAsPeopleSaveThem(t *testing.T) {
 	} {
 		f := newFakeCore()
 		flags, key := serve(t, f)
-		if err := remote(t, "push", io.Discard, append(flags, write(t, "rude.txt", text))); err != nil {
+		if err := runAgainst(t, "push", io.Discard, append(flags, write(t, "rude.txt", text))); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if got := mustOpen(t, f.pushed, key).Entries(); len(got) != 2 || got[0].Word != "badword" || got[1].Word != "worse" {
@@ -189,7 +189,7 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 	}
 	path := keepFile(t, filepath.Join(t.TempDir(), "kids.bundle"), data)
 	var out bytes.Buffer
-	if err := remote(t, "push", &out, append(flags, "--regions", "eu", path)); err != nil {
+	if err := runAgainst(t, "push", &out, append(flags, "--regions", "eu", path)); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	if s := f.state.GetFilters()[0].GetStages()[0]; f.state.GetFilters()[0].GetName() != "kids" || s.GetVersion() != 41 || s.GetRegions()[0] != "eu" ||
@@ -223,7 +223,7 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 		"too many sources": {strings.Split(strings.Repeat(text+"\n", bundle.MaxLists)+text, "\n"), "64 lists"},
 	} {
 		var usage *ops.UsageError
-		if err := remote(t, "push", io.Discard, append(flags, c.args...)); !errors.As(err, &usage) || !strings.Contains(err.Error(), c.says) {
+		if err := runAgainst(t, "push", io.Discard, append(flags, c.args...)); !errors.As(err, &usage) || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v, want a usage error: …%s…", name, err, c.says)
 		}
 	}
@@ -250,26 +250,26 @@ func TestAPushThatEdgesDoNotTakeIsAnError(t *testing.T) {
 	flags, _ := serve(t, f)
 	path := write(t, "rude.txt", twoWords)
 	var out bytes.Buffer
-	err := remote(t, "push", &out, append(flags, path))
+	err := runAgainst(t, "push", &out, append(flags, path))
 	if err == nil || !strings.Contains(err.Error(), `1 of 2 edges refuse default version 1: a jump\x1b of the hit rate`) || !strings.Contains(out.String(), "refused 1") {
 		t.Errorf("refused: %v\n%s", err, out.String())
 	}
 	f.answer = func(*rpc.Edge, *rpc.FilterSet) *rpc.FilterReport { return nil }
 	began := time.Now()
-	err = remote(t, "push", &out, append(flags, "--wait", "300ms", path))
+	err = runAgainst(t, "push", &out, append(flags, "--wait", "300ms", path))
 	if err == nil || !strings.Contains(err.Error(), "2 of 2 edges have not put default version 2 in force") || time.Since(began) < 300*time.Millisecond {
 		t.Errorf("silent: %v", err)
 	}
-	if err := remote(t, "push", &out, append(flags, "--wait", "0s", path)); err != nil {
+	if err := runAgainst(t, "push", &out, append(flags, "--wait", "0s", path)); err != nil {
 		t.Errorf("without waiting: %v", err)
 	}
 	f.refuse = rpc.ControlResult{Code: uint32(protocol.EpochChanged), Message: "take the next"}
-	if err := remote(t, "push", &out, append(flags, path)); !errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) {
+	if err := runAgainst(t, "push", &out, append(flags, path)); !errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) {
 		t.Errorf("refused by core: %v", err)
 	}
 	f.refuse = rpc.ControlResult{Code: uint32(protocol.NotFound), Message: "no such region"}
 	var usage *ops.UsageError
-	if err := remote(t, "push", &out, append(flags, path)); !errors.As(err, &usage) {
+	if err := runAgainst(t, "push", &out, append(flags, path)); !errors.As(err, &usage) {
 		t.Errorf("a region that is not there: %v", err)
 	}
 }
@@ -283,7 +283,7 @@ func TestAnOldRefusalIsNotTheAnswer(t *testing.T) {
 	path := keepFile(t, filepath.Join(t.TempDir(), "b"), b)
 	f.state.Edges[0].Filters = []*rpc.FilterReport{{Name: "default", Refused: 5, Problem: "a jump"}}
 	var out bytes.Buffer
-	if err := remote(t, "push", &out, append(flags, "--accept-hits", path)); err != nil || !strings.Contains(out.String(), "in force") {
+	if err := runAgainst(t, "push", &out, append(flags, "--accept-hits", path)); err != nil || !strings.Contains(out.String(), "in force") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }
@@ -312,7 +312,7 @@ func TestStatusAndRemove(t *testing.T) {
 	show := func(args ...string) string {
 		t.Helper()
 		var out bytes.Buffer
-		if err := remote(t, "status", &out, append(flags, args...)); err != nil {
+		if err := runAgainst(t, "status", &out, append(flags, args...)); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()
@@ -320,7 +320,7 @@ func TestStatusAndRemove(t *testing.T) {
 	if got := show(); !strings.Contains(got, "no rules are in force") {
 		t.Errorf("empty: %s", got)
 	}
-	if err := remote(t, "push", io.Discard, append(flags, write(t, "rude.txt", twoWords))); err != nil {
+	if err := runAgainst(t, "push", io.Discard, append(flags, write(t, "rude.txt", twoWords))); err != nil {
 		t.Fatal(err)
 	}
 	f.state.Edges[1].Filters = []*rpc.FilterReport{{Name: "default", Refused: 1, Problem: "no key\x1b[2J"}}
@@ -349,20 +349,20 @@ func TestStatusAndRemove(t *testing.T) {
 	}
 
 	var out bytes.Buffer
-	if err := remote(t, "remove", &out, append(flags, "default")); err != nil || !strings.Contains(out.String(), "default is removed") {
+	if err := runAgainst(t, "remove", &out, append(flags, "default")); err != nil || !strings.Contains(out.String(), "default is removed") {
 		t.Errorf("remove: %v, %s", err, out.String())
 	}
 	if got := show(); !strings.Contains(got, "removed") {
 		t.Errorf("an edge that still has it:\n%s", got)
 	}
-	if err := remote(t, "remove", &out, append(flags, "default")); !errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
+	if err := runAgainst(t, "remove", &out, append(flags, "default")); !errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
 		t.Errorf("remove again: %v", err)
 	}
 	var usage *ops.UsageError
-	if err := remote(t, "remove", &out, flags); !errors.As(err, &usage) {
+	if err := runAgainst(t, "remove", &out, flags); !errors.As(err, &usage) {
 		t.Errorf("remove nothing: %v", err)
 	}
-	if err := remote(t, "status", &out, append(flags, "default")); !errors.As(err, &usage) {
+	if err := runAgainst(t, "status", &out, append(flags, "default")); !errors.As(err, &usage) {
 		t.Errorf("status with an argument: %v", err)
 	}
 }

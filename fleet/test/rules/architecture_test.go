@@ -64,7 +64,7 @@ var below = map[string][]string{
 	"protocol":   nil,
 	"filter":     {"protocol"},
 	"core":       {"protocol"},
-	"federation": {"protocol"},
+	"federation": {"protocol", "filter"},
 	"predictor":  {"protocol"},
 	"edge-node":  {"protocol", "filter"},
 	"fleet":      {"protocol", "filter", "core", "federation", "predictor", "edge-node"},

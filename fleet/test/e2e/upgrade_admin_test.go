@@ -1,0 +1,58 @@
+package e2e
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// A federation process may be upgraded before core. It then says what core lacks.
+func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
+	old := operator{bin: releases[1].program(t)} // the last one without these operations
+	c := startCluster(t, clusterOptions{program: old.bin, noEdges: true})
+	_, api := startOffice(t, "office", c.addresses, c.officeDir, c.publicFile)
+	dir := t.TempDir()
+	old.tool(t, "filter", "key", "--out", dir)
+	old.tool(t, "filter", "compile", wordList(t, "block", blockedWord), "--name", "chat", "--key", filepath.Join(dir, "filter.key"), "-o", filepath.Join(dir, "bundle"))
+	bundle, err := os.ReadFile(filepath.Join(dir, "bundle"))
+	succeed(t, err)
+	const tooOld = "core_too_old"
+	for _, ask := range []struct{ method, path, body, want string }{
+		{"GET", "filters", "", `"sets"`},
+		{"GET", "replicas", "", `"leader"`},
+		{"GET", "level", "", `"summary"`},
+		{"PUT", "filters/chat", fmt.Sprintf(`{"bundle":%q}`, base64.StdEncoding.EncodeToString(bundle)), tooOld},
+		{"DELETE", "filters/chat", "", tooOld},
+		{"DELETE", "nodes/c3", "", tooOld},
+		{"PUT", "level", `{"hold":true}`, tooOld},
+		{"POST", "replicas/compare", "", tooOld},
+		{"POST", "drill", `{"part":"core","name":"c3","for_ms":1000}`, tooOld},
+		{"DELETE", "drill", "", tooOld},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), settle)
+		eventually(t, ctx, ask.method+" "+ask.path, func() error {
+			req, err := http.NewRequestWithContext(ctx, ask.method, "http://"+api+"/v1/"+ask.path, strings.NewReader(ask.body))
+			succeed(t, err)
+			req.Close = true
+			req.Header.Set("Authorization", "Bearer "+c.sign(t, "ada", token.Claims{Admin: "admin"}))
+			res, err := http.DefaultClient.Do(req)
+			if err != nil {
+				return err
+			}
+			defer res.Body.Close()
+			if text, _ := io.ReadAll(res.Body); !strings.Contains(string(text), ask.want) {
+				return fmt.Errorf("got %s, want %s", text, ask.want)
+			}
+			return nil
+		})
+		cancel()
+	}
+}
