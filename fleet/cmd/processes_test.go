@@ -121,7 +121,7 @@ func TestTheGuidesExamplesAreValidAndFitTheSchema(t *testing.T) {
 		}
 		all = spec.Merge(all, keys)
 	}
-	add(must(t, "init", "--cloud", "eks,gke,ack"))
+	add(strings.ReplaceAll(must(t, "init", "--cloud", "eks,gke,ack"), "VSWITCH-", "vsw-"))
 	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		add(example[1])
 	}

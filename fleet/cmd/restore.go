@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/restore"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 type restoreFlags struct {
@@ -91,13 +92,27 @@ func (o *restoreFlags) sources() (s restore.Sources, err error) {
 			return s, fmt.Errorf("--from %s is not a file on this machine; download it first, or name a scheduled backup with --backup", name)
 		}
 	}
-	if o.Identity != "" {
-		s.Identity, err = os.ReadFile(o.Identity)
+	if strings.HasPrefix(o.Identity, "AGE-SECRET-KEY-") {
+		return s, errors.New("--identity: name the file that has the secret key, not the key itself")
 	}
-	if o.Erase != "" && err == nil {
-		s.Erase, err = os.ReadFile(o.Erase)
+	if s.Identity, err = flagFile("--identity", o.Identity); err == nil {
+		s.Erase, err = flagFile("--erase", o.Erase)
 	}
 	return s, err
+}
+
+// maxFlagFile limits a file that goes into a pod's memory, in bytes.
+const maxFlagFile = 32 << 20
+
+func flagFile(flag, path string) ([]byte, error) {
+	if path == "" {
+		return nil, nil
+	}
+	content, err := textfile.ReadFile(path, maxFlagFile)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	return content, nil
 }
 
 func (o *restoreFlags) clusters(call *cli.Call) (clusters []*restore.Cluster, _ error) {
