@@ -15,6 +15,7 @@
 //	admission          asks the application who may connect and join
 //	rules              filter rules, and the client of the moderation hook
 //	backend            signed HTTP calls with a circuit breaker, for admission and rules
+//	rebalance          when an edge with too many clients asks some to move, and which
 //	routing            which other edges a client can use, and when it should reconnect
 //	heartbeat          learns how long networks keep idle connections; pure
 //	heartbeat/monitor  sends heartbeats, and shares what was learnt with other edges

@@ -34,6 +34,9 @@ const (
 	maxPace   = 500
 	pacePart  = 0.03 // of the edge's clients a second, within these bounds
 	slowDown  = 5    // at most a fifth of the excess a second, because moves take time to show
+	// backlog bounds the unfinished moves, in seconds of the pace. Moves take longer when the
+	// region is overloaded, and more of them would make that worse.
+	backlog = 2
 	// minYield: moving helps if one client in so many reaches an emptier edge. A random balancer
 	// gives one in six when five edges become six, which is the smallest step that begins a round.
 	minYield = 10
@@ -61,7 +64,14 @@ type Planner struct {
 	movingAt  Time // when an edge of the pool was last known to be in a round
 	round     round
 
-	left, arrived [window]uint32 // by step, the newest first
+	left, arrived [window]uint32  // by step, the newest first
+	underWay      [window]request // by second, as a ring
+}
+
+// A request counts the clients that were asked in one second, and are still here.
+type request struct {
+	at      Time
+	clients int
 }
 
 type round struct {
@@ -84,7 +94,7 @@ func (p *Planner) WantsClients(now Time) bool {
 	return p.round.began == 0 && p.overSince != 0 && now >= max(p.overSince+patience, p.restUntil)
 }
 
-// Step returns how many clients to ask now. Call Asked if any were.
+// Step returns how many clients to ask now. Call Asked for each one.
 func (p *Planner) Step(in Input) int {
 	for _, counts := range []*[window]uint32{&p.left, &p.arrived} {
 		copy(counts[1:], counts[:])
@@ -146,7 +156,13 @@ func (p *Planner) pace(now Time, s *rpc.Share, sessions int) int {
 	if helps {
 		pace = min(max(int(float64(sessions)*pacePart), minPace), maxPace)
 	}
-	return min(pace, (sessions-fair)/slowDown+1)
+	room := backlog * max(pace, minPace)
+	for _, asked := range p.underWay {
+		if now < asked.at+window {
+			room -= asked.clients
+		}
+	}
+	return max(0, min(pace, room, (sessions-fair)/slowDown+1))
 }
 
 func (p *Planner) endRound(now Time, even bool) {
@@ -162,11 +178,21 @@ func (p *Planner) endRound(now Time, even bool) {
 	p.round = round{}
 }
 
-// Asked notes that clients were asked to move.
-func (p *Planner) Asked(now Time) { p.round.askedAt = now }
+// Asked notes that a client was asked to move.
+func (p *Planner) Asked(now Time) {
+	p.round.askedAt = now
+	asked := &p.underWay[now%window]
+	if asked.at != now {
+		*asked = request{at: now}
+	}
+	asked.clients++
+}
 
-// Left notes that an asked client has closed its connection.
-func (p *Planner) Left() {
+// Left notes that a client that was asked at this time has closed its connection.
+func (p *Planner) Left(askedAt Time) {
+	if asked := &p.underWay[askedAt%window]; asked.at == askedAt {
+		asked.clients--
+	}
 	p.left[0]++
 	p.round.unproven++
 }

@@ -119,6 +119,19 @@ func TestMovesThatDoNotHelpBecomeRare(t *testing.T) {
 	}
 }
 
+func TestSlowMovesDoNotPileUp(t *testing.T) {
+	simulate(t, 1, 5000, func(r *region) {
+		r.mostMoves, r.route = 40, direct
+		added := r.addEdges(1)[0]
+		for range 120 {
+			if r.run(1); r.asked-len(added.clients) > 300 {
+				r.Fatalf("%d clients are asked, and only %d have moved", r.asked, len(added.clients))
+			}
+		}
+		r.expect(20, 2500)
+	})
+}
+
 func TestClientsThatIgnoreTheRequest(t *testing.T) {
 	simulate(t, 1, 2000, func(r *region) {
 		for i, c := range r.edges[0].clients {

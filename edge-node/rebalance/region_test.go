@@ -23,6 +23,8 @@ type region struct {
 	// route is the way of a client that was sent to target. By default it is a random balancer.
 	route func(c *client, target *edge) *edge
 	asked int
+	// mostMoves is how many moves the machines can complete in a second; 0: any number.
+	mostMoves int
 }
 
 type edge struct {
@@ -102,8 +104,15 @@ func (r *region) land(c *client, e *edge, last rebalance.Mark) {
 func (r *region) run(seconds int) {
 	for range seconds {
 		r.now++
-		for _, c := range r.take(func(c *client) bool { return c.movesAt == r.now }) {
-			c.on.Left()
+		due := 0
+		for _, c := range r.take(func(c *client) bool {
+			if c.movesAt == 0 || c.movesAt > r.now {
+				return false
+			}
+			due++
+			return r.mostMoves == 0 || due <= r.mostMoves
+		}) {
+			c.on.Left(c.askedAt)
 			r.land(c, r.route(c, c.target), c.Mark)
 		}
 		state := &rpc.ControlState{Regions: []*rpc.Region{{State: rpc.RegionActive, RebalancingPaused: r.paused}}}

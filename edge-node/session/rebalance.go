@@ -150,7 +150,7 @@ func (s *Server) arrived(last resume) (mark rebalance.Mark, next resume) {
 }
 
 // followed notes that a client has left because it was asked. Call it before the session leaves its rooms.
-func (s *Server) followed(claims *auth.Claims, seats []joinedRoom) {
+func (s *Server) followed(askedAt rebalance.Time, claims *auth.Claims, seats []joinedRoom) {
 	var stays []lingerer
 	for _, seat := range seats {
 		if seat.joined && seat.member.Room().Policy().GetPresenceEvents() {
@@ -160,7 +160,7 @@ func (s *Server) followed(claims *auth.Claims, seats []joinedRoom) {
 	}
 	s.balance.mu.Lock()
 	defer s.balance.mu.Unlock()
-	s.balance.planner.Left()
+	s.balance.planner.Left(askedAt)
 	s.balance.lingering[0] = append(s.balance.lingering[0], stays...)
 }
 

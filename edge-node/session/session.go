@@ -183,7 +183,7 @@ func (s *Session) OnClose(err error) {
 	s.srv.met.closed.WithLabelValues(reason).Inc()
 	s.srv.met.sessions.WithLabelValues(s.transport).Dec()
 	if mark.Following(s.srv.seconds()) {
-		s.srv.followed(claims, seats)
+		s.srv.followed(mark.At, claims, seats)
 	}
 	for _, seat := range seats {
 		if seat.joined {
