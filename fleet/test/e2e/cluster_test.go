@@ -72,6 +72,9 @@ const (
 	settle = 40 * time.Second
 )
 
+// pinned are the flags of edges in a test that measures many clients on one of them.
+var pinned = []string{"--rebalance=false"}
+
 func startCluster(t *testing.T, o clusterOptions) *cluster {
 	t.Helper()
 	bin := o.program

@@ -35,7 +35,7 @@ func TestClientsSpreadOverNewEdges(t *testing.T) {
 	r.addEdges(t, 2, "--lease", "1m") // the numbers must not wait for its renewals
 	l := r.startLoad(t, loadOptions{rooms: 20, perRoom: 10, pause: 4 * time.Second}, nil)
 	r.endpoints = []string{r.ws.url}
-	web := startWebCrowd(t, l, 24, 4*time.Second)
+	web := startWebCrowd(t, l, 24, time.Second)
 	await.True(t, "all are connected", func() bool { return r.total(t, "barrage_edge_connections") >= 248 })
 	r.addEdges(t, 2, "--lease", "1m")
 	await.True(t, "the pause is shown", func() bool { return strings.Contains(op.run(t, "region", "show", "local"), "paused") })
@@ -53,7 +53,7 @@ func TestClientsSpreadOverNewEdges(t *testing.T) {
 	})
 	t.Logf("%d Go clients have moved; %d breaks, %d leaves", r.moves.Load(), r.breaks.Load(), r.leaves.Load())
 	// A machine that stalls breaks connections, and then their users do leave.
-	if r.breaks.Load() == 0 && r.leaves.Load() > r.moves.Load()/2 {
+	if r.breaks.Load() == 0 && r.leaves.Load() > r.moves.Load()/3 {
 		t.Error("moves were announced as leaves")
 	}
 	web.finish(t, l)

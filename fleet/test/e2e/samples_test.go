@@ -94,7 +94,7 @@ func TestFullSamplesCostWhatAQuietRoomCosts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("five processes and 500 clients")
 	}
-	s := &show{cluster: startCluster(t, clusterOptions{})}
+	s := &show{cluster: startCluster(t, clusterOptions{edge: pinned})}
 	s.setPolicies(t, &rpc.Policy{
 		Pattern: "*", DeliverRate: audienceRate, RetainMessages: 100_000, RetainBytes: 1 << 30,
 		PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,

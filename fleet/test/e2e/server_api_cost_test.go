@@ -84,7 +84,7 @@ func TestFullTheCostOfTheServerAPI(t *testing.T) {
 // three core nodes. Every second request creates its rooms.
 func TestFullOneMessageToAThousandRooms(t *testing.T) {
 	const rooms, rounds = 1000, 20
-	g := &target{cluster: startCluster(t, clusterOptions{}), api: freeAddress(t)}
+	g := &target{cluster: startCluster(t, clusterOptions{edge: pinned}), api: freeAddress(t)}
 	edge := g.edges[0]
 	edge.stop(settle)
 	edge.args = append(edge.args, "--listen-api", g.api, "--limits-service-rate", "1000000", "--limits-service-burst", "1000000")

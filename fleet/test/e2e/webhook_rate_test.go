@@ -32,7 +32,7 @@ const (
 // takes 20 ms, and what publishing costs while that receiver is down. It fails if an event is
 // missing or out of order, not because of a figure.
 func TestFullWebhookRate(t *testing.T) {
-	c := startCluster(t, clusterOptions{})
+	c := startCluster(t, clusterOptions{edge: pinned})
 	c.command(t, 0).atLevel(t, rpc.LevelWebhooks)
 	webhook, publish := c.webhookCommand(t), c.shardPublishers(t)
 	r := &slowReceiver{heads: map[string]uint64{}}
