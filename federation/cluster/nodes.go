@@ -42,27 +42,57 @@ var silence = alive.Limits{Quiet: 10 * time.Second, Wait: 5 * time.Second}
 // Nodes are connections to several core nodes that are used like one. Calls go to the
 // node that answered last, and to the next one if it does not answer.
 type Nodes struct {
-	conns   []*grpc.ClientConn
-	current atomic.Int32
-	pin     clusterid.Pin // the Watcher sets it
+	secure     *pki.Credentials
+	configured int // these come first in conns
+	conns      atomic.Pointer[[]*grpc.ClientConn]
+	current    atomic.Int32
+	pin        clusterid.Pin // the Watcher sets it
 }
 
 // Dial prepares the connections. They are opened when they are needed.
 func Dial(addresses []string, secure *pki.Credentials) (*Nodes, error) {
-	n := &Nodes{}
+	n := &Nodes{secure: secure, configured: len(addresses)}
+	var conns []*grpc.ClientConn
+	n.conns.Store(&conns)
 	for _, a := range addresses {
 		conn, err := connect(a, secure, &n.pin)
 		if err != nil {
 			return nil, errors.Join(err, n.Close())
 		}
-		n.conns = append(n.conns, conn)
+		conns = append(conns, conn)
 	}
 	return n, nil
 }
 
+// follow adds the cluster's members to the configured nodes, and forgets those that have left.
+// Calls must not overlap.
+func (n *Nodes) follow(members []*rpc.Node) {
+	old := *n.conns.Load()
+	conns := slices.Clone(old[:n.configured])
+	for _, m := range members {
+		same := func(c *grpc.ClientConn) bool { return c.Target() == scheme+m.GetAddress() }
+		if m.GetRemoved() || m.GetAddress() == "" || slices.ContainsFunc(conns, same) {
+			continue
+		}
+		if i := slices.IndexFunc(old, same); i >= 0 {
+			conns = append(conns, old[i])
+		} else if conn, err := connect(m.GetAddress(), n.secure, &n.pin); err == nil {
+			conns = append(conns, conn)
+		}
+	}
+	n.conns.Store(&conns)
+	for _, c := range old {
+		if !slices.Contains(conns, c) {
+			_ = c.Close() // fails only if it is closed
+		}
+	}
+}
+
+const scheme = "passthrough:///"
+
 // connect prepares a connection to one node.
 func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+address,
+	return grpc.NewClient(scheme+address,
 		grpc.WithTransportCredentials(alive.Credentials(credentials.NewTLS(secure.ClientConfig(pki.Core, "h2")), silence)),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithNoProxy(),
@@ -81,14 +111,14 @@ func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc
 // Close ends all connections.
 func (n *Nodes) Close() error {
 	var errs []error
-	for _, c := range n.conns {
+	for _, c := range *n.conns.Load() {
 		errs = append(errs, c.Close())
 	}
 	return errors.Join(errs...)
 }
 
 // Skip makes the next call go to another node.
-func (n *Nodes) Skip() { n.current.Store((n.current.Load() + 1) % int32(len(n.conns))) }
+func (n *Nodes) Skip() { n.current.Store((n.current.Load() + 1) % int32(len(*n.conns.Load()))) }
 
 // changes are the calls that are not repeated, because a node that does not answer
 // may have made the change.
@@ -111,12 +141,12 @@ var changes = map[string]bool{
 // Invoke makes a call, as a grpc.ClientConn does. If it is not known whether a change
 // was made, it fails with codes.Aborted.
 func (n *Nodes) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	first := n.current.Load()
+	first, conns := n.current.Load(), *n.conns.Load()
 	var err error
-	for i := range int32(len(n.conns)) {
-		at := (first + i) % int32(len(n.conns))
+	for i := range int32(len(conns)) {
+		at := (first + i) % int32(len(conns))
 		var reached bool
-		reached, err = n.ask(ctx, n.conns[at], method, args, reply, opts)
+		reached, err = n.ask(ctx, conns[at], method, args, reply, opts)
 		code := status.Code(err)
 		if code == codes.Unavailable && reached && changes[method] {
 			return status.Error(codes.Aborted, "the core node closed the connection: "+rpc.Detail(err))

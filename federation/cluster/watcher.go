@@ -132,6 +132,9 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		next.View, next.State, next.At = region.NewView(answer.GetState(), answer.GetNodes()), answer.GetState(), time.Now().UTC()
 		next.Answer = answer
 		w.looks.WithLabelValues("ok").Inc()
+		if members := answer.GetState().GetNodes(); len(members) > 0 {
+			w.nodes.follow(members)
+		}
 		if before.Err != nil {
 			w.log.Info("core can be reached again", "cluster", answer.GetState().GetCluster())
 		}
