@@ -128,6 +128,11 @@ func (c *cluster) secrets(ctx context.Context) error {
 			secretsIn("", o.Object["spec"], func(name string) { used[in+name] = true })
 		}
 	}
+	for _, n := range c.fleet.Nodes() { // their pods mount most of these as optional
+		if n.Cluster == c.Name {
+			used[c.fleet.Namespace+"/"+n.Name+"-tls"] = true
+		}
+	}
 	var missing []string
 	vital := false
 	for _, secret := range slices.Sorted(maps.Keys(used)) {

@@ -6,8 +6,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/fleet/change"
 	"github.com/barrage-im/barrage/fleet/flux"
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/restore"
@@ -60,14 +62,20 @@ func Command() *cli.Command {
 				Action:   cli.Do(nil, status),
 			},
 			{
-				Name: "rollout", Args: "FILE", Summary: "Roll out a version, wave by wave",
+				Name: "plan", Args: "FILE", Summary: "Show what a rollout would do, and what clients would notice", Without: []string{"sign", "signers"},
+				About:    "Compares the description with the repository, the clusters and core's members. It changes nothing,\nand exits with 1 if a rollout would be refused.",
+				Examples: "barrage fleet plan fleet/fleet.yaml --tls operator",
+				Action:   cli.Do(defaultPlan, showPlan),
+			},
+			{
+				Name: "rollout", Args: "FILE", Summary: "Roll out a description: versions wave by wave, then disks, nodes and regions",
 				Examples: "barrage fleet rollout fleet/fleet.yaml",
 				Action:   cli.Do(defaultRollout, roll),
 			},
 			{
 				Name: "rollback", Args: "FILE REASON...", Summary: "Roll back the newest rollout",
 				Examples: `barrage fleet rollback fleet/fleet.yaml "too slow in eu"`,
-				Action:   cli.Do(nil, rollback),
+				Action:   cli.Do(func() rollbackFlags { return rollbackFlags{Plan: defaultPlan(), Every: defaultRollout().Every} }, rollback),
 			},
 			{
 				Name: "pause", Args: "FILE REASON...", Summary: "Pause all rollouts",
@@ -161,26 +169,14 @@ func validate(_ context.Context, call *cli.Call, _ *cli.NoFlags) error {
 type target struct {
 	Out   string `yaml:"out" value:"DIR" help:"the repository's directory"`
 	Prune bool   `yaml:"prune" help:"remove files below clusters/ that are not rendered any more"`
+	Fresh bool   `yaml:"fresh" help:"no cluster runs the earlier files: allow changes that would harm a running fleet"`
 }
 
 // files renders a description, including Flux's own components.
 func files(f *spec.Fleet) (render.Files, error) {
-	if err := checkProcesses(f); err != nil {
-		return nil, &ops.UsageError{Err: err}
-	}
-	if _, err := location.ParseRecipients(f.Backup.EncryptTo); err != nil {
-		return nil, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
-	}
-	o := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
-	usual, err := flux.Components(o)
+	components, err := renderable(f)
 	if err != nil {
 		return nil, err
-	}
-	components := render.Components{Usual: usual}
-	if o.Images = f.Flux.Images; o.Images {
-		if components.Images, err = flux.Components(o); err != nil {
-			return nil, err
-		}
 	}
 	made, err := render.Render(f, components)
 	if err != nil {
@@ -189,18 +185,46 @@ func files(f *spec.Fleet) (render.Files, error) {
 	return made, nil
 }
 
+// renderable checks what spec.Parse cannot, and returns the components of Flux.
+func renderable(f *spec.Fleet) (c render.Components, err error) {
+	if err := checkProcesses(f); err != nil {
+		return c, &ops.UsageError{Err: err}
+	}
+	if _, err := location.ParseRecipients(f.Backup.EncryptTo); err != nil {
+		return c, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
+	}
+	o := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
+	if c.Usual, err = flux.Components(o); err == nil && f.Flux.Images {
+		o.Images = true
+		c.Images, err = flux.Components(o)
+	}
+	return c, err
+}
+
 // compared renders the description, and compares the files with those in o.Out.
 func (o *target) compared(call *cli.Call) (*comparison, error) {
 	f, err := read(call)
 	if err != nil {
 		return nil, err
 	}
+	had, err := readFolders(o.Out)
+	if err != nil {
+		return nil, err
+	}
+	var have change.Layout
+	if !o.Fresh {
+		if have, err = change.Read(had); err != nil {
+			return nil, err
+		}
+	}
+	have.KeepSelectors(f)
 	made, err := files(f)
 	if err != nil {
 		return nil, err
 	}
-	c, err := compare(o.Out, made)
-	if err != nil {
+	c := compare(o.Out, had, made)
+	c.stale = slices.DeleteFunc(c.stale, func(name string) bool { return !o.Fresh && change.IsEmptied(had, name) })
+	if c.refused, err = change.ForRender(have, f, made); err != nil {
 		return nil, err
 	}
 	for _, dir := range c.changedFlux() {
@@ -213,6 +237,9 @@ func write(_ context.Context, call *cli.Call, o *target) error {
 	c, err := o.compared(call)
 	if err != nil {
 		return err
+	}
+	if len(c.refused) > 0 {
+		return fmt.Errorf("nothing was written (if no cluster runs the earlier files, use --fresh): %w", c.refused)
 	}
 	if len(c.stale) > 0 && !o.Prune {
 		return fmt.Errorf("%d files below %s do not belong to this description, such as %s, so nothing was written: remove them with --prune, and list your own objects under objects in the description", len(c.stale), o.Out, c.stale[0])
@@ -227,6 +254,9 @@ func diff(_ context.Context, call *cli.Call, o *target) error {
 	c, err := o.compared(call)
 	if err != nil {
 		return err
+	}
+	if len(c.refused) > 0 {
+		call.Warnf("render would write nothing: %v", c.refused)
 	}
 	return call.Print(c.view(), c.show)
 }

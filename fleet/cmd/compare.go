@@ -14,6 +14,7 @@ import (
 
 	"github.com/aymanbagabas/go-udiff"
 
+	"github.com/barrage-im/barrage/fleet/change"
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
@@ -25,12 +26,12 @@ type comparison struct {
 	made                  render.Files
 	had                   render.Files
 	added, changed, stale []string
+	refused               change.Refusals
 }
 
-// compare reads the files below clusters in a directory, and compares them with the
-// rendered ones.
-func compare(dir string, made render.Files) (*comparison, error) {
-	c := &comparison{dir: dir, made: made, had: render.Files{}}
+// readFolders reads the files below clusters in a directory.
+func readFolders(dir string) (render.Files, error) {
+	had := render.Files{}
 	root := filepath.Join(dir, "clusters")
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) && name == root {
@@ -47,12 +48,17 @@ func compare(dir string, made render.Files) (*comparison, error) {
 		if !d.Type().IsRegular() {
 			return fmt.Errorf("%s is not a regular file; remove it", rel)
 		}
-		c.had[rel], err = os.ReadFile(name)
+		had[rel], err = os.ReadFile(name)
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the repository: %w", err)
 	}
+	return had, nil
+}
+
+func compare(dir string, had, made render.Files) *comparison {
+	c := &comparison{dir: dir, made: made, had: had}
 	for _, name := range slices.Sorted(maps.Keys(made)) {
 		old, there := c.had[name]
 		switch {
@@ -67,7 +73,7 @@ func compare(dir string, made render.Files) (*comparison, error) {
 			c.stale = append(c.stale, name)
 		}
 	}
-	return c, nil
+	return c
 }
 
 // changedFlux returns the folders of the clusters that gain or lose a Flux of their own.

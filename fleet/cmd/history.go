@@ -145,20 +145,19 @@ func printResult(c *cli.Call, commit string, err error, nothing, done string) er
 }
 
 type rollbackFlags struct {
-	Remote     remote `yaml:",inline"`
-	Kubeconfig string `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
-	Unchecked  bool   `yaml:"unchecked" help:"do not check first whether the previous version can read the data of the core nodes"`
+	Plan      planFlags     `yaml:",inline"`
+	Every     time.Duration `yaml:"every" help:"time between two checks of the clusters, while members change"`
+	Unchecked bool          `yaml:"unchecked" help:"do not check first whether the previous version can read the data of the core nodes"`
 }
+
+func (o *rollbackFlags) Validate() error { return (&rolloutFlags{Every: o.Every}).Validate() }
 
 func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
 	f, why, err := readWithReason(c)
 	if err != nil {
 		return err
 	}
-	if o.Unchecked {
-		c.Ignoref([]string{"kubeconfig"}, "with --unchecked")
-	}
-	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		records, err := repo.Rollouts(ctx)
 		if err != nil {
 			return err
@@ -170,10 +169,13 @@ func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
 		if newest.Reverted != "" {
 			return fmt.Errorf("%s was already rolled back by %s; to run an older version, change the description and roll it out", newest.Title, newest.Reverted[:12])
 		}
-		if !o.Unchecked {
-			if err := newest.Returnable(levels(ctx, f, o.Kubeconfig)); err != nil {
-				return err
-			}
+		if reshaped, err := o.reshapeBack(ctx, c, repo, newest, why); reshaped || err != nil {
+			return err
+		}
+		if o.Unchecked {
+			c.Ignoref([]string{"kubeconfig"}, "with --unchecked")
+		} else if err := newest.Returnable(levels(ctx, f, o.Plan.Kubeconfig)); err != nil {
+			return err
 		}
 		commit, err := repo.Revert(ctx, newest, fmt.Sprintf("fleet: %s was rolled back by hand", newest.Title), why)
 		if err != nil {

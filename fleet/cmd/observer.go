@@ -20,9 +20,7 @@ type observer struct {
 	canary     messageCheck       // nil: no wave wants one
 	windows    map[string]*window // by cluster
 
-	mu       sync.Mutex // guards the fields below
-	rows     []row      // result of the last reading
-	readings int
+	rows []row // result of the last reading
 }
 
 // messageCheck is what an observer needs of a canary.Canary.
@@ -32,7 +30,7 @@ type messageCheck interface {
 }
 
 func (o rolloutFlags) observer(ctx context.Context, f *spec.Fleet) (*observer, error) {
-	e := &observer{f: f, kubeconfig: o.Kubeconfig, windows: map[string]*window{}}
+	e := &observer{f: f, kubeconfig: o.Plan.Kubeconfig, windows: map[string]*window{}}
 	canary, err := o.Messages.start(ctx, f)
 	if canary != nil {
 		e.canary = canary
@@ -44,13 +42,6 @@ func (e *observer) close() {
 	if e.canary != nil {
 		e.canary.Close()
 	}
-}
-
-// seen returns the result of the last reading, and how many readings there were.
-func (e *observer) seen() ([]row, int) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.rows, e.readings
 }
 
 // window is the period for which a cluster is judged. It begins when the cluster
@@ -75,10 +66,7 @@ const windowSpan = 10 * time.Minute
 // look reads the clusters for a rollout. moved are the waves that it has moved.
 func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]rollout.Observation {
 	rows := readClusters(ctx, e.f, e.kubeconfig)
-	e.mu.Lock()
 	e.rows = rows
-	e.readings++
-	e.mu.Unlock()
 	waveOf := func(r row) int {
 		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Wave == r.Wave-1 })
 	}

@@ -78,15 +78,14 @@ func onlyVersion(before, after []byte) bool {
 
 // rolloutFlags are the flags of rollout.
 type rolloutFlags struct {
-	Remote     remote        `yaml:",inline"`
-	Kubeconfig string        `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
-	Every      time.Duration `yaml:"every" help:"time between two checks of the clusters"`
-	Again      bool          `yaml:"again" help:"retry a version that was rolled back"`
-	PlainHTTP  bool          `yaml:"plain_http" help:"allow plain HTTP to an image registry with a public address"`
-	Unchecked  bool          `yaml:"unchecked" help:"do not check first whether the registry has the image"`
-	Messages   canaryFlags   `yaml:",inline"`
-	Watch      bool          `yaml:"watch" help:"keep running, and roll out every new description in the repository"`
-	Ops        ops.Config    `yaml:"ops"`
+	Plan      planFlags     `yaml:",inline"`
+	Every     time.Duration `yaml:"every" help:"time between two checks of the clusters"`
+	Again     bool          `yaml:"again" help:"retry a version that was rolled back"`
+	PlainHTTP bool          `yaml:"plain_http" help:"allow plain HTTP to an image registry with a public address"`
+	Unchecked bool          `yaml:"unchecked" help:"do not check first whether the registry has the image"`
+	Messages  canaryFlags   `yaml:",inline"`
+	Watch     bool          `yaml:"watch" help:"keep running, and roll out every new description in the repository"`
+	Ops       ops.Config    `yaml:"ops"`
 }
 
 // minEvery protects the API servers from too many requests.
@@ -100,7 +99,7 @@ func (o *rolloutFlags) Validate() error {
 }
 
 func defaultRollout() rolloutFlags {
-	return rolloutFlags{Every: 5 * time.Second, Ops: ops.Config{Listen: "off"}}
+	return rolloutFlags{Plan: defaultPlan(), Every: 5 * time.Second, Ops: ops.Config{Listen: "off"}}
 }
 
 func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
@@ -111,27 +110,14 @@ func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
 	if !o.Watch {
 		c.Ignoref([]string{"ops-listen"}, "without --watch")
 	}
-	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	return o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		if o.Watch {
 			return o.watch(ctx, repo, c)
 		}
-		return o.once(ctx, repo, f, text, filepath.Dir(c.Args[0]), c)
+		r := &runner{o: *o, repo: repo, f: f, text: text, dir: filepath.Dir(c.Args[0]), say: say(c)}
+		defer r.close()
+		return rollout.Repeat(ctx, o.Every, r.step)
 	})
-}
-
-// once rolls out a description from a local file in dir.
-func (o rolloutFlags) once(ctx context.Context, repo *rollout.Repo, f *spec.Fleet, text []byte, dir string, c *cli.Call) error {
-	e, err := o.observer(ctx, f)
-	if err != nil {
-		return err
-	}
-	defer e.close()
-	j, err := o.job(repo, e, say(c))
-	if err != nil {
-		return err
-	}
-	j.Text, j.Dir = text, dir
-	return j.Run(ctx)
 }
 
 // say returns a function that prints a line with the current time. A rollout continues even if
@@ -147,17 +133,13 @@ func say(c *cli.Call) func(format string, args ...any) {
 	}
 }
 
-// job returns the rollout that a description asks for.
-func (o rolloutFlags) job(repo *rollout.Repo, e *observer, say func(string, ...any)) (*rollout.Job, error) {
+// job returns the waves that bring the rendered files to the observer's clusters.
+func (o rolloutFlags) job(repo *rollout.Repo, e *observer, made render.Files, say func(string, ...any)) *rollout.Job {
 	f := e.f
-	made, err := files(f)
-	if err != nil {
-		return nil, err
-	}
 	j := &rollout.Job{
 		Repo: repo, Timeout: settles(f), Files: made, Version: sum(made), Title: f.Version.Tag,
 		Holds: render.Holds(f, "the rollout of "+cmp.Or(f.Version.Tag, f.Version.Digest)+" is under way"),
-		Again: o.Again, Observe: e.look, Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, o.Kubeconfig) }, Logf: say, Every: o.Every, Now: time.Now,
+		Again: o.Again, Observe: e.look, Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, o.Plan.Kubeconfig) }, Logf: say, Every: o.Every, Now: time.Now,
 		Folders: func(cluster string) string {
 			r, c := f.Cluster(cluster)
 			return render.Dir(r.Name, c.Name)
@@ -165,7 +147,7 @@ func (o rolloutFlags) job(repo *rollout.Repo, e *observer, say func(string, ...a
 	}
 	warned := map[string]bool{} // by cluster
 	j.Ready = func(ctx context.Context) error {
-		err := conflicts(ctx, f, o.Kubeconfig, func(cluster string, err error) {
+		err := conflicts(ctx, f, o.Plan.Kubeconfig, func(cluster string, err error) {
 			if !warned[cluster] {
 				say("%s is not checked for conflicts: %v", cluster, err)
 			}
@@ -188,7 +170,7 @@ func (o rolloutFlags) job(repo *rollout.Repo, e *observer, say func(string, ...a
 		}
 		j.Waves = append(j.Waves, next)
 	}
-	return j, nil
+	return j
 }
 
 // dependencyWaits is what a Flux with default flags adds to a wave: each of up to four

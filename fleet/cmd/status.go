@@ -196,7 +196,7 @@ func markDuplicates(rows []row) {
 		}
 		for _, r := range []*row{&rows[at], &rows[i]} {
 			if r.Known && len(r.Parts) == 0 {
-				r.Status = observe.Status{Why: fmt.Sprintf("the contexts of %s and %s lead to the same cluster; correct the kubeconfig", rows[at].Cluster, rows[i].Cluster)}
+				r.Status = observe.Status{Foreign: true, Why: fmt.Sprintf("the contexts of %s and %s lead to the same cluster; correct the kubeconfig", rows[at].Cluster, rows[i].Cluster)}
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -18,11 +19,9 @@ type watcher struct {
 	say     func(format string, args ...any)
 	metrics *metrics
 
-	text     string // of the current description
-	observer *observer
-	job      *rollout.Job
-	settled  string // head at which there was nothing left to do
-	said     string // the last error, so that it is logged only once
+	runner  *runner // of the current description
+	settled string  // head at which there was nothing left to do
+	said    string  // the last error, so that it is logged only once
 }
 
 // watch runs until ctx ends. It logs errors and retries.
@@ -40,7 +39,7 @@ func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call
 	w := &watcher{o: o, repo: repo, say: say(c), metrics: &metrics{}}
 	status.Registry().MustRegister(w.metrics)
 	status.SetReady("rollout", nil)
-	defer w.closeObserver()
+	defer w.closeRunner()
 	for ctx.Err() == nil {
 		err := w.step(ctx)
 		said := ""
@@ -59,9 +58,9 @@ func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call
 	return nil
 }
 
-func (w *watcher) closeObserver() {
-	if w.observer != nil {
-		w.observer.close()
+func (w *watcher) closeRunner() {
+	if w.runner != nil {
+		w.runner.close()
 	}
 }
 
@@ -76,19 +75,14 @@ func (w *watcher) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, before := w.observer.seen()
 	if head != w.settled {
 		var waits string
-		waits, err = w.job.Step(ctx)
+		waits, err = w.runner.step(ctx)
 		if errors.Is(err, rollout.ErrReverted) || errors.Is(err, rollout.ErrLevel) || err == nil && waits == "" {
 			w.settled = head // a commit by this step changes the head, so one more step follows
 		}
 	}
-	rows, readings := w.observer.seen()
-	if readings == before { // without a rollout, the metrics still need the status
-		w.observer.look(ctx, nil)
-		rows, _ = w.observer.seen()
-	}
+	rows := w.runner.rows(ctx)
 	records, e := w.repo.Rollouts(ctx)
 	w.metrics.show(rows, records, w.repo.Paused() != "")
 	return errors.Join(err, e)
@@ -103,30 +97,21 @@ func (w *watcher) load(ctx context.Context) error {
 		return err
 	}
 	at := "HEAD"
-	if len(records) > 0 && records[0].UnderWay() {
+	if len(records) > 0 && records[0].UnderWay() && !records[0].Reshapes {
 		at = records[0].Moved[0].Commit
 	}
 	text, err := w.repo.Show(ctx, at, rollout.Description)
 	if err != nil {
 		return err
 	}
-	if string(text) == w.text {
+	if w.runner != nil && bytes.Equal(text, w.runner.text) {
 		return nil
 	}
 	f, err := spec.Parse(rollout.Description, text)
 	if err != nil {
 		return err
 	}
-	e, err := w.o.observer(ctx, f)
-	if err != nil {
-		return err
-	}
-	j, err := w.o.job(w.repo, e, w.say)
-	if err != nil {
-		e.close()
-		return err
-	}
-	w.closeObserver()
-	w.text, w.observer, w.job, w.settled = string(text), e, j, ""
+	w.closeRunner()
+	w.runner, w.settled = &runner{o: w.o, repo: w.repo, f: f, text: text, say: w.say, pushed: true}, ""
 	return nil
 }

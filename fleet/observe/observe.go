@@ -58,6 +58,7 @@ type Status struct {
 	Services  map[string]Service `json:"services,omitempty"`
 	Conflict  string             `json:"conflict,omitempty"`  // another Service has the external metrics API
 	Unchecked string             `json:"unchecked,omitempty"` // what could not be checked, and why
+	Foreign   bool               `json:"-"`                   // it is not known because its Flux applies something else
 }
 
 // Pods of a Deployment or StatefulSet.
@@ -121,7 +122,7 @@ func (c *Cluster) Status(ctx context.Context) Status {
 		}
 	}
 	if err != nil {
-		return Status{Why: c.explain(err)}
+		return Status{Why: c.explain(err), Foreign: errors.As(err, new(*Conflict))}
 	}
 	// The role view cannot read APIServices, and is enough for everything else.
 	if err := c.MetricsConflict(ctx); errors.As(err, new(*Conflict)) {

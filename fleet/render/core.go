@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -46,21 +47,15 @@ func (c *cluster) nodes() []spec.Node {
 func (c *cluster) core() (part, error) {
 	process := c.coreProcess()
 	p := part{name: "core", after: []string{"base"}, objects: process.objects(), beside: map[string]object{holdFile: hold(c.f.Namespace, "")}}
-	var sources []corev1.VolumeProjection
 	for _, n := range c.nodes() {
 		if n.Balanced {
 			p.objects = append(p.objects, c.nodeService(n))
 		}
-		secret := &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: n.Name + "-tls"}}
-		for _, file := range []string{"ca.crt", "tls.crt", "tls.key"} {
-			secret.Items = append(secret.Items, corev1.KeyToPath{Key: file, Path: n.Name + "/" + file})
-		}
-		sources = append(sources, corev1.VolumeProjection{Secret: secret})
 		p.objects = append(p.objects, c.certificate(n.Name+"-tls", "core", n.Name)...)
 	}
 	claim := corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": quantity(int64(c.f.Core.Storage))}},
+		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": quantity(int64(cmp.Or(c.c.Storage, c.f.Core.Storage)))}},
 	}
 	if c.c.StorageClass != "" {
 		claim.StorageClassName = &c.c.StorageClass
@@ -71,12 +66,18 @@ func (c *cluster) core() (part, error) {
 				Name: "core", Args: c.coreArgs(learner),
 				Resources: resources(c.f.Core.CPU, int64(c.f.Core.Memory)),
 			}},
-			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o440)), Sources: sources}}}},
+			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o440)), Sources: certificates(name)}}}},
 		}
-		p.patches = append(p.patches, patch{"StatefulSet", base, made("apps/v1", "StatefulSet", name, object{
+		meta := c.annotated([]int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
+		s := object{
 			"replicas": replicas, "volumeClaimTemplates": list{object{"metadata": object{"name": "data"}, "spec": claim}},
-			"template": object{"metadata": c.annotated([]int{spec.OpsPort}, process.conf, process.files), "spec": process.pod(pod)},
-		})})
+			"template": object{"metadata": meta, "spec": process.pod(pod)},
+		}
+		if learner && c.c.LabelLearners {
+			meta["labels"] = object{LearnerLabel: "true"}
+			s["selector"] = object{"matchLabels": meta["labels"]}
+		}
+		p.patches = append(p.patches, patch{"StatefulSet", base, made("apps/v1", "StatefulSet", name, s)})
 	}
 	switch {
 	case c.c.Learner == 0:
@@ -96,9 +97,29 @@ func (c *cluster) core() (part, error) {
 	return p, nil
 }
 
+// certificates has the Secrets of all pods that a StatefulSet can ever have, so that more or
+// fewer replicas do not restart the others.
+func certificates(set string) (sources []corev1.VolumeProjection) {
+	for i := range spec.MaxNodes {
+		node := fmt.Sprint(set, "-", i)
+		secret := &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: node + "-tls"}}
+		if i > 0 {
+			secret.Optional = new(true)
+		}
+		for _, file := range []string{"ca.crt", "tls.crt", "tls.key"} {
+			secret.Items = append(secret.Items, corev1.KeyToPath{Key: file, Path: node + "/" + file})
+		}
+		sources = append(sources, corev1.VolumeProjection{Secret: secret})
+	}
+	return sources
+}
+
+// LearnerLabel marks the learners of a cluster that had voters when it got them. It may be
+// missing, because a StatefulSet also knows its pods by their names.
+const LearnerLabel = "barrage.im/learner"
+
 // learners returns a copy of the base's StatefulSet, called learner. Its pods have the
-// same labels as the voters, so that Services, policies and budgets cover them, and one
-// more, by which the two StatefulSets tell their pods apart.
+// same labels as the voters, so that Services, policies and budgets cover them.
 func learners() (object, error) {
 	b, err := manifests.Bases.ReadFile("core/core.yaml")
 	if err != nil {
@@ -112,10 +133,7 @@ func learners() (object, error) {
 		if o["kind"] != "StatefulSet" {
 			continue
 		}
-		meta, set := o["metadata"].(object), o["spec"].(object)
-		meta["name"] = "learner"
-		set["selector"].(object)["matchLabels"].(object)["barrage.im/learner"] = "true"
-		set["template"].(object)["metadata"].(object)["labels"].(object)["barrage.im/learner"] = "true"
+		o["metadata"].(object)["name"] = "learner"
 		return o, nil
 	}
 	return nil, errors.New("the base of core has no StatefulSet")

@@ -53,6 +53,14 @@ func (c *cluster) extra() (part, error) {
 	return p, c.write(p, appendObjects(nil, objects))
 }
 
+// PruneAnnotation keeps Flux from deleting an object, if it is "disabled".
+const PruneAnnotation = "kustomize.toolkit.fluxcd.io/prune"
+
+// HoldsData reports whether deleting an object of this kind can delete stored data.
+func HoldsData(kind string) bool {
+	return slices.Contains([]string{"Namespace", "PersistentVolumeClaim", "PersistentVolume", "VolumeSnapshot", "VolumeSnapshotContent"}, kind)
+}
+
 // own checks an object of the user. Without a namespace, it gets the fleet's.
 func (c *cluster) own(o object) (object, error) {
 	parsed, err := parseObjects(text(o))
@@ -71,6 +79,9 @@ func (c *cluster) own(o object) (object, error) {
 		return nil, fmt.Errorf("there is already a %s %s: choose another name, or change that one with a patch", id.Kind, id.Name)
 	}
 	c.ids = append(c.ids, id)
+	if HoldsData(id.Kind) {
+		o = spec.Merge(object{"metadata": object{"annotations": object{PruneAnnotation: "disabled"}}}, o)
+	}
 	return o, checkFields(parsed)
 }
 

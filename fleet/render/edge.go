@@ -109,7 +109,7 @@ func (c *cluster) edge() part {
 		direct = append(direct, api[0].port)
 	}
 	deployment := made("apps/v1", "Deployment", "edge", object{
-		"template": object{"metadata": c.annotated(append(direct, spec.OpsPort), process.conf, process.files), "spec": process.pod(pod)},
+		"template": object{"metadata": c.annotated(append(direct, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
 	})
 	if c.f.Options.Istio && len(udp) > 0 {
 		// Istio's analyzers report a conflict because two Services use port 443,

@@ -40,7 +40,7 @@ func (c *cluster) federation() part {
 		admit("federation", networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/ingress"), Ports: admin.policyPorts()}),
 		patch{"Deployment", "federation", made("apps/v1", "Deployment", "federation", object{
 			"replicas": c.f.Federation.Replicas,
-			"template": object{"metadata": c.annotated([]int{spec.OpsPort}, process.conf, process.files), "spec": process.pod(pod)},
+			"template": object{"metadata": c.annotated([]int{spec.OpsPort}, process.confWithout("core"), process.files), "spec": process.pod(pod)},
 		})},
 	)
 	return p

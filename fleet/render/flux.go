@@ -98,6 +98,8 @@ func (c *cluster) flux(parts []part, components []byte) {
 	if c.f.Secrets.Decryption != "" {
 		order = append(order, c.kustomization("barrage-secrets", "./secrets/"+c.c.Name, []string{"base"}, object{
 			"decryption": object{"provider": "sops", "secretRef": object{"name": c.f.Secrets.Decryption}},
+			// Pods still need their keys when the description no longer decrypts them.
+			"deletionPolicy": "Orphan",
 		}))
 	}
 	for _, p := range parts {

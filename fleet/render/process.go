@@ -50,6 +50,14 @@ func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *proces
 	}
 }
 
+// confWithout returns the settings whose change restarts the pods. It leaves out keys that only
+// lead a process to its cluster, unless the user has set them: core tells it about other nodes.
+func (p *process) confWithout(keys ...string) object {
+	conf := maps.Clone(p.conf)
+	maps.DeleteFunc(conf, func(key string, _ any) bool { return slices.Contains(keys, key) && p.own.Config[key] == nil })
+	return conf
+}
+
 // lookUp returns the value of a key such as listen.http, or nil.
 func lookUp(conf any, key string) any {
 	for name := range strings.SplitSeq(key, ".") {

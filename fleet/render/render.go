@@ -48,11 +48,22 @@ func Render(f *spec.Fleet, components Components) (Files, error) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(patched)) {
-		if !patched[key] {
+		if !patched[key] && !f.Partial {
 			return nil, f.Errorf(key, "no object matches the patch; barrage fleet render shows the kinds and names, in clusters/REGION/CLUSTER/PART/objects.yaml")
 		}
 	}
 	return files, nil
+}
+
+// Emptied returns the folder of a cluster that has left the fleet. It keeps Flux and the
+// namespace, so Flux prunes the other parts. Without a folder, Flux would only report an error.
+func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
+	quiet := *f
+	quiet.Flux.Images, quiet.Flux.Alerts, quiet.Secrets.Decryption = false, "", ""
+	c := &cluster{f: &quiet, files: Files{}, patched: map[string]bool{}}
+	c.region, c.c = f.Cluster(name)
+	c.flux([]part{c.base()}, components.Usual)
+	return c.files, c.build(c.base())
 }
 
 func clusters(f *spec.Fleet) (list []*cluster) {
@@ -124,16 +135,17 @@ func (c *cluster) render(components Components) error {
 	return nil
 }
 
+// FleetAnnotation has the fleet's name, on its namespace.
+const FleetAnnotation = "barrage.im/fleet"
+
 // base is the namespace and the policies for everything in it.
 func (c *cluster) base() part {
 	p := part{name: "base"}
-	meta := object{"name": c.f.Namespace}
+	meta := object{"name": c.f.Namespace, "annotations": object{FleetAnnotation: c.f.Name}}
 	if c.f.Options.Istio {
 		meta["labels"] = object{"istio-injection": "enabled"}
 	}
-	if c.f.Namespace != "barrage" || c.f.Options.Istio {
-		p.patches = append(p.patches, patch{"Namespace", "barrage", object{"apiVersion": "v1", "kind": "Namespace", "metadata": meta}})
-	}
+	p.patches = append(p.patches, patch{"Namespace", "barrage", object{"apiVersion": "v1", "kind": "Namespace", "metadata": meta}})
 	return p
 }
 

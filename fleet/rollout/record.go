@@ -26,6 +26,9 @@ type Record struct {
 	Moved              []Moved
 	Waves              int // number of waves in total
 	Level              int // level that the previous version understands; 0: not known
+	// Reshapes says that it changes members or disks. Moved are then its commits, and
+	// Revert must not be used: it would stop nodes that vote.
+	Reshapes bool
 	// Done is the commit that ended the rollout and kept the version. Reverted is the
 	// commit that rolled it back. Both may exist; empty: there is none.
 	Done, Reverted string
@@ -48,7 +51,7 @@ func (r *Repo) Rollouts(ctx context.Context) ([]*Record, error) {
 	}
 	const field = "%x1f"
 	format := "%H" + field + "%P" + field + "%ct" + field
-	for _, t := range []string{trailerRollout, trailerTitle, trailerVersion, trailerWave, trailerEnd, trailerLevel} {
+	for _, t := range []string{trailerRollout, trailerTitle, trailerVersion, trailerWave, trailerEnd, trailerLevel, trailerReshape} {
 		format += "%(trailers:key=" + t + ",valueonly,separator=%x2c)" + field
 	}
 	out, err := r.git(ctx, "log", "--max-count="+strconv.Itoa(maxHistory), "--format="+format+"%b%x1e")
@@ -59,12 +62,12 @@ func (r *Repo) Rollouts(ctx context.Context) ([]*Record, error) {
 	byID := map[string]*Record{}
 	for entry := range strings.SplitSeq(out, "\x1e") {
 		f := strings.Split(strings.TrimSpace(entry), "\x1f")
-		if len(f) < 10 || f[3] == "" {
+		if len(f) < 11 || f[3] == "" {
 			continue
 		}
 		rec := byID[f[3]]
 		if rec == nil {
-			rec = &Record{ID: f[3], Title: f[4], Version: f[5]}
+			rec = &Record{ID: f[3], Title: f[4], Version: f[5], Reshapes: f[9] != ""}
 			byID[f[3]] = rec
 			records = append(records, rec)
 		}
@@ -89,7 +92,7 @@ func (r *Record) add(f []string) error {
 	at := time.Unix(seconds, 0).UTC()
 	if f[7] != "" {
 		if r.Ended.IsZero() {
-			text, _, _ := strings.Cut(f[9], trailerRollout+": ")
+			text, _, _ := strings.Cut(f[10], trailerRollout+": ")
 			r.Ended, r.Evidence = at, strings.TrimSpace(text)
 		}
 		if f[7] == endDone {
@@ -103,7 +106,7 @@ func (r *Record) add(f []string) error {
 	if _, err := fmt.Sscanf(f[6], "%d/%d", &wave, &waves); err != nil || wave < 1 || wave > waves {
 		return fmt.Errorf("commit %s of rollout %s has wave %q, want a value such as 1/3; it may have been written by hand", f[0], f[3], f[6])
 	}
-	r.Waves = waves
+	r.Waves = max(r.Waves, waves)
 	if f[8] != "" {
 		if r.Level, err = strconv.Atoi(f[8]); err != nil {
 			return fmt.Errorf("commit %s of rollout %s: level %q: want a number", f[0], f[3], f[8])
@@ -208,6 +211,9 @@ func (r *Repo) described(ctx context.Context, rec *Record) (string, error) {
 		last := cmp.Or(before.Reverted, before.Moved[len(before.Moved)-1].Commit)
 		if _, err := r.git(ctx, "merge-base", "--is-ancestor", touched, last); touched != "" && err != nil {
 			return touched, nil // rendered by hand since then
+		}
+		if before.Reshapes {
+			return last, nil
 		}
 		if before.Reverted == "" {
 			return before.Moved[0].Commit, nil

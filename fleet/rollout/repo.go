@@ -26,6 +26,7 @@ const (
 	trailerWave    = "Fleet-Wave"
 	trailerEnd     = "Fleet-End"
 	trailerLevel   = "Fleet-Level-Before"
+	trailerReshape = "Fleet-Reshape"
 )
 
 // How a rollout ends, in trailerEnd.
@@ -148,6 +149,7 @@ type Change struct {
 	Wave, Waves             int    // Wave counts from 0
 	End                     string // how the rollout ended; set instead of a wave
 	Level                   int    // Record.Level; set for the first wave
+	Reshapes                bool   // Record.Reshapes
 }
 
 // Commit writes a change, commits and pushes it.
@@ -223,6 +225,9 @@ func (c Change) message() string {
 	last := fmt.Sprintf("%s: %d/%d", trailerWave, c.Wave+1, c.Waves)
 	if c.End != "" {
 		last = trailerEnd + ": " + c.End
+	}
+	if c.Reshapes {
+		last += "\n" + trailerReshape + ": true"
 	}
 	if c.Level > 0 {
 		last += fmt.Sprintf("\n%s: %d", trailerLevel, c.Level)

@@ -56,9 +56,12 @@ type Job struct {
 
 // Run runs until every wave has the version and is healthy, or until the rollout has
 // been rolled back (ErrReverted). It can be stopped at any time and started again.
-func (j *Job) Run(ctx context.Context) error {
+func (j *Job) Run(ctx context.Context) error { return Repeat(ctx, j.Every, j.Step) }
+
+// Repeat calls step until it fails or waits for nothing.
+func Repeat(ctx context.Context, every time.Duration, step func(context.Context) (waits string, err error)) error {
 	for {
-		next, err := j.Step(ctx)
+		next, err := step(ctx)
 		switch {
 		case ctx.Err() != nil && (err != nil || next != ""):
 			return fmt.Errorf("stopped; run the same command again to continue from here: %w", ctx.Err())
@@ -69,7 +72,7 @@ func (j *Job) Run(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(j.Every):
+		case <-time.After(every):
 		}
 	}
 }
@@ -208,6 +211,7 @@ func (j *Job) describe(ctx context.Context) error {
 // record returns the repository's record of this rollout; nil before its first wave.
 func (j *Job) record(ctx context.Context) (*Record, error) {
 	records, err := j.Repo.Rollouts(ctx)
+	records = slices.DeleteFunc(slices.Clone(records), func(r *Record) bool { return r.Reshapes })
 	if err != nil || len(records) == 0 {
 		return nil, err
 	}

@@ -15,12 +15,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
+// MaxNodes limits the core nodes of a cluster.
+const MaxNodes = 9
+
 // Limits of a description.
 const (
 	maxRegions    = 64
 	maxClusters   = 16 // of a region
 	maxFederation = 16 // processes of one cluster
-	maxNodes      = 9  // core nodes of a cluster
 	maxVoters     = 9  // core nodes of the fleet that vote: each publish waits for a majority
 	maxEdges      = 5000
 	maxEvents     = 1000 // a ConfigMap holds 1 MiB
@@ -67,6 +69,7 @@ func fill(f *Fleet) {
 		for j := range f.Regions[i].Clusters {
 			c := &f.Regions[i].Clusters[j]
 			c.Key = fmt.Sprintf("regions[%d].clusters[%d]", i, j)
+			c.LabelLearners = c.Voters > 0
 			c.Context = cmp.Or(c.Context, c.Name)
 			c.StorageClass = cmp.Or(c.StorageClass, f.Core.StorageClass)
 			c.Autoscaler = cmp.Or(c.Autoscaler, f.Predictor.Autoscaler)
@@ -239,7 +242,7 @@ func (c *checker) core() {
 	}
 	c.resources("core", o.CPU, o.Memory)
 	if o.Bootstrap != "" && !slices.ContainsFunc(c.f.Nodes(), func(n Node) bool { return n.Name == o.Bootstrap && n.Votes }) {
-		c.bad("core.bootstrap", "there is no voting node %q; the first one is core-CLUSTER-0", o.Bootstrap)
+		c.bad("core.bootstrap", "there is no voting node %q; the first one is core-CLUSTER-0, and a fleet that has started no longer needs this key", o.Bootstrap)
 	}
 }
 

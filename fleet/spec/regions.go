@@ -61,8 +61,8 @@ func (c *checker) cluster(key string, cl Cluster) {
 	if cl.Domain != "" && !domain.MatchString(cl.Domain) {
 		c.bad(key+".domain", "%q: want the domain of its services as the other clusters resolve it, such as eu-1.example.com (cluster.local is the same in all)", cl.Domain)
 	}
-	if cl.Voters < 0 || cl.Learner < 0 || cl.Voters+cl.Learner > maxNodes || cl.Voters+cl.Learner == 0 {
-		c.bad(key+".voters", "%d voters and %d learners: use 1 to %d core nodes; edges need one in their cluster", cl.Voters, cl.Learner, maxNodes)
+	if cl.Voters < 0 || cl.Learner < 0 || cl.Voters+cl.Learner > MaxNodes || cl.Voters+cl.Learner == 0 {
+		c.bad(key+".voters", "%d voters and %d learners: use 1 to %d core nodes; edges need one in their cluster", cl.Voters, cl.Learner, MaxNodes)
 	}
 	if len(cl.Core) > 0 && len(cl.Core) != cl.Voters+cl.Learner {
 		c.bad(key+".core", "%d addresses for %d core nodes: give one for each, or none", len(cl.Core), cl.Voters+cl.Learner)

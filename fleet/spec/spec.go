@@ -34,6 +34,8 @@ type Fleet struct {
 
 	// Warnings name settings that are valid, but probably do not work.
 	Warnings []error
+	// Partial marks a step on the way to a description. It may lack objects that patches select.
+	Partial bool
 
 	lines config.Lines
 	file  string
@@ -99,7 +101,7 @@ type Core struct {
 	Survive      string       `yaml:"survive" help:"failure that the fleet must survive: region or zone"`
 	Home         string       `yaml:"home" help:"preferred region of the leaders; it cannot be changed later; empty: none"`
 	Bootstrap    string       `yaml:"bootstrap" help:"node that creates the cluster, such as core-eu-1-0; empty: the cluster exists"`
-	Storage      config.Bytes `yaml:"storage" help:"of each node; Kubernetes refuses a change on a running fleet"`
+	Storage      config.Bytes `yaml:"storage" help:"of each node; a rollout can enlarge it"`
 	StorageClass string       `yaml:"storage_class" help:"empty: the cluster's default"`
 	CPU          string       `yaml:"cpu" help:"request of each node"`
 	Memory       config.Bytes `yaml:"memory" help:"of each node: request and limit"`
@@ -206,6 +208,10 @@ type Region struct {
 // A Cluster is one Kubernetes cluster.
 type Cluster struct {
 	Key string // its place in the description, such as regions[0].clusters[0]
+
+	// These follow the StatefulSets that exist, in which Kubernetes refuses to change them.
+	Storage       config.Bytes // 0: core.storage
+	LabelLearners bool         // the learners' selector has a label of its own
 
 	Name    string   `yaml:"name" help:"such as eu-1; unique in the fleet"`
 	Context string   `yaml:"context" help:"in the kubeconfig of the user who runs barrage fleet; empty: the name"`

@@ -16,6 +16,7 @@ import (
 // differences match the facts that only the chart has, or only a fleet, on purpose.
 var differences = map[string]string{
 	"Flux and rollouts":                  `^fleet (Namespace|.*(fluxcd\.io|rollout|LEVEL_HOLD))`,
+	"a fleet grows without restarts":     `^fleet .*projected\.sources\.([3-8]\.|[12]\.secret\.optional)`,
 	"labels and hashes":                  `\.metadata\.(labels\.(barrage\.im/(cluster|region)|app\.kubernetes\.io/)|annotations\.barrage\.im/config)`,
 	"the namespace may be shared":        `^chart .*(barrage\.im/release=|Policy/predictor\.spec\.validations\.1)|Role/predictor\.rules|^\w+ core ingress 7000/TCP pods`,
 	"Helm users expect these values":     `^chart .*(imagePullPolicy=IfNotPresent|spec\.type=ClusterIP)`,

@@ -1,0 +1,204 @@
+package cmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/change"
+	"github.com/barrage-im/barrage/fleet/observe"
+	"github.com/barrage-im/barrage/fleet/reach"
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/volumes"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
+)
+
+// coreTimeout limits a call to core, including the search for a pod.
+const coreTimeout = time.Minute
+
+// planFlags say how to see what runs.
+type planFlags struct {
+	Remote     remote            `yaml:",inline"`
+	Kubeconfig string            `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
+	Operator   reach.Certificate `yaml:",inline"`
+	Lost       []string          `yaml:"lost" value:"CLUSTER,..." help:"removed clusters that are gone for good; nothing waits for them"`
+}
+
+func defaultPlan() planFlags {
+	return planFlags{Operator: reach.Certificate{TLS: operator.Defaults().TLS}}
+}
+
+func showPlan(ctx context.Context, call *cli.Call, o *planFlags) error {
+	f, err := read(call)
+	if err != nil {
+		return err
+	}
+	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+		s, err := o.survey(ctx, repo, f)
+		if err != nil {
+			return err
+		}
+		plan, err := s.plan(ctx)
+		if err != nil {
+			return err
+		}
+		if err := conflicts(ctx, f, o.Kubeconfig, func(string, error) {}); err != nil { // the plan names silent clusters
+			plan.Refused = append(plan.Refused, change.Refusal{Key: "regions.clusters", Cause: errors.Unwrap(err).Error(), Remedy: "see barrage fleet check"})
+		}
+		err = call.Print(plan, func(w io.Writer) error {
+			for _, line := range plan.Lines() {
+				if _, err := fmt.Fprintln(w, line); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if len(plan.Refused) > 0 {
+			return plan.Refused
+		}
+		return err
+	})
+}
+
+// A survey is a change as seen from one commit.
+type survey struct {
+	*change.Change
+	o              planFlags
+	head, paused   string
+	waves, reshape *rollout.Record          // under way, or nil
+	current        map[string]rollout.Moved // by cluster
+}
+
+func (o planFlags) survey(ctx context.Context, repo *rollout.Repo, f *spec.Fleet) (s *survey, err error) {
+	s = &survey{o: o, paused: repo.Paused(), current: map[string]rollout.Moved{}}
+	in := change.Input{Want: f, Lost: o.Lost}
+	if s.head, err = repo.Head(ctx); err != nil {
+		return nil, err
+	}
+	if s.waves, s.reshape, err = repo.UnderWay(ctx); err != nil {
+		return nil, err
+	}
+	if in.Components, err = renderable(f); err != nil {
+		return nil, err
+	}
+	if in.Files, err = repo.Files(ctx, s.head); err != nil {
+		return nil, err
+	}
+	if in.Earlier, err = repo.Descriptions(ctx, s.head); err != nil {
+		return nil, err
+	}
+	if s.reshape != nil {
+		in.MembersChanged = s.reshape.Title != titleDisks
+		if in.Began, err = repo.Files(ctx, s.reshape.Base); err != nil {
+			return nil, err
+		}
+	}
+	if s.Change, err = change.New(in); err != nil {
+		return nil, &ops.UsageError{Err: err}
+	}
+	all := s.Clusters()
+	for i, dir := range change.Folders(all) {
+		if s.current[all.Clusters()[i].Name], err = repo.Current(ctx, dir); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func (s *survey) plan(ctx context.Context) (*change.Plan, error) {
+	plan, err := s.Plan(s.look(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if s.paused != "" {
+		plan.Notes = append(plan.Notes, "rollouts are paused: "+s.paused)
+	}
+	if rec := cmp.Or(s.waves, s.reshape); rec != nil {
+		plan.Notes = append(plan.Notes, fmt.Sprintf("the rollout %s (%s) has not ended", rec.ID, rec.Title))
+	}
+	return plan, ctx.Err()
+}
+
+// look reads core and all clusters.
+func (s *survey) look(ctx context.Context) change.Live {
+	live := change.Live{Clusters: map[string]change.Cluster{}}
+	rows := readClusters(ctx, s.Clusters(), s.o.Kubeconfig)
+	seen := make([]change.Cluster, len(rows))
+	var group sync.WaitGroup
+	for i := range rows {
+		group.Go(func() { seen[i] = s.cluster(ctx, &rows[i]) })
+	}
+	group.Wait()
+	for i, r := range rows {
+		live.Clusters[r.Cluster] = seen[i]
+	}
+	if err := s.withCore(ctx, func(ctx context.Context, core rpc.OperatorClient) (err error) {
+		live.Core, err = core.ClusterStatus(ctx, &rpc.StatusRequest{})
+		return err
+	}); err != nil {
+		live.NoCore = err.Error()
+	}
+	return live
+}
+
+func (s *survey) cluster(ctx context.Context, r *row) change.Cluster {
+	current := s.current[r.Cluster]
+	c := change.Cluster{Unknown: r.Why, Foreign: r.Foreign, Unsettled: current.Unsettled(r.Cluster, r.Parts), Replicas: map[string]int64{}}
+	c.Fetched = slices.Contains(current.Revisions, r.Fetched) && !slices.ContainsFunc(r.Parts, func(p rollout.Part) bool { return p.Suspended })
+	if i := slices.IndexFunc(r.Parts, func(p rollout.Part) bool { return p.Failed }); i >= 0 {
+		c.Unsettled = fmt.Sprintf("%s: %s has failed: %s", r.Cluster, r.Parts[i].Name, r.Parts[i].Message)
+	}
+	if why := cmp.Or(r.Why, r.Held); why != "" {
+		c.Unsettled = r.Cluster + ": " + why
+	}
+	for name, pods := range r.Replicas {
+		c.Replicas[name] = pods.Wanted
+	}
+	if s.NeedsStorage() {
+		ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
+		defer cancel()
+		v, err := s.volumes(r.Cluster)
+		if err == nil {
+			c.Storage, err = v.Read(ctx)
+		}
+		if err != nil {
+			c.NoStorage = err.Error()
+		}
+	}
+	return c
+}
+
+func (s *survey) volumes(cluster string) (*volumes.Cluster, error) {
+	f := s.Clusters()
+	api, err := open(f, s.o.Kubeconfig, cluster)
+	if err != nil {
+		return nil, err
+	}
+	return volumes.New(api.Config(), f.Namespace)
+}
+
+// withCore connects anew for each call, because pods come and go.
+func (s *survey) withCore(ctx context.Context, call func(context.Context, rpc.OperatorClient) error) error {
+	core := reach.Fleet(s.Clusters(), s.o.Kubeconfig)
+	core.Only = s.MayAsk
+	conn, err := core.Dial(s.o.Operator.TLS, io.Discard)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, coreTimeout)
+	defer cancel()
+	if err := call(ctx, rpc.NewOperatorClient(conn)); err != nil {
+		return reach.Explain(err)
+	}
+	return nil
+}

@@ -1,0 +1,178 @@
+package cmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/barrage-im/barrage/fleet/change"
+	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/volumes"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Titles of a reshaping in the repository. The process that continues one reads them.
+const (
+	titleDisks    = "disks"
+	titleMembers  = "members"
+	titleRollback = "rollback"
+)
+
+// reshape takes the next step towards the described disks, nodes and regions.
+func (r *runner) reshape(ctx context.Context) (waits string, err error) {
+	if err := r.repo.Fetch(ctx); err != nil {
+		return "", err
+	}
+	if err := r.refresh(ctx); err != nil {
+		return "", err
+	}
+	s := r.survey
+	switch ours := s.reshape != nil && s.reshape.Version == r.version(); {
+	case s.paused != "":
+		r.progress = time.Now()
+		return r.note("paused: " + s.paused + " (barrage fleet resume)"), nil
+	case s.waves != nil, r.begun && !ours:
+		return "", errors.New("another process has taken over or ended this rollout; see barrage fleet history")
+	case !ours || s.reshape.Title == titleDisks && r.plan.Members:
+		return r.begin(ctx)
+	case !r.begun:
+		r.begun, r.progress = true, time.Now()
+	}
+	a := s.Next(s.look(ctx))
+	switch err := r.act(ctx, a); {
+	case err != nil && (a.Kind == change.Commit || a.Kind == change.Done || apierrors.IsForbidden(err)):
+		return "", fmt.Errorf("%s: %w", a.Text, err)
+	case err != nil:
+		a.Text = fmt.Sprintf("%s: %v; retrying", a.Text, err)
+	case a.Kind == change.Done:
+		r.note(a.Text)
+		return "", nil
+	case a.Kind == change.WaitForUser, a.Kind != change.Wait && a.Text != r.did:
+		r.did, r.progress = a.Text, time.Now()
+	}
+	if limit := settles(r.f); time.Since(r.progress) > limit {
+		return "", fmt.Errorf("no progress for %s: %s\nNothing was undone. Run the same command to continue, or barrage fleet rollback", limit, a.Text)
+	}
+	return r.note(a.Text), nil
+}
+
+func (r *runner) version() string { return sum(render.Files{rollout.Description: r.text}) }
+
+// begin records the goal before anything is touched. It also turns a reshaping that is under way.
+func (r *runner) begin(ctx context.Context) (waits string, err error) {
+	if r.pushed {
+		if now, err := r.repo.Show(ctx, "HEAD", rollout.Description); err != nil || !bytes.Equal(now, r.text) {
+			return "the repository has a newer description", err
+		}
+	} else if r.undoes == "" {
+		if err := r.repo.CheckUpToDate(ctx, r.text, r.dir); err != nil {
+			return "", err
+		}
+	}
+	c := rollout.Change{
+		Subject: "fleet: begin to change nodes, regions or disks", Body: r.undoes + "\n\n" + strings.Join(r.plan.Lines(), "\n"),
+		Folders: []string{rollout.Description}, Files: render.Files{rollout.Description: r.text},
+	}
+	return c.Subject, r.commit(ctx, c, false)
+}
+
+func (r *runner) commit(ctx context.Context, c rollout.Change, last bool) error {
+	c.Title, c.Version = titleDisks, r.version()
+	if r.plan.Members {
+		c.Title = titleMembers
+	}
+	if r.undoes != "" {
+		c.Title = titleRollback
+	}
+	_, err := r.repo.CommitStep(ctx, c, last, time.Now())
+	return err
+}
+
+func (r *runner) act(ctx context.Context, a *change.Action) (err error) {
+	var v *volumes.Cluster
+	if a.Cluster != "" {
+		if v, err = r.survey.volumes(a.Cluster); err != nil {
+			return err
+		}
+	}
+	switch a.Kind {
+	case change.Wait, change.WaitForUser:
+	case change.Commit:
+		files, err := a.Files()
+		if err != nil {
+			return err
+		}
+		return r.commit(ctx, rollout.Change{Subject: "fleet: " + a.Text, Folders: change.FoldersOf(files), Files: files}, false)
+	case change.Done:
+		return r.commit(ctx, rollout.Change{Subject: "fleet: " + a.Text}, true)
+	case change.Enlarge:
+		return v.Enlarge(ctx, a.Name, a.Size)
+	case change.Orphan:
+		return v.Orphan(ctx, a.Name)
+	case change.Release:
+		return v.Release(ctx, a.Name)
+	case change.Mark:
+		return v.Mark(ctx, a.Name, a.Member)
+	case change.Drop, change.SetRegion:
+		var res *rpc.ControlResult
+		err := r.survey.withCore(ctx, func(ctx context.Context, core rpc.OperatorClient) (err error) {
+			if a.Kind == change.Drop {
+				res, err = core.DropNode(ctx, &rpc.RemoveNode{Id: a.Member})
+			} else {
+				res, err = core.SetRegion(ctx, a.Region)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return res.Err()
+	}
+	return nil
+}
+
+// reshapeBack undoes a rollout that has changed nodes or disks, by a rollout of the description
+// before it. It returns false for other rollouts, which one commit can undo.
+func (o *rollbackFlags) reshapeBack(ctx context.Context, c *cli.Call, repo *rollout.Repo, rec *rollout.Record, why string) (bool, error) {
+	layout := func(commit string) (change.Layout, error) {
+		files, err := repo.Files(ctx, commit)
+		if err != nil {
+			return nil, err
+		}
+		return change.Read(files)
+	}
+	before, errBefore := layout(rec.Base)
+	now, errNow := layout("HEAD")
+	if err := cmp.Or(errBefore, errNow); err != nil || !rec.Reshapes && (len(before) == 0 || before.SameShape(now)) {
+		return false, err
+	}
+	texts, err := repo.Descriptions(ctx, rec.Base)
+	resumed := rec.Reshapes && rec.Title == titleRollback
+	if resumed {
+		if !rec.UnderWay() {
+			return true, errors.New("the newest rollout was itself a rollback; change the description and roll it out")
+		}
+		texts = make([][]byte, 1)
+		texts[0], err = repo.Show(ctx, rec.Moved[len(rec.Moved)-1].Commit, rollout.Description)
+	}
+	if err != nil {
+		return true, err
+	}
+	for _, text := range texts {
+		if f, err := spec.Parse(rollout.Description, text); err == nil && (resumed || before.Fits(f)) {
+			r := &runner{o: rolloutFlags{Plan: o.Plan}, repo: repo, f: f, text: text, undoes: why, say: say(c)}
+			defer r.close()
+			return true, rollout.Repeat(ctx, o.Every, r.step)
+		}
+	}
+	return true, errors.New("the repository has no description with the earlier nodes and disks: describe them, and roll that out")
+}
