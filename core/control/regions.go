@@ -30,7 +30,8 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 	if err != nil {
 		return err
 	}
-	next.RebalancingPaused = was.RebalancingPaused
+	// A pause must not keep the record of a region that is gone.
+	next.RebalancingPaused = was.RebalancingPaused && slices.Contains(c.populatedRegions(), next.Name)
 	if next.State == was.State {
 		next.SinceMs = was.SinceMs
 	}
