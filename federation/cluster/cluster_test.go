@@ -28,9 +28,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // A node is a core node of a test.
 type node struct {
 	rpc.UnimplementedOperatorServer
-	address string
-	server  *grpc.Server
-	gate    chan struct{} // if set, answers wait until it is closed
+	address  string
+	unlisted bool // it is not in the configuration
+	server   *grpc.Server
+	gate     chan struct{} // if set, answers wait until it is closed
 
 	mu     sync.Mutex // guards the fields below
 	fails  error      // what it answers
@@ -117,7 +118,9 @@ func start(t *testing.T, nodes ...*node) *cluster.Nodes {
 				t.Error(err)
 			}
 		})
-		addresses = append(addresses, n.address)
+		if !n.unlisted {
+			addresses = append(addresses, n.address)
+		}
 	}
 	all, err := cluster.Dial(addresses, credentialsOf(pki.Federation))
 	if err != nil {
@@ -125,6 +128,18 @@ func start(t *testing.T, nodes ...*node) *cluster.Nodes {
 	}
 	t.Cleanup(func() { _ = all.Close() })
 	return all
+}
+
+func TestNodesThatJoinLaterAreAsked(t *testing.T) {
+	old, added := &node{}, &node{unlisted: true}
+	w := cluster.NewWatcher(start(t, old, added), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	for _, n := range []*node{old, added} {
+		n.set(func() { n.state = &rpc.ControlState{Nodes: []*rpc.Node{{Id: "added", Address: added.address}}} })
+		if s := w.Refresh(t.Context()); s.Err != nil {
+			t.Fatal(s.Err)
+		}
+		old.server.Stop()
+	}
 }
 
 func TestTheWatcherStaysWithItsCluster(t *testing.T) {

@@ -175,5 +175,6 @@ func (n *Nodes) ask(ctx context.Context, conn *grpc.ClientConn, method string, a
 
 // NewStream opens a stream to the node that answered last. It tries no other node.
 func (n *Nodes) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	return n.conns[n.current.Load()].NewStream(ctx, desc, method, opts...)
+	conns := *n.conns.Load()
+	return conns[int(n.current.Load())%len(conns)].NewStream(ctx, desc, method, opts...)
 }

@@ -75,6 +75,12 @@ func (l Live) isMember(node string) bool {
 	return slices.ContainsFunc(l.members(), func(id string) bool { return nameOf(id) == node })
 }
 
+func (l Live) inAllShards(node string) bool {
+	return !slices.ContainsFunc(rpc.NewestShards(l.Core.GetNodes()), func(s *rpc.ShardStatus) bool {
+		return !slices.ContainsFunc(slices.Concat(s.GetVoters(), s.GetNonvoters()), func(id string) bool { return nameOf(id) == node })
+	})
+}
+
 // nameOf removes the number that a node gets when it joins again.
 func nameOf(id string) string {
 	name, _, _ := strings.Cut(id, ".")
@@ -162,4 +168,11 @@ func (c *Change) leavingRegions() (list []string) {
 		}
 	}
 	return list
+}
+
+// returning returns the regions that a rollout has drained, and that stay after all.
+func (c *Change) returning(l Live) []*rpc.Region {
+	return slices.DeleteFunc(slices.Clone(l.Core.GetState().GetRegions()), func(r *rpc.Region) bool {
+		return r.GetReason() != drainReason || c.in.Want.Region(r.GetName()) == nil
+	})
 }

@@ -115,6 +115,9 @@ func (c *Change) grow(l Live) *Action {
 	}
 	for _, n := range c.want.nodes() {
 		claim, exists := l.Clusters[n.Cluster].Storage.Claims[n.Name]
+		if slices.Contains(l.members(), claim.Leaving) && !l.inAllShards(n.Name) {
+			return &Action{Kind: Drop, Member: claim.Leaving, Text: "finish the removal of " + claim.Leaving + ", so that it can join again"}
+		}
 		if exists && !l.isMember(n.Name) && (!c.have.has(n.Name) || claim.Leaving != "") {
 			return &Action{Kind: Release, Cluster: n.Cluster, Name: n.Name, Text: "give " + n.Name + " an empty volume; its old one is retained"}
 		}
@@ -143,14 +146,14 @@ func (c *Change) joined(l Live) *Action {
 		if why := l.Clusters[n.Cluster].Unknown; why != "" && !l.isMember(n.Name) {
 			return &Action{Kind: WaitForUser, Text: fmt.Sprintf("waiting for the Flux of %s: %s", n.Cluster, c.startFlux(n.Cluster))}
 		}
+	}
+	for _, n := range c.want.nodes() {
 		if why := l.unready(n); why != "" {
 			return waitf("%s", why)
 		}
 	}
-	for _, r := range l.Core.GetState().GetRegions() {
-		if r.GetReason() == drainReason && c.in.Want.Region(r.GetName()) != nil {
-			return setRegion(r, &rpc.Region{Name: r.GetName(), State: rpc.RegionActive, Endpoints: r.GetEndpoints()}, "return region %s to service")
-		}
+	if all := c.returning(l); len(all) > 0 {
+		return setRegion(all[0], &rpc.Region{Name: all[0].GetName(), State: rpc.RegionActive, Endpoints: all[0].GetEndpoints()}, "return region %s to service")
 	}
 	for _, name := range sorted(c.want) {
 		// The pod of a removed member is not ready, so a cluster that loses nodes cannot settle yet.

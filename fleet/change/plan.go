@@ -60,7 +60,7 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 		}
 		c.planWaves(p, now, l)
 		if p.Reshapes {
-			c.planReshape(p, now, surplus)
+			c.planReshape(p, now, l, surplus)
 		}
 	}
 	c.checkCore(p, l)
@@ -136,7 +136,7 @@ func (c *Change) voterRestarts(p *Plan, l Live) string {
 
 const leaderChange = "publishes wait for a moment when a leader changes"
 
-func (c *Change) planReshape(p *Plan, now Layout, surplus []string) {
+func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 	stepf := func(clients, format string, args ...any) {
 		p.Steps = append(p.Steps, Step{Do: fmt.Sprintf(format, args...), Clients: clients})
 	}
@@ -150,6 +150,14 @@ func (c *Change) planReshape(p *Plan, now Layout, surplus []string) {
 	}
 	for _, n := range c.want.without(c.have) {
 		stepf("", "start %s with the Secret %[1]s-tls, and wait until it has joined at %s", n.Name, n.Address)
+	}
+	for _, n := range c.want.nodes() {
+		if s := l.Clusters[n.Cluster].Storage; s != nil && c.have.has(n.Name) && l.Core != nil && s.Claims[n.Name].Leaving != "" && !l.inAllShards(n.Name) {
+			p.Steps = append(p.Steps, Step{Do: "let the removed member " + n.Name + " join again, with an empty volume", Restarts: []string{n.Cluster + "/" + n.Name}})
+		}
+	}
+	for _, r := range c.returning(l) {
+		stepf("they come back within ten minutes", "return region %s to service", r.GetName())
 	}
 	for _, region := range c.leavingRegions() {
 		stepf("those of "+region+" move to other regions and resume", "drain region %s", region)
@@ -208,6 +216,9 @@ func (c *Change) checkCluster(p *Plan, name string, l Live) {
 	case have == nil:
 	case seen.Unknown != "":
 		p.Unseen = append(p.Unseen, name+": "+seen.Unknown)
+		if !seen.Foreign {
+			p.Refused.sameFlux(have, want)
+		}
 	default:
 		if seen.Unsettled != "" {
 			p.Notes = append(p.Notes, seen.Unsettled)

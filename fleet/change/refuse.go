@@ -53,6 +53,9 @@ func ForRender(have Layout, f *spec.Fleet, made render.Files) (Refusals, error) 
 	// A move to another repository is made with render.
 	all := slices.DeleteFunc(refusals(have, want, f), func(r Refusal) bool { return strings.HasPrefix(r.Key, "git.") })
 	all.placement(have, want, f, nil)
+	for _, name := range sorted(want) {
+		all.sameFlux(have[name], want[name])
+	}
 	const remedy = "use barrage fleet rollout, which does that"
 	if gone := have.without(want); len(gone) > 0 {
 		all.addf("regions", remedy, "core must remove its members %s before their pods stop", names(gone))
@@ -77,7 +80,7 @@ func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
 		}
 		keys := []string{"name", "namespace", "git.url", "git.branch"}
 		if was != nil {
-			keys = append(keys, "core.storage_class", "flux.existing", "flux.namespace")
+			keys = append(keys, "core.storage_class")
 			all.fixed("regions.name", was.fixed["core.region"], is.fixed["core.region"])
 			all.immutable(was, is)
 		} else if len(have) > 0 {
@@ -93,6 +96,15 @@ func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
 	}
 	all.addresses(have, want)
 	return all
+}
+
+// sameFlux is for clusters that cannot be asked which Flux applies the fleet.
+func (all *Refusals) sameFlux(was, is *folder) {
+	for _, key := range []string{"flux.existing", "flux.namespace"} {
+		if was != nil && is != nil {
+			all.fixed(key, was.fixed[key], is.fixed[key])
+		}
+	}
 }
 
 // placement compares the keys that only count when core is created. actual is what core
@@ -183,8 +195,9 @@ func (all *Refusals) immutable(was, is *folder) {
 // keepsData refuses files with which Flux or Kubernetes could delete data. was may be nil.
 func (all *Refusals) keepsData(was, is *folder) {
 	exposed := func(o object) bool {
+		retention := at(o, "spec", "persistentVolumeClaimRetentionPolicy")
 		return render.HoldsData(text(o, "kind")) && text(o, "metadata", "annotations", render.PruneAnnotation) != "disabled" ||
-			strings.Contains(text(o, "spec", "persistentVolumeClaimRetentionPolicy"), "Delete")
+			text(retention, "whenDeleted") == "Delete" || text(retention, "whenScaled") == "Delete"
 	}
 	for _, id := range sorted(is.objects) {
 		if exposed(is.objects[id]) {

@@ -28,7 +28,9 @@ type listener struct {
 func (l *listener) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.heard.Write(p)
+	if line := string(p); !strings.Contains(line, "  note: ") && !strings.Contains(line, "  not seen: ") { // of the plan
+		l.heard.WriteString(line)
+	}
 	for what, do := range l.on {
 		if strings.Contains(l.heard.String(), what) {
 			delete(l.on, what)

@@ -8,6 +8,7 @@ spec:
     provider: sops
     secretRef:
       name: sops-age
+  deletionPolicy: Orphan
   dependsOn:
   - name: barrage-base
   force: false

@@ -53,7 +53,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 5ba82cc1e0f659c2
+        barrage.im/config: 2dba9f9c2b4b3582
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"

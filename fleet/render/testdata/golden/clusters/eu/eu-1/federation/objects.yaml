@@ -31,7 +31,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 403575db13c83b92
+        barrage.im/config: 75571c925ac9939c
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"
         prometheus.io/scrape: "true"

@@ -2,6 +2,7 @@ apiVersion: v1
 kind: Namespace
 metadata:
   annotations:
+    barrage.im/fleet: live
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     barrage.im/cluster: eu-1

@@ -51,7 +51,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: b910b32de5a60608
+        barrage.im/config: 32e671617b30332e
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
@@ -173,6 +173,86 @@ spec:
               - key: tls.key
                 path: core-eu-1-0/tls.key
               name: core-eu-1-0-tls
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-1/ca.crt
+              - key: tls.crt
+                path: core-eu-1-1/tls.crt
+              - key: tls.key
+                path: core-eu-1-1/tls.key
+              name: core-eu-1-1-tls
+              optional: true
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-2/ca.crt
+              - key: tls.crt
+                path: core-eu-1-2/tls.crt
+              - key: tls.key
+                path: core-eu-1-2/tls.key
+              name: core-eu-1-2-tls
+              optional: true
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-3/ca.crt
+              - key: tls.crt
+                path: core-eu-1-3/tls.crt
+              - key: tls.key
+                path: core-eu-1-3/tls.key
+              name: core-eu-1-3-tls
+              optional: true
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-4/ca.crt
+              - key: tls.crt
+                path: core-eu-1-4/tls.crt
+              - key: tls.key
+                path: core-eu-1-4/tls.key
+              name: core-eu-1-4-tls
+              optional: true
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-5/ca.crt
+              - key: tls.crt
+                path: core-eu-1-5/tls.crt
+              - key: tls.key
+                path: core-eu-1-5/tls.key
+              name: core-eu-1-5-tls
+              optional: true
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-6/ca.crt
+              - key: tls.crt
+                path: core-eu-1-6/tls.crt
+              - key: tls.key
+                path: core-eu-1-6/tls.key
+              name: core-eu-1-6-tls
+              optional: true
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-7/ca.crt
+              - key: tls.crt
+                path: core-eu-1-7/tls.crt
+              - key: tls.key
+                path: core-eu-1-7/tls.key
+              name: core-eu-1-7-tls
+              optional: true
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-8/ca.crt
+              - key: tls.crt
+                path: core-eu-1-8/tls.crt
+              - key: tls.key
+                path: core-eu-1-8/tls.key
+              name: core-eu-1-8-tls
+              optional: true
       - configMap:
           name: core
         name: config

@@ -55,7 +55,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 9cb99e4cf06b3568
+        barrage.im/config: 9970f306866fff93
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: 8443,8444,8090

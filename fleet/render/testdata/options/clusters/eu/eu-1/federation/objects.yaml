@@ -31,7 +31,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: b3f55c6b79e2b5bd
+        barrage.im/config: afc0cc183392e7c4
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:

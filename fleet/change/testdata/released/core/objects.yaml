@@ -1,0 +1,290 @@
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core
+  namespace: barrage
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: core
+    app.kubernetes.io/part-of: barrage
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core
+  namespace: barrage
+spec:
+  clusterIP: None
+  ports:
+  - name: tls-core
+    port: 7000
+    targetPort: core
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: core
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  labels:
+    app.kubernetes.io/name: core
+    app.kubernetes.io/part-of: barrage
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core-eu-1
+  namespace: barrage
+spec:
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  podManagementPolicy: Parallel
+  replicas: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: core
+  serviceName: core
+  template:
+    metadata:
+      annotations:
+        barrage.im/config: 07f65786ff684d02
+        prometheus.io/path: /metrics
+        prometheus.io/port: "8090"
+        prometheus.io/scrape: "true"
+      labels:
+        app.kubernetes.io/name: core
+        app.kubernetes.io/part-of: barrage
+        barrage.im/cluster: eu-1
+        barrage.im/region: eu
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: core
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - core
+        - --config=/etc/barrage/core/core.yaml
+        - --node=$(POD_NAME)
+        - --tls=/etc/barrage/tls/$(POD_NAME)
+        - --ops-listen=:8090
+        - --advertise=$(POD_NAME).core.barrage.svc.eu-1.example.com:7000
+        env:
+        - name: GOMEMLIMIT
+          value: 1843MiB
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: BARRAGE_LEVEL_HOLD
+          value: /etc/barrage/rollout/hold
+        image: registry.example.com/barrage@sha256:0f5a3b1c2d4e6f708192a3b4c5d6e7f80f5a3b1c2d4e6f708192a3b4c5d6e7f8
+        livenessProbe:
+          failureThreshold: 6
+          httpGet:
+            path: /healthz
+            port: ops
+          periodSeconds: 10
+        name: core
+        ports:
+        - containerPort: 7000
+          name: core
+        - containerPort: 8090
+          name: ops
+        readinessProbe:
+          httpGet:
+            path: /readyz
+            port: ops
+          periodSeconds: 2
+        resources:
+          limits:
+            memory: 2Gi
+          requests:
+            cpu: "1"
+            memory: 2Gi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 120
+          httpGet:
+            path: /healthz
+            port: ops
+          periodSeconds: 1
+        volumeMounts:
+        - mountPath: /var/lib/barrage
+          name: data
+        - mountPath: /etc/barrage/core
+          name: config
+          readOnly: true
+        - mountPath: /etc/barrage/tls
+          name: tls
+          readOnly: true
+        - mountPath: /etc/barrage/rollout
+          name: rollout
+          readOnly: true
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: core
+      terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: core
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - name: tls
+        projected:
+          defaultMode: 288
+          sources:
+          - secret:
+              items:
+              - key: ca.crt
+                path: core-eu-1-0/ca.crt
+              - key: tls.crt
+                path: core-eu-1-0/tls.crt
+              - key: tls.key
+                path: core-eu-1-0/tls.key
+              name: core-eu-1-0-tls
+      - configMap:
+          name: core
+        name: config
+      - configMap:
+          name: core-rollout
+          optional: true
+        name: rollout
+  updateStrategy:
+    type: RollingUpdate
+  volumeClaimTemplates:
+  - metadata:
+      labels:
+        barrage.im/cluster: eu-1
+        barrage.im/region: eu
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: 20Gi
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core
+  namespace: barrage
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: core
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 7000
+      protocol: TCP
+    to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: core
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/part-of: barrage
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/operators: "true"
+    ports:
+    - port: 7000
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: core
+  policyTypes:
+  - Ingress
+  - Egress
+---
+apiVersion: v1
+data:
+  core.yaml: |
+    bootstrap_node: core-eu-1-0
+    data: /var/lib/barrage/core
+    home: eu
+    join:
+    - core-eu-1-0.core.barrage.svc:7000
+    - core-us-1-0.core.barrage.svc.us-1.example.com:7000
+    - core-ap-1-0.core.barrage.svc.ap-1.example.com:7000
+    listen: :7000
+    log:
+      format: json
+    region: eu
+    shards: 1
+    storage:
+      ballast: 256MiB
+      cache: 512MiB
+    survive: region
+kind: ConfigMap
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core
+  namespace: barrage
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core-other-clusters
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - protocol: TCP
+  ingress:
+  - ports:
+    - port: 7000
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: core
+  policyTypes:
+  - Ingress
+  - Egress
