@@ -236,7 +236,7 @@ func TestAHalfRemovedMemberIsRemovedBeforeItReturns(t *testing.T) {
 func TestNothingThatHoldsDataIsPruned(t *testing.T) {
 	stateless := strings.Fields(`ServiceAccount Service ConfigMap Deployment CronJob PodDisruptionBudget NetworkPolicy HorizontalPodAutoscaler
 		ScaledObject Role RoleBinding ClusterRole ClusterRoleBinding APIService ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding Certificate
-		PodMonitor ServiceMonitor PrometheusRule PeerAuthentication AuthorizationPolicy DestinationRule GitRepository Kustomization`)
+		PodMonitor ServiceMonitor PrometheusRule PeerAuthentication AuthorizationPolicy DestinationRule ServiceEntry GitRepository Kustomization`)
 	files := rendered(`"off"`, "publish", "learners: 1", "learners: 1, autoscaler: keda", "#more", `options: {istio: true, service_monitor: true}
 secrets: {certificates: cert-manager, issuer: own}
 backup: {cluster: eu-1, storage: 5GiB}
