@@ -85,7 +85,21 @@ func New(in Input) (c *Change, err error) {
 	return c, nil
 }
 
-func (c *Change) reshapes() bool { return len(c.have) > 0 && !c.have.SameShape(c.want) }
+func (c *Change) reshapes() bool {
+	return len(c.have) > 0 && !c.have.SameShape(c.want) || c.backupGrowsFrom() > 0
+}
+
+// backupGrowsFrom returns the size of the backups' volume if it has to grow, or else 0. It grows
+// after the waves, because their rollback could not shrink it.
+func (c *Change) backupGrowsFrom() config.Bytes {
+	if b := c.in.Want.Backup; c.have[b.Cluster] != nil {
+		const id = "PersistentVolumeClaim/backups"
+		if from := requested(c.have[b.Cluster].objects[id]["spec"]); from < requested(c.want[b.Cluster].objects[id]["spec"]) {
+			return config.Bytes(from)
+		}
+	}
+	return 0
+}
 
 // earlier returns the newest earlier description that fits; nil if there is none.
 func (c *Change) earlier(fits func(*spec.Fleet) bool) *spec.Fleet {
@@ -148,6 +162,7 @@ func (c *Change) between(enlarged, grown bool) *spec.Fleet {
 	f := only(c.all, func(name string) bool { return c.have[name] != nil || grown && c.want[name] != nil })
 	fixed := c.have[sorted(c.have)[0]].fixed
 	f.Partial, f.Core.Home, f.Core.Bootstrap = true, fixed["core.home"], fixed["core.bootstrap_node"]
+	f.Backup.Storage = cmp.Or(c.backupGrowsFrom(), f.Backup.Storage)
 	c.have.KeepSelectors(f)
 	for _, cl := range f.Clusters() {
 		have := c.have[cl.Name]

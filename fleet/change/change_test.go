@@ -175,6 +175,19 @@ func TestWavesKeepTheNodesAndDisks(t *testing.T) {
 	contains(t, c.Next(l).Text, "still has 20Gi")
 }
 
+func TestTheVolumeOfBackupsGrowsAfterTheWaves(t *testing.T) {
+	in := input("#more", "backup: {cluster: eu-1, storage: 9GiB}")
+	in.Files = rendered("#more", "backup: {cluster: eu-1, storage: 5GiB}")
+	c := must(New(in))
+	l := healthy(c)
+	contains(t, must(c.Plan(l)).Steps[0], "enlarge the volume of the backups")
+	in.Files = must(c.Next(l).Files())
+	l.Clusters["eu-1"].Storage.Claims["core-eu-1-0"] = Claim{Fixed: "no expansion"}
+	contains(t, must(c.Plan(l)).Refused, "backup.storage")
+	in.Want.Backup.Storage = 5 << 30
+	contains(t, must(New(in)).refused, "cannot shrink from 9Gi to 5Gi")
+}
+
 func TestFilesOfTheLastRelease(t *testing.T) {
 	in := input("voters: 3", "voters: 5")
 	in.Files = rendered("voters: 3", "voters: 1")

@@ -177,6 +177,9 @@ func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 	for _, name := range c.leaving {
 		stepf("any that are still there reconnect and resume", "empty the folder of %s, so that Flux stops its processes", name)
 	}
+	if c.backupGrowsFrom() > 0 {
+		stepf("", "enlarge the volume of the backups")
+	}
 	last := Step{Do: "wait until every cluster is ready"}
 	for _, name := range sorted(c.want) {
 		last.Restarts = append(last.Restarts, restarts(now, c.want, name)...)
@@ -239,6 +242,8 @@ func (c *Change) checkCluster(p *Plan, name string, l Live) {
 			if !l.isMember(n.Name) {
 				p.Notes = append(p.Notes, n.Name+" has a volume from before; it gets an empty one, and the old one is retained")
 			}
+		case name == c.in.Want.Backup.Cluster && c.backupGrowsFrom() > 0 && claim.Fixed != "": // both have the cluster's class
+			p.Refused.addf("backup.storage", "create a larger claim, and name it in backup.claim", "the volume cannot grow: %s", claim.Fixed)
 		case want.storage > max(have.storage, claim.Capacity) && claim.Fixed != "":
 			p.Refused.addf("core.storage", "set allowVolumeExpansion if the driver supports it, or remove the cluster and add it again with a class that does", "the volume of %s cannot grow: %s", n.Name, claim.Fixed)
 		}

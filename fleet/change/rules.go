@@ -38,7 +38,7 @@ var rules = func() map[string]rule {
 	add(rule{"the other nodes would lose it before they learn the new address", "point the old name to the new place in DNS, or replace the node"}, cluster, "core domain")
 
 	add(rule{effect: "nodes join before others leave, and leave core before their pods stop"}, cluster, "voters learners")
-	add(rule{effect: "the volumes grow while the pods run"}, "core", "storage")
+	add(rule{effect: "the volumes grow while the pods run"}, "core backup", "storage")
 	add(rule{effect: "only counts when no node has data"}, "core", "bootstrap")
 
 	local := rule{effect: "only barrage fleet itself uses it"}
@@ -55,7 +55,7 @@ var rules = func() map[string]rule {
 	add(waves, "predictor", "mode prometheus autoscaler lead max events")
 	add(waves, "tracing", "share rate names collector protocol")
 	add(waves, "options", "service_monitor istio exact_scaling")
-	add(waves, "backup", "cluster every settings_every keep claim storage url_secret encrypt_to env secret_env secrets node_selector tolerations")
+	add(waves, "backup", "cluster every settings_every keep claim url_secret encrypt_to env secret_env secrets node_selector tolerations")
 	add(waves, cluster, "peers min max autoscaler flux.service_account")
 	for _, part := range []string{"core", "edge", "federation", "predictor"} {
 		add(waves, part+" "+cluster+".processes."+part, "config env secret_env secrets node_selector tolerations")
