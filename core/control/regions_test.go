@@ -151,4 +151,8 @@ func TestAPauseOfRebalancingLastsUntilItIsResumed(t *testing.T) {
 	if len(r.State().Regions) != 0 || len(log) != 2 || log[0].Detail != name+": cup final" || log[1].Action != "resume_rebalancing" {
 		t.Errorf("regions %v, audit log %v", r.State().Regions, log)
 	}
+	r.must(t, 4000, pause(name, true, ""), removeNode("n1"), putRegion(region(name, "active"), ""))
+	if len(r.State().Regions) != 0 {
+		t.Errorf("a region that is gone cannot be forgotten: %v", r.State().Regions)
+	}
 }
