@@ -36,13 +36,19 @@ func TestClientsSpreadOverNewEdges(t *testing.T) {
 	l := r.startLoad(t, loadOptions{rooms: 20, perRoom: 10, pause: 4 * time.Second}, nil)
 	r.endpoints = []string{r.ws.url}
 	web := startWebCrowd(t, l, 24, time.Second)
-	await.True(t, "all are connected", func() bool { return r.total(t, "barrage_edge_connections") >= 248 })
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute) // a page opens its sockets one at a time
+	defer cancel()
+	eventually(t, ctx, "all are connected", func() error {
+		time.Sleep(time.Second / 2) // reading metrics takes CPU time from the browser
+		if n := r.total(t, "barrage_edge_connections"); n < 248 {
+			return fmt.Errorf("%d of 248", n)
+		}
+		return nil
+	})
 	r.addEdges(t, 2, "--lease", "1m")
 	await.True(t, "the pause is shown", func() bool { return strings.Contains(op.run(t, "region", "show", "local"), "paused") })
 	op.run(t, "region", "rebalance", "local", "resume")
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
 	eventually(t, ctx, "the clients spread", func() error {
 		time.Sleep(time.Second / 2) // real processes, real time
 		all, pages := r.each(t, "barrage_edge_connections"), r.each(t, `barrage_edge_sessions{transport="ws"}`)
