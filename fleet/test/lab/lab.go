@@ -30,6 +30,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/node"
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 	"github.com/barrage-im/barrage/fleet/test/lab/registry"
+	"github.com/barrage-im/barrage/fleet/test/lab/volumes"
 	"github.com/barrage-im/barrage/fleet/test/lab/wan"
 )
 
@@ -41,7 +42,7 @@ import (
 //	links.json    the rules for packets between regions
 //	wan.*         the router between regions
 //	registry, git, names
-//	disks         volumes of all nodes
+//	disks         volumes of all regions
 //	REGION/       control plane: certificates, database, logs; the balancer
 //	REGION/NODE/  a machine's disk and logs
 type Lab struct {
@@ -199,11 +200,7 @@ func (l *Lab) startRegion(ctx context.Context, r plan.Region, out build.Output) 
 	if err != nil {
 		return err
 	}
-	volumes, err := addons.Storage(r, func(n plan.Node, i int) string { return l.machine(n, out).Disk(i) })
-	if err != nil {
-		return err
-	}
-	objects = append(append(objects, "\n---\n"...), volumes...)
+	objects = append(objects, "\n---\n"+volumes.Class...)
 	// The namespace kube-system does not exist in the first seconds of an API server.
 	if err := retry(ctx, func() error {
 		_, err := plane.Kubectl(ctx, objects, "apply", "--server-side", "--force-conflicts", "-f", "-")
@@ -212,6 +209,9 @@ func (l *Lab) startRegion(ctx context.Context, r plan.Region, out build.Output) 
 		return err
 	}
 	if err := balancer.Up(l.self, l.balancer(r), r, plane.Kubeconfig()); err != nil {
+		return err
+	}
+	if err := volumes.Up(l.self, l.volumes(r), r, plane.Kubeconfig()); err != nil {
 		return err
 	}
 	return l.ready(ctx, plane, out)
@@ -282,7 +282,7 @@ func (l *Lab) Down(ctx context.Context) error {
 		for _, n := range r.All() {
 			err = errors.Join(err, l.machine(n, out).Off())
 		}
-		return errors.Join(err, balancer.Down(l.balancer(r)), l.planeOf(r, out).Down(grace))
+		return errors.Join(err, balancer.Down(l.balancer(r)), volumes.Down(l.volumes(r)), l.planeOf(r, out).Down(grace))
 	})
 	err = errors.Join(err,
 		names.Down(l.names()), gitserver.Down(l.git()), registry.Down(l.registry()), daemon.Stop(l.state, "wan", grace),
@@ -531,9 +531,11 @@ func (l *Lab) planeOf(r plan.Region, out build.Output) control.Plane {
 func (l *Lab) machine(n plan.Node, out build.Output) node.Machine {
 	return node.Machine{
 		Node: n, Dir: filepath.Join(l.path(n.Region.Name), n.Name()), PKI: l.planeOf(n.Region, out).PKI(),
-		Kube: out.Kube, Self: l.self, Disks: filepath.Join(l.disks(), n.Name()), Images: out.Images, Pause: build.PauseImage,
+		Kube: out.Kube, Self: l.self, Images: out.Images, Pause: build.PauseImage,
 	}
 }
+
+func (l *Lab) volumes(r plan.Region) string { return filepath.Join(l.disks(), r.Name) }
 
 func (l *Lab) balancer(r plan.Region) string {
 	return filepath.Join(l.path(r.Name), "balancer")

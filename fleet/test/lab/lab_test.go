@@ -30,6 +30,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/node"
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 	"github.com/barrage-im/barrage/fleet/test/lab/registry"
+	"github.com/barrage-im/barrage/fleet/test/lab/volumes"
 	"github.com/barrage-im/barrage/fleet/test/lab/wan"
 )
 
@@ -543,7 +544,7 @@ func snapshot(t *testing.T) []string {
 	for _, c := range commands {
 		b, err := os.ReadFile(c)
 		name := strings.ReplaceAll(string(b), "\x00", " ")
-		for _, ours := range []string{"/barrage-lab/", "containerd", "docker-registry", node.InitCommand, wanCommand, "git-serve", names.Command} {
+		for _, ours := range []string{"/barrage-lab/", "containerd", "docker-registry", node.InitCommand, wanCommand, "git-serve", names.Command, volumes.Command} {
 			if err == nil && strings.Contains(name, ours) {
 				all = append(all, "process "+name)
 			}

@@ -24,6 +24,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/gitserver"
 	"github.com/barrage-im/barrage/fleet/test/lab/names"
 	"github.com/barrage-im/barrage/fleet/test/lab/node"
+	"github.com/barrage-im/barrage/fleet/test/lab/volumes"
 )
 
 const usage = `usage: lab [--state DIR] [--source DIR] COMMAND
@@ -114,6 +115,8 @@ func internal(ctx context.Context, args []string, log io.Writer) (bool, error) {
 		return true, gitserver.Serve(ctx, args[1])
 	case balancer.Command:
 		return true, balancer.Serve(ctx, args[1], log)
+	case volumes.Command:
+		return true, volumes.Serve(ctx, args[1], log)
 	case names.Command:
 		return true, names.Serve(ctx, args[1])
 	case wanCommand:

@@ -1,13 +1,12 @@
 //go:build linux
 
 // Package addons renders the objects that the lab adds to every region's cluster: a DNS
-// server and volumes. It is pure.
+// server. It is pure.
 package addons
 
 import (
 	"bytes"
 	_ "embed"
-	"strconv"
 	"text/template"
 
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
@@ -27,26 +26,5 @@ func DNS(region plan.Region, image string) ([]byte, error) {
 	}{region, image, plan.Zone, plan.WorldIP}
 	var out bytes.Buffer
 	err := dnsTemplate.Execute(&out, view)
-	return out.Bytes(), err
-}
-
-//go:embed storage.yaml
-var storage string
-
-var storageTemplate = template.Must(template.New("storage.yaml").Option("missingkey=error").Parse(storage))
-
-// Storage returns the objects of a region's volumes. They are folders on the nodes, as in
-// a cluster with local disks: data stays on its node, whatever happens to the pod. disk
-// returns the folder of a volume.
-func Storage(region plan.Region, disk func(n plan.Node, i int) string) ([]byte, error) {
-	type volume struct{ Name, Node, Path string }
-	var volumes []volume
-	for _, n := range region.All() {
-		for i := range plan.Disks {
-			volumes = append(volumes, volume{n.Name() + "-" + strconv.Itoa(i), n.Name(), disk(n, i)})
-		}
-	}
-	var out bytes.Buffer
-	err := storageTemplate.Execute(&out, volumes)
 	return out.Bytes(), err
 }

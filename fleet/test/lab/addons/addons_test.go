@@ -3,7 +3,6 @@
 package addons
 
 import (
-	"strconv"
 	"strings"
 	"testing"
 
@@ -20,12 +19,8 @@ func TestTemplatesGetWhatTheyName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	storage, err := Storage(lab.Regions[0], func(n plan.Node, i int) string { return "/disks/" + n.Name() + "/" + strconv.Itoa(i) })
-	if err != nil {
-		t.Fatal(err)
-	}
-	objects := string(dns) + string(storage)
-	for _, want := range []string{"clusterIP: 10.151.0.10", "example.com:1053", "forward . 10.200.0.1", `"/disks/eu-2/2"`} {
+	objects := string(dns)
+	for _, want := range []string{"clusterIP: 10.151.0.10", "example.com:1053", "forward . 10.200.0.1"} {
 		if !strings.Contains(objects, want) {
 			t.Errorf("no %q in\n%s", want, objects)
 		}

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"text/template"
 	"time"
@@ -31,7 +30,6 @@ type Machine struct {
 	PKI    string // its region's certificates
 	Kube   string // the combined binary
 	Self   string // the lab's own binary, which is process 1 of a node
-	Disks  string // folder of its volumes
 	Images string // folder of image archives, loaded when it starts
 	Pause  string // name of the image that holds a pod's namespaces
 }
@@ -45,9 +43,6 @@ const process = "machine"
 
 //go:embed files
 var files embed.FS
-
-// Disk is the folder of one of the node's volumes.
-func (m Machine) Disk(i int) string { return filepath.Join(m.Disks, strconv.Itoa(i)) }
 
 // On starts the machine unless it is already running.
 func (m Machine) On() error {
@@ -98,9 +93,6 @@ func (m Machine) configure() error {
 	var folders []string
 	for _, d := range []string{"containerd", "kubelet", "log", "cni", filepath.Join("certs.d", plan.Registry)} {
 		folders = append(folders, filepath.Join(m.Dir, d))
-	}
-	for i := range plan.Disks {
-		folders = append(folders, m.Disk(i))
 	}
 	for _, d := range folders {
 		if err := os.MkdirAll(d, 0o755); err != nil {

@@ -40,9 +40,6 @@ const Zone = "example.com"
 // maxBalancers is the number of addresses for a region's load balancers.
 const maxBalancers = 32
 
-// Disks is the number of volumes on each node.
-const Disks = 3
-
 // A Lab is a list of regions, as kept in the state directory.
 type Lab struct {
 	Regions []Region `json:"regions"`

@@ -1,0 +1,154 @@
+//go:build linux
+
+// Package volumes takes the place of a cloud's disks. It makes a volume for each claim of
+// the storage class, expands it, and destroys it when the claim is deleted. A volume is a
+// folder of one node. Its size is only a number: nothing holds a pod to it.
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	typed "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/barrage-im/barrage/fleet/test/lab/daemon"
+	"github.com/barrage-im/barrage/fleet/test/lab/plan"
+)
+
+// Command is the lab's subcommand that serves volumes. Its only argument is their folder.
+const Command = "volumes-serve"
+
+const (
+	name        = "volumes"
+	provisioner = "lab.barrage.im/disk"
+)
+
+// Class is the storage class. It is not the default, because some clouds have none.
+const Class = `apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: disk}
+provisioner: ` + provisioner + `
+volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
+`
+
+// Up starts to serve a region's volumes from dir, unless they are already served.
+func Up(self, dir string, region plan.Region, kubeconfig string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	_, err := daemon.Ensure(daemon.Spec{
+		Dir: dir, Name: name, Netns: region.Namespace(), Args: []string{self, Command, dir}, Env: []string{"KUBECONFIG=" + kubeconfig},
+	})
+	return err
+}
+
+// Down stops the process.
+func Down(dir string) error { return daemon.Stop(dir, name, time.Second) }
+
+// Serve looks at the claims and volumes once a second, until ctx ends.
+func Serve(ctx context.Context, dir string, log io.Writer) error {
+	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+	if err != nil {
+		return err
+	}
+	config.Timeout = 5 * time.Second
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return err
+	}
+	for d := (disks{client.CoreV1(), dir}); ; {
+		if err := errors.Join(d.provide(ctx), d.reclaim(ctx)); err != nil && ctx.Err() == nil {
+			fmt.Fprintln(log, err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+type disks struct {
+	api typed.CoreV1Interface
+	dir string
+}
+
+// provide gives each claim what it asks for.
+func (d disks) provide(ctx context.Context) error {
+	claims, err := d.api.PersistentVolumeClaims("").List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	for _, c := range claims.Items {
+		switch {
+		case c.Annotations["volume.kubernetes.io/storage-provisioner"] != provisioner: // set when its first pod has a node
+		case c.Spec.VolumeName == "":
+			err = errors.Join(err, d.create(ctx, &c))
+		case c.Status.Phase == corev1.ClaimBound && c.Status.Capacity.Storage().Cmp(*c.Spec.Resources.Requests.Storage()) < 0:
+			err = errors.Join(err, d.expand(ctx, &c))
+		}
+	}
+	return err
+}
+
+func (d disks) create(ctx context.Context, c *corev1.PersistentVolumeClaim) error {
+	volume := "pvc-" + string(c.UID)
+	path := filepath.Join(d.dir, volume)
+	// A new file system is not empty.
+	if err := errors.Join(os.MkdirAll(path, 0o755), os.MkdirAll(filepath.Join(path, "lost+found"), 0o700)); err != nil {
+		return err
+	}
+	node := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{
+		Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{c.Annotations["volume.kubernetes.io/selected-node"]},
+	}}}
+	_, err := d.api.PersistentVolumes().Create(ctx, &corev1.PersistentVolume{
+		ObjectMeta: metav1.ObjectMeta{Name: volume, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": provisioner}},
+		Spec: corev1.PersistentVolumeSpec{
+			Capacity: c.Spec.Resources.Requests, AccessModes: c.Spec.AccessModes, StorageClassName: *c.Spec.StorageClassName,
+			ClaimRef:                      &corev1.ObjectReference{Namespace: c.Namespace, Name: c.Name, UID: c.UID},
+			PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
+			PersistentVolumeSource:        corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{Path: path}},
+			NodeAffinity:                  &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{node}}},
+		},
+	}, metav1.CreateOptions{})
+	if apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return err
+}
+
+func (d disks) expand(ctx context.Context, c *corev1.PersistentVolumeClaim) error {
+	patch := fmt.Appendf(nil, `{"spec":{"capacity":{"storage":%q}}}`, c.Spec.Resources.Requests.Storage())
+	if _, err := d.api.PersistentVolumes().Patch(ctx, c.Spec.VolumeName, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+		return err
+	}
+	c.Status.Capacity = c.Spec.Resources.Requests
+	_, err := d.api.PersistentVolumeClaims(c.Namespace).UpdateStatus(ctx, c, metav1.UpdateOptions{})
+	return err
+}
+
+// reclaim destroys the volumes whose claims are gone.
+func (d disks) reclaim(ctx context.Context) error {
+	volumes, err := d.api.PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	for _, v := range volumes.Items {
+		if v.Status.Phase == corev1.VolumeReleased && v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(d.dir, v.Name)), d.api.PersistentVolumes().Delete(ctx, v.Name, metav1.DeleteOptions{}))
+		}
+	}
+	return err
+}
