@@ -30,10 +30,11 @@ const gate = "gate: {errors: 0.5, latency: 3s, reconnects: 50, canary: true}"
 // perAddress is how many connections each edge of ap accepts from one address.
 const perAddress = 16
 
+var threeWaves = fmt.Sprintf("waves: [{regions: [eu], soak: 10s, %[1]s}, {regions: [us], soak: 5s, %[1]s}, {regions: [ap], %[1]s}]", gate)
+
 // inTheLab has short waves, the settings for the lab's balancers, and what later sections need.
-var inTheLab = fmt.Sprintf(`
-waves: [{regions: [eu], soak: 10s, %[1]s}, {regions: [us], soak: 5s, %[1]s}, {regions: [ap], %[1]s}]
-services: {edge: {annotations: {%[2]s: "true"}}}
+var inTheLab = threeWaves + fmt.Sprintf(`
+services: {edge: {annotations: {%s: "true"}}}
 edge: {config: {proxy: {protocol: true, trusted: [10.200.1.254/32, 10.200.2.254/32, 10.200.3.254/32]}}}
 objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: dropped, namespace: barrage}}]
 regions:
@@ -41,8 +42,8 @@ regions:
     clusters:
       - name: ap-1
         services: {edge-api: {type: LoadBalancer}}
-        processes: {edge: {config: {limits: {per_address: %[3]d}}}}
-`, gate, balancer.ProxyProtocol, perAddress)
+        processes: {edge: {config: {limits: {per_address: %d}}}}
+`, balancer.ProxyProtocol, perAddress)
 
 func version(tag, digest string) string {
 	return fmt.Sprintf("version:\n  tag: %s\n  digest: %s", tag, digest)
@@ -78,6 +79,14 @@ func (f *fleet) text(file string) string {
 // edit makes the reader's changes to the description.
 func (f *fleet) edit(file string) { f.rewrite(file, file, f.changes...) }
 
+// describe changes the description that was rolled out last.
+func (f *fleet) describe(change string) {
+	f.t.Helper()
+	f.changes = []string{change}
+	f.sh(f.command("git checkout"))
+	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
+}
+
 // variant returns the path of a changed copy of the description.
 func (f *fleet) variant(change string) string {
 	file := filepath.Join(f.t.TempDir(), "fleet.yaml")
@@ -103,8 +112,8 @@ func (f *fleet) rewrite(from, to string, changes ...string) {
 	}
 }
 
-// merge joins maps by key, and lists by their items' names. It replaces all other values.
-// Comments behind scalars stay, because Flux finds the version by them.
+// merge joins maps by key, and lists by their items' names; "$patch: delete" removes an item. It replaces
+// all other values. Comments behind scalars stay, because Flux finds the version by them.
 func merge(into, change *yaml.RNode) {
 	have, items := into.YNode(), change.Content()
 	name := func(item *yaml.Node) string {
@@ -122,7 +131,15 @@ func merge(into, change *yaml.RNode) {
 		}
 	case have.Kind == yaml.SequenceNode && len(items) > 0 && name(items[0]) != "":
 		for _, item := range items {
-			merge(into.Element("name", name(item)), yaml.NewRNode(item))
+			same := func(n *yaml.Node) bool { return name(n) == name(item) }
+			switch i := slices.IndexFunc(have.Content, same); {
+			case yaml.NewRNode(item).Field("$patch") != nil:
+				have.Content = slices.DeleteFunc(have.Content, same)
+			case i < 0:
+				have.Content = append(have.Content, item)
+			default:
+				merge(yaml.NewRNode(have.Content[i]), yaml.NewRNode(item))
+			}
 		}
 	default:
 		change.YNode().LineComment = have.LineComment

@@ -33,9 +33,18 @@ func (f *fleet) token(user, audience string) string {
 	return strings.TrimSpace(f.sh("barrage token sign --key ../keys/tokens.pem --iss https://login.example.com --room lobby=member --user " + user + " --aud " + audience))
 }
 
+// masked is the guide's message after the word list.
+const masked = "********, sold out"
+
+// lobby calls the server API of ap for the lobby's messages, with more arguments of curl.
+func (f *fleet) lobby(token, more string) string {
+	f.t.Helper()
+	return f.sh(`curl -sS -w ' status %{http_code}' --cacert ../keys/public/ca.crt --connect-to ::` + f.point("api-ap.example.com", "ap", "barrage", "edge-api") +
+		`: -H "Authorization: Bearer ` + token + `" https://ap.example.com:8070/v1/rooms/lobby/messages ` + more)
+}
+
 // servesBackEnd sets rules in eu, publishes in us, and reads the result in ap and at a webhook.
 func (f *fleet) servesBackEnd() {
-	const masked = "********, sold out"
 	f.follow(asOperator)
 	f.lab("name", "shop.example.com", plan.WorldIP)
 	f.follow("Add a word list and a webhook")
@@ -44,20 +53,15 @@ func (f *fleet) servesBackEnd() {
 	f.sh(f.command("curl")) // a retry
 	f.wait("the webhook has the message", func() bool { return strings.Contains(received(), masked) })
 
-	api := f.point("api-ap.example.com", "ap", "barrage", "edge-api")
-	call := func(token, more string) string {
-		return f.sh(`curl -sS -w ' status %{http_code}' --cacert ../keys/public/ca.crt --connect-to ::` + api +
-			`: -H "Authorization: Bearer ` + token + `" https://ap.example.com:8070/v1/rooms/lobby/messages ` + more)
-	}
 	bob := f.token("bob", "chat")
-	if got := call(bob, ""); strings.Count(got, masked) != 1 {
+	if got := f.lobby(bob, ""); strings.Count(got, masked) != 1 {
 		f.t.Errorf("want the message once in the history: %s", got)
 	}
-	if got := call(f.token("bob", "billing"), ""); !strings.HasSuffix(got, "status 401") {
+	if got := f.lobby(f.token("bob", "billing"), ""); !strings.HasSuffix(got, "status 401") {
 		f.t.Errorf("a token for another audience: %s", got)
 	}
 	f.sh("barrage room mute lobby bob --for 10m")
-	if got := call(bob, `-d '{"text": "hello"}'`); !strings.Contains(got, "muted") {
+	if got := f.lobby(bob, `-d '{"text": "hello"}'`); !strings.Contains(got, "muted") {
 		f.t.Errorf("a muted user publishes: %s", got)
 	}
 }

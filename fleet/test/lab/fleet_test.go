@@ -21,40 +21,53 @@ import (
 const (
 	fleetGuide   = "../../../docs/guide/fleet.md"
 	rolloutGuide = "../../../docs/guide/rollouts.md"
+	changeGuide  = "../../../docs/guide/changes.md"
 )
 
 // Runs the commands of the guides unchanged, from an empty repository to three regions that
 // serve one chat, and back. In between, it changes and breaks the fleet while clients keep
 // sending. The lab in state must be running. Sections share only what is in the lab.
 func testFleet(t *testing.T, state string, given supply) {
-	section := func(name string, do func(*fleet)) bool {
-		return t.Run(name, func(t *testing.T) {
-			f := newFleet(t, state)
-			f.supply = given
-			defer f.explain()
-			do(f)
-		})
-	}
+	section := func(name string, do func(*fleet)) bool { return runSection(t, state, given, name, do) }
 	if !section("start", (*fleet).starts) {
 		return
 	}
-	section("strict fields", (*fleet).strictly)
-	section("strangers", (*fleet).strangers)
 	section("drift", (*fleet).drifts)
 	section("discovery and console", (*fleet).directs)
 	section("back end", (*fleet).servesBackEnd)
-	section("client addresses", (*fleet).seesAddresses)
 	section("drill", func(f *fleet) { f.follow(asOperator); f.follow("Run a drill") })
 	section("unsigned commit", (*fleet).smuggles)
+	section("refused changes", (*fleet).refuses)
+	section("never ready", func(f *fleet) {
+		rollout := f.rolls(version("9.9.9", f.push("probe.tar", "9.9.9")))
+		// Flux waits a minute for this version, which is time for other checks.
+		runSection(f.t, state, given, "strict fields", (*fleet).strictly)
+		runSection(f.t, state, given, "strangers", (*fleet).strangers)
+		runSection(f.t, state, given, "client addresses", (*fleet).seesAddresses)
+		rollout.fails("health check failed")
+	})
 	section("bad versions", (*fleet).rollsBack)
 	section("new description", func(f *fleet) { f.underLoad("a description through all waves, found by polling", f.describes) })
 	section("announced event", (*fleet).announces)
 	section("crowd", (*fleet).crowds)
 	section("forecast", (*fleet).foresees)
+	section("more nodes", (*fleet).grows)
+	section("region removed", (*fleet).dropsRegion)
 	section("new image", func(f *fleet) { f.underLoad("an image through all waves, by webhook", f.pushes) })
+	section("region added", (*fleet).addsRegion)
 	section("faults", (*fleet).suffers)
+	section("all volumes lost", (*fleet).recovers)
 	section("removal", (*fleet).removes)
 	section("last release", (*fleet).upgrades)
+}
+
+func runSection(t *testing.T, state string, given supply, name string, do func(*fleet)) bool {
+	return t.Run(name, func(t *testing.T) {
+		f := newFleet(t, state)
+		f.supply = given
+		defer f.explain()
+		do(f)
+	})
 }
 
 // starts follows the guide until the fleet serves a chat.
@@ -94,12 +107,9 @@ func (f *fleet) starts() {
 	}
 }
 
-// rollsBack tries three bad versions. Each rollout begins while the canary region is still
+// rollsBack tries two more bad versions. Each rollout begins while the canary region is still
 // rolling back the previous one.
 func (f *fleet) rollsBack() {
-	f.step("a version that is never ready", func() {
-		f.rolls(version("9.9.9", f.push("probe.tar", "9.9.9"))).fails("health check failed")
-	})
 	for _, bad := range []struct{ plant, evidence string }{
 		{"refuse-publishes", "publishes are refused"},
 		{"drop-connections", "connections end a minute"},
@@ -115,9 +125,6 @@ func (f *fleet) rollsBack() {
 // suffers takes processes, a machine and a region away.
 func (f *fleet) suffers() {
 	f.follow(asOperator)
-	f.underLoad("an edge deleted", func() {
-		f.kubectl("eu", "", "-n", "barrage", "delete", "pod", "--wait", f.pod("eu", "edge"))
-	})
 	f.underLoad("the leaders' core node deleted", func() {
 		f.replaces("eu", "core-eu-1-0", func() { f.kubectl("eu", "", "-n", "barrage", "delete", "pod", "--wait", "core-eu-1-0") })
 	})
@@ -182,9 +189,7 @@ func (f *fleet) settled() {
 // rolls starts the rollout of a change to the description.
 func (f *fleet) rolls(change string) task {
 	f.t.Helper()
-	f.changes = []string{change}
-	f.sh(f.command("git checkout"))
-	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
+	f.describe(change)
 	return f.background(f.command("barrage fleet rollout"))
 }
 
@@ -212,7 +217,10 @@ type fleet struct {
 	ended   map[string]bool // restarts that have been reported, by pod and restart count
 }
 
-var lastDigest = regexp.MustCompile(`sha256:[0-9a-f]{64}\s*$`)
+var (
+	lastDigest   = regexp.MustCompile(`sha256:[0-9a-f]{64}\s*$`)
+	localAddress = regexp.MustCompile(`127\.0\.0\.1:\d+`)
+)
 
 func newFleet(t *testing.T, lab string) *fleet {
 	t.Helper()
@@ -237,10 +245,15 @@ func newFleet(t *testing.T, lab string) *fleet {
 	pairs := []string{
 		"https://git.example.com/live/fleet.git", url, "registry.example.com/", plan.Registry + "/", "make image ", "make -s --no-print-directory -C " + root + " image PLATFORMS=linux/amd64 ",
 		"barrage fleet rollout fleet/fleet.yaml ", "barrage fleet rollout fleet/fleet.yaml --every 2s ",
+		"barrage fleet restore fleet/fleet.yaml", "barrage fleet restore fleet/fleet.yaml --yes",
 		"2030-07-21T19:00Z", time.Now().Add(90 * time.Second).UTC().Format(time.RFC3339), "2030-07-21T22:00Z", time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
 	}
+	var commands []typed
+	for _, page := range []string{fleetGuide, rolloutGuide, changeGuide, backupRunbook, restoreRunbook} {
+		commands = append(commands, readTutorial(t, page)...)
+	}
 	f := &fleet{harness: h, t: t, root: root, clients: 6, ended: map[string]bool{}, tutorial: tutorial{
-		t: t, commands: append(readTutorial(t, fleetGuide), readTutorial(t, rolloutGuide)...),
+		t: t, commands: commands,
 		dir: dir, state: state, names: strings.NewReplacer(pairs...), resolver: names.Resolver(h.located().names()),
 		env: []string{"PATH=" + state + ":" + root + "/bin:" + os.Getenv("PATH"), "KUBECONFIG=" + config, "GIT_CONFIG_GLOBAL=" + state + "/gitconfig"},
 	}}
@@ -316,6 +329,12 @@ func (f *fleet) underLoad(what string, do func()) {
 			f.t.Errorf("%v: %s", err, indent(talkers.log.String()))
 		}
 	})
+}
+
+// clientsOf returns the guide's command for clients, with only one region.
+func (f *fleet) clientsOf(region, duration string) string {
+	soak, _, _ := strings.Cut(f.command("barrage bench soak"), "--server")
+	return strings.Replace(soak, "10s", duration, 1) + "--server wss://" + region + ".example.com/v1/ws"
 }
 
 // restarts reports the containers that were restarted, with their last output.

@@ -113,9 +113,9 @@ done`)
 	}
 	f.sh("kubectl --context us-1 apply --server-side --force-conflicts --dry-run=server --validate=strict -k " + dir + "/all/clusters/us/us-1/predictor")
 	// The predictor may set the deletion cost of pods, and nothing else.
-	pods := f.client("eu", "system:serviceaccount:barrage:predictor").Resource(schema.GroupVersionResource{Version: "v1", Resource: "pods"}).Namespace("barrage")
+	pods := f.client("us", "system:serviceaccount:barrage:predictor").Resource(schema.GroupVersionResource{Version: "v1", Resource: "pods"}).Namespace("barrage")
 	patch := func(text string) error {
-		_, err := pods.Patch(f.t.Context(), "core-eu-1-0", types.MergePatchType, []byte(text), metav1.PatchOptions{})
+		_, err := pods.Patch(f.t.Context(), "core-us-1-0", types.MergePatchType, []byte(text), metav1.PatchOptions{})
 		return err
 	}
 	if err := patch(`{"metadata":{"annotations":{"by":"predictor"}}}`); err != nil {
@@ -183,7 +183,7 @@ git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:
 }
 
 // describes rolls out a new description: with predictive scaling, what automatic rollouts
-// need, a patch, and another object of the user's own.
+// need, patches, frequent backups, and another object of the user's own.
 func (f *fleet) describes() {
 	f.t.Helper()
 	f.changes = []string{f.printed("Predictive scaling"), `
@@ -193,6 +193,11 @@ objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: added, namespace: b
 patches:
   - target: {kind: Deployment, name: predictor}
     patch: [{op: add, path: /spec/template/metadata/labels/patched, value: here}]
+regions:
+  - name: eu
+    clusters:
+      - name: eu-1
+        patches: [{target: {kind: CronJob, name: backup}, patch: [{op: replace, path: /spec/schedule, value: "*/3 * * * *"}]}]
 `}
 	created := func(region, configMap string) string {
 		return f.read(region, "/api/v1/namespaces/barrage/configmaps/"+configMap, "{.metadata.creationTimestamp}")
@@ -203,7 +208,8 @@ patches:
 	f.sh(f.command("for c in eu-1 us-1 ap-1; do\n  kubectl --context $c -n flux-system create secret generic fleet-webhook"))
 	began, seen := time.Now(), f.applications()
 	f.follow("Roll out a version")
-	for r, wave := range f.took(began, seen) {
+	f.hooks()
+	for r, wave := range f.took(began, seen, f.regions()...) {
 		patched := f.read(r, "/api/v1/namespaces/barrage/pods?labelSelector=patched", "{.items[0].metadata.creationTimestamp}")
 		if added := created(r, "added"); min(added, patched) < wave.UTC().Format(time.RFC3339) {
 			f.t.Errorf("the wave of %s began at %s, but it got the object at %q and the patch at %q", r, wave, added, patched)
@@ -216,15 +222,15 @@ patches:
 
 // took reports the duration of each wave since the given time, from its commit until the
 // last part has applied it. It returns the time of each region's commit.
-func (f *fleet) took(began time.Time, seen *applications) map[string]time.Time {
+func (f *fleet) took(began time.Time, seen *applications, regions ...string) map[string]time.Time {
 	f.t.Helper()
 	commits := strings.Fields(f.sh(`git fetch --quiet origin main && git log FETCH_HEAD --since=@` + strconv.FormatInt(began.Unix()-1, 10) + ` --grep='^Fleet-Wave: ' --reverse --format=%H:%ct`))
-	if len(commits) != len(f.regions()) {
+	if len(commits) != len(regions) {
 		f.t.Fatalf("%d waves were committed: %q", len(commits), commits)
 	}
 	var text []string
 	waves := map[string]time.Time{}
-	for i, r := range f.regions() {
+	for i, r := range regions {
 		commit, at, _ := strings.Cut(commits[i], ":")
 		seconds, err := strconv.ParseInt(at, 10, 64)
 		if err != nil {
@@ -245,8 +251,8 @@ func (f *fleet) took(began time.Time, seen *applications) map[string]time.Time {
 }
 
 // hooks makes the Git server notify every cluster of a push, as the guide
-// describes. It returns the command that the server runs.
-func (f *fleet) hooks() string {
+// describes.
+func (f *fleet) hooks() {
 	f.t.Helper()
 	script := "#!/bin/sh\n"
 	for _, r := range f.regions() {
@@ -258,30 +264,32 @@ func (f *fleet) hooks() string {
 		ip := f.kubectl(r, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
 		script += "curl --silent --show-error --max-time 5 --request POST http://" + ip + ":9292" + path + "\n"
 	}
-	hook := filepath.Join(f.harness.state, "git", "repositories", "fleet.git", "hooks", "post-receive")
-	if err := os.WriteFile(hook, []byte(script), 0o755); err != nil { //nolint:gosec // a hook is a program
+	if err := os.WriteFile(f.hook(), []byte(script), 0o755); err != nil { //nolint:gosec // a hook is a program
 		f.t.Fatal(err)
 	}
-	return hook
+}
+
+// hook is the command that the Git server runs after a push.
+func (f *fleet) hook() string {
+	return filepath.Join(f.harness.state, "git", "repositories", "fleet.git", "hooks", "post-receive")
 }
 
 // pushes pushes a new version to the registry, and waits until it has been rolled out
-// automatically.
+// automatically. The fleet must be without us.
 func (f *fleet) pushes() {
 	f.t.Helper()
-	hook := f.hooks()
 	watch := f.background(f.command("barrage fleet rollout fleet/fleet.yaml --watch"))
 	defer watch.stop()
 	began, seen := time.Now(), f.applications()
 	f.pack(f.planted, "1.9.0")
-	f.sh(hook) // as a registry with a webhook does
+	f.sh(f.hook()) // as a registry with a webhook does
 	f.sh(`for second in $(seq 600); do
   git fetch --quiet origin main && git log -1 --format=%s FETCH_HEAD | grep '1.9.0 runs everywhere and is healthy' && exit
   sleep 1
 done
 exit 1`)
 	f.t.Logf("an image is everywhere %.0f s after it was pushed", time.Since(began).Seconds())
-	f.took(began, seen)
+	f.took(began, seen, "eu", "ap")
 }
 
 // A task is a command that the reader runs in the background.

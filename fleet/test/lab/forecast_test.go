@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -87,31 +89,73 @@ func (f *fleet) announces() {
 }
 
 // crowds connects many clients to one region and disconnects them again. The number of
-// edges must follow.
+// edges must follow, and the clients must spread over the new edges.
 func (f *fleet) crowds() {
 	f.suspend("us", "barrage-edge", true)
 	defer f.suspend("us", "barrage-edge", false)
-	soak, _, _ := strings.Cut(f.command("barrage bench soak"), "--server")
-	crowd := f.background(strings.Replace(soak, "10s", "10m", 1) + "--clients 40 --rate 2 --server wss://us.example.com/v1/ws")
+	const people, mean = 400, 400 / most
+	crowd := f.background(f.clientsOf("us", "10m") + fmt.Sprintf(" --clients %d --rate 1", people))
+	f.wait("the crowd is on the old edges", func() bool {
+		sum := 0
+		for _, n := range f.connections("us") {
+			sum += n
+		}
+		return sum >= people
+	})
+	before := f.connections("us")
 	f.scalesBy("barrage_load")
 	f.step("edges come with a crowd", func() {
-		f.within(2*time.Minute, "there are more edges", func() bool { return f.edges("us") >= fewest+2 })
+		f.within(2*time.Minute, "there are more edges", func() bool { return f.edges("us") == most })
 	})
-	f.pause(5 * time.Second) // until the nodes route to them
+	f.step("the crowd spreads over them", func() {
+		var now []int
+		defer func() { f.t.Logf("connections of each edge: %v, then %v", before, now) }()
+		f.within(3*time.Minute, "each edge has about its share", func() bool {
+			f.pause(time.Second)
+			now = f.connections("us")
+			// Edges tolerate 3√mean too many, which is a third in so small a crowd.
+			return len(now) == most && slices.Max(now) <= mean*4/3+1 && slices.Min(now) >= mean/3
+		})
+	})
 	// The clients that send messages connect now, to old and new edges, and stay when the
 	// crowd leaves.
 	f.clients = 30
-	f.underLoad("edges go with the crowd that they came with", func() {
+	f.underLoad("edges go with the crowd that they came with, and one of eu is deleted", func() {
 		crowd.stop()
+		if r := f.report("soak.json"); r.Sent == 0 || r.Delivered != people*r.Sent || r.Moves < mean {
+			f.t.Errorf("the crowd: %+v", r)
+		}
+		f.kubectl("eu", "", "-n", "barrage", "delete", "pod", "--wait=false", f.pod("eu", "edge"))
 		f.step("fewer edges", f.shrinks)
 		f.within(2*time.Minute, "they have drained", func() bool {
-			return f.read("us", "/api/v1/namespaces/barrage/pods", "{.items[*].metadata.deletionTimestamp}") == ""
+			const stopping = "{.items[*].metadata.deletionTimestamp}"
+			return f.read("us", fleetPods, stopping)+f.read("eu", fleetPods, stopping) == ""
 		})
 	})
 }
 
-// fewest is the min of each cluster's edges.
-const fewest = 2
+var connectionCount = regexp.MustCompile(`(?m)^barrage_edge_connections(?:\{.*\})? (\d+)$`)
+
+// connections returns the number of clients of each edge. It asks from the pod's node, which no policy stops.
+func (f *fleet) connections(region string) (counts []int) {
+	f.t.Helper()
+	for pod := range strings.FieldsSeq(f.read(region, fleetPods+ofEdge, `{range .items[?(@.status.podIP)]}{.spec.nodeName},{.status.podIP} {end}`)) {
+		node, ip, _ := strings.Cut(pod, ",")
+		page, _ := f.fetch(node, "http://"+ip+":8090/metrics") // a silent edge counts as empty
+		sum := 0
+		for _, match := range connectionCount.FindAllStringSubmatch(page, -1) {
+			n, _ := strconv.Atoi(match[1])
+			sum += n
+		}
+		counts = append(counts, sum)
+	}
+	return counts
+}
+
+const (
+	fewest = 2 // the min of each cluster's edges
+	most   = 5 // the max after scalesBy
+)
 
 func (f *fleet) shrinks() {
 	f.t.Helper()
@@ -123,7 +167,7 @@ func (f *fleet) shrinks() {
 // missing metric never scales down. The test also cannot wait the usual five minutes.
 func (f *fleet) scalesBy(metric string) {
 	f.t.Helper()
-	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", `{"spec":{"maxReplicas":5,
+	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", `{"spec":{"maxReplicas":`+strconv.Itoa(most)+`,
 "metrics":[{"type":"External","external":{"metric":{"name":"`+metric+`","selector":{"matchLabels":{"region":"us"}}},"target":{"type":"AverageValue","averageValue":"10"}}}],
 "behavior":{"scaleDown":{"stabilizationWindowSeconds":0,"policies":[{"type":"Percent","value":100,"periodSeconds":5}]}}}}`)
 }

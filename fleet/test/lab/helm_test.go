@@ -34,12 +34,15 @@ func TestHelm(t *testing.T) {
 	c.step("a back end needs the label", c.admitsBackEnds)
 	c.step("clients come through a load balancer", func() { c.follow("4. Let clients in") })
 	c.step("upgraded under load", c.upgrades)
+	c.step("all volumes lost, and restored", c.restores)
+	c.step("harmful changes are refused", c.refusesHarm)
+	c.step("fewer core nodes and a larger disk, under load", c.changesCore)
 	c.step("uninstalled", func() {
 		c.follow("6. Uninstall")
 		c.within(2*time.Minute, "no pods", func() bool { return c.list("pods", "{.items[*].metadata.name}") == "" })
 	})
-	c.step("applied twice, with two more core nodes, the old keys and the old messages", func() {
-		c.sh("echo 'core: {replicas: 5, resources: {requests: {cpu: 50m}}}' >> values.yaml")
+	c.step("applied twice, with five core nodes, the old keys and the old messages", func() {
+		c.sh("echo 'core: {replicas: 5, storage: 30Gi, resources: {requests: {cpu: 50m}}}' >> values.yaml")
 		c.sh("echo 'predictor: {enabled: true, mode: publish, autoscaler: adapter}' >> values.yaml")
 		c.follow("Argo CD and kubectl")
 		c.sh(c.command("helm template"))
@@ -171,12 +174,7 @@ func (c chartUser) secrets() string {
 
 // followsNotes runs the indented lines of the release's notes, and uses the console's token.
 func (c chartUser) followsNotes() {
-	script := "(trap 'kill $(jobs -p)' EXIT\n"
-	for line := range strings.Lines(c.sh("helm get notes barrage -n barrage")) {
-		if strings.HasPrefix(line, "  ") {
-			script += line
-		}
-	}
+	script := "(trap 'kill $(jobs -p)' EXIT\n" + indented(c.sh("helm get notes barrage -n barrage"))
 	out := c.sh(script + `curl -fsS --retry 10 --retry-connrefused -H "Authorization: Bearer $ADMIN" http://127.0.0.1:8071/v1/nodes)`)
 	c.says(out, `"seq":`)
 	c.says(out, "barrage-core-2")
@@ -206,21 +204,35 @@ func (c chartUser) races() {
 	c.sh("kubectl -n default delete secret -l barrage.im/release=race")
 }
 
-// upgrades replaces every pod while clients send messages, and checks all messages.
+// upgrades replaces every pod under load, and schedules backups.
 func (c chartUser) upgrades() {
 	const servers = `{range .items[?(@.status.phase=="Running")]}{.spec.containers[0].image} {end}`
-	talkers := c.background(strings.NewReplacer("--duration 3s", "--duration 20m --rate 30", "soak.json", "load.json").Replace(c.command("barrage bench soak")))
-	c.follow("5. Upgrade")
-	c.within(3*time.Minute, "only the new version runs", func() bool {
-		images := c.list("pods", servers)
-		return !strings.Contains(images, ":1.0.0") && strings.Count(images, ":1.0.1") == 6
+	c.sh("echo 'backup: {storage: 1Gi, settingsEvery: 0s}' >> values.yaml")
+	load := c.talking(func() {
+		c.follow("5. Upgrade")
+		c.within(3*time.Minute, "only the new version runs", func() bool {
+			images := c.list("pods", servers)
+			return !strings.Contains(images, ":1.0.0") && strings.Count(images, ":1.0.1") == 6
+		})
 	})
+	if load.Moves == 0 {
+		c.t.Error("no client was asked to move")
+	}
+}
+
+// talking does something while clients send messages, and checks all messages.
+func (c chartUser) talking(do func()) account {
+	c.t.Helper()
+	talkers := c.background(strings.NewReplacer("--duration 3s", "--duration 20m --rate 30", "soak.json", "load.json").Replace(c.command("barrage bench soak")))
+	c.pause(time.Second)
+	do()
 	err := talkers.end()
 	r := c.report("load.json")
 	c.t.Logf("%+v", r)
-	if err != nil || r.Sent == 0 || r.Acknowledged != r.Sent || r.Delivered != 6*r.Sent || r.Moves == 0 {
+	if err != nil || r.Sent == 0 || r.Acknowledged != r.Sent || r.Delivered != 6*r.Sent {
 		c.t.Errorf("%v: %s", err, indent(talkers.log.String()))
 	}
+	return r
 }
 
 // renews gives the operator a certificate that lasts a second, and runs the CronJob.

@@ -435,18 +435,24 @@ func (h *harness) ask(region, pod, path, want string) {
 
 func (h *harness) answers(region, pod, path, want string) bool {
 	h.t.Helper()
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer(region)}}
-	req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "http://"+pod+":8080"+path, nil)
+	answer, ok := h.fetch(region, "http://"+pod+":8080"+path)
+	return ok && strings.Contains(answer, want)
+}
+
+func (h *harness) fetch(place, url string) (body string, ok bool) {
+	h.t.Helper()
+	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer(place)}}
+	req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return false
+		return "", false
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
-	return err == nil && resp.StatusCode == http.StatusOK && strings.Contains(string(answer), want)
+	return string(answer), err == nil && resp.StatusCode == http.StatusOK
 }
 
 func (h *harness) wait(what string, done func() bool) {

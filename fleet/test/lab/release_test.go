@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -58,7 +57,7 @@ waves: [{regions: [eu], %s}]
 	f.sh(old.Replace(f.command("barrage fleet status")))
 	f.sh(f.released + " bench soak --duration 2s --room kept- --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
 	history := func() string {
-		core := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(f.serve("kubectl --context eu-1 -n barrage port-forward core-eu-1-0 :7000")())
+		core := localAddress.FindString(f.serve("barrage fleet connect fleet/fleet.yaml --listen 127.0.0.1:0")())
 		return f.sh("barrage room history kept-0 -o json --tls ../keys/operator --server " + core)
 	}
 	volume, messages := f.volume("eu"), history()

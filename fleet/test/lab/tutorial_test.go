@@ -176,8 +176,8 @@ set -eo pipefail
 // indent shows the end of what a command printed.
 func indent(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
-	if most := 30; len(lines) > most {
-		lines = append([]string{"…"}, lines[len(lines)-most:]...)
+	if limit := 50; len(lines) > limit {
+		lines = append([]string{"…"}, lines[len(lines)-limit:]...)
 	}
 	return "          " + strings.Join(lines, "\n          ")
 }

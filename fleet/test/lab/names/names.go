@@ -50,7 +50,11 @@ func Set(dir, host, address string) error {
 	if ip, err := netip.ParseAddr(address); err != nil || !ip.Is4() {
 		return fmt.Errorf("address %q: want an IPv4 address", address)
 	}
-	return os.WriteFile(filepath.Join(dir, host), []byte(address), 0o644)
+	file := filepath.Join(dir, host)
+	if err := os.WriteFile(file+".new", []byte(address), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file) // no query finds it empty
 }
 
 // Serve answers queries until ctx is done.

@@ -1,0 +1,193 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Paths of the Kubernetes API, and queries for them.
+const (
+	claims    = "/api/v1/namespaces/barrage/persistentvolumeclaims"
+	fleetPods = "/api/v1/namespaces/barrage/pods"
+	ofCore    = "?labelSelector=app.kubernetes.io/name%3Dcore"
+	ofEdge    = "?labelSelector=app.kubernetes.io/name%3Dedge"
+)
+
+// refuses tries changes that would lose the data. Nothing may be committed.
+func (f *fleet) refuses() {
+	f.sh(f.command("git checkout"))
+	head := f.sh("git ls-remote origin")
+	for change, cause := range map[string]string{
+		"{namespace: chat, objects: []}": "volumes cannot move to another namespace",
+		"core: {shards: 2}":              "core keeps the value with which it was created",
+	} {
+		f.describe(change)
+		for _, command := range []string{"barrage fleet plan", "barrage fleet rollout"} {
+			if out, err := f.try(f.command(command)); err == nil || !strings.Contains(out, cause) {
+				f.t.Errorf("%s with %s: %v; want %q", command, change, err, cause)
+			}
+		}
+	}
+	f.sh(f.command("git checkout"))
+	if f.sh("git ls-remote origin") != head {
+		f.t.Error("a refused change was committed")
+	}
+}
+
+// grows goes from three voters to five and a learner, and enlarges the disks.
+func (f *fleet) grows() {
+	f.follow(asOperator)
+	for node, cluster := range map[string]string{"core-us-1-1": "us-1", "core-ap-1-1": "ap-1", "learner-ap-1-0": "ap-1"} {
+		f.sh(fmt.Sprintf(`[ ! -d ../keys/%[1]s ] || exit 0
+barrage cert issue --dir ../keys/pki --role core --name %[1]s --out ../keys/%[1]s
+kubectl --context %[2]s -n barrage create secret generic %[1]s-tls --from-file=../keys/%[1]s`, node, cluster))
+	}
+	volume := f.volume("eu")
+	f.reshapes("more voters, a learner and larger disks", nil, `
+core: {storage: 2GiB}
+regions:
+  - {name: us, clusters: [{name: us-1, voters: 2, core: ["core-us.example.com:7000", "core-us-1-1.example.com:7000"]}]}
+  - name: ap
+    clusters:
+      - {name: ap-1, voters: 2, learners: 1, core: ["core-ap.example.com:7000", "core-ap-1-1.example.com:7000", "learner-ap-1-0.example.com:7000"]}
+`)
+	f.hasMembers("core-ap-1-0 core-ap-1-1 core-eu-1-0 core-us-1-0 core-us-1-1", "learner-ap-1-0")
+	for r, want := range map[string]string{"eu": "2Gi", "us": "2Gi 2Gi", "ap": "2Gi 2Gi 2Gi"} {
+		if got := f.read(r, claims+ofCore, "{.items[*].status.capacity.storage}"); got != want {
+			f.t.Errorf("the disks of %s have %s, want %s", r, got, want)
+		}
+	}
+	if now := f.volume("eu"); now != volume {
+		f.t.Errorf("the volume %q was replaced by %q", volume, now)
+	}
+}
+
+// dropsRegion removes us with its two voters, and the learner.
+func (f *fleet) dropsRegion() {
+	f.follow(asOperator)
+	volume := f.volume("us")
+	load := f.reshapes("a region and a learner removed", []string{"us/", "ap/learner-"}, fmt.Sprintf(`
+waves: [{regions: [eu], soak: 10s, %[1]s}, {regions: [ap], %[1]s}]
+regions:
+  - {name: us, $patch: delete}
+  - {name: ap, clusters: [{name: ap-1, learners: 0, core: ["core-ap.example.com:7000", "core-ap-1-1.example.com:7000"]}]}
+`, gate))
+	if load.Moves < 2 {
+		f.t.Errorf("the two clients of us were not drained: %d moves, %d reconnects", load.Moves, load.Reconnects)
+	}
+	f.hasMembers("core-ap-1-0 core-ap-1-1 core-eu-1-0", "")
+	if now := f.volume("us"); now == "" || now != volume {
+		f.t.Errorf("the volume %q was not kept: %q", volume, now)
+	}
+	if told := f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints"`); strings.Contains(told, "us.example.com") {
+		f.t.Errorf("clients are still told %s", told)
+	}
+}
+
+// addsRegion adds us again, which takes a vote from ap. Its volume still has the data of a removed node.
+func (f *fleet) addsRegion() {
+	f.follow(asOperator)
+	f.reshapes("a region added, and a voter less in another", []string{"ap/core-ap-1-1"}, threeWaves+`
+regions:
+  - {name: ap, clusters: [{name: ap-1, voters: 1, core: ["core-ap.example.com:7000"]}]}
+  - name: us
+    endpoints: ["wss://us.example.com/v1/ws", "quic://quic-us.example.com:443"]
+    clusters: [{name: us-1, core: ["core-us.example.com:7000"], voters: 1, min: 2, max: 20}]
+`)
+	f.hasMembers("core-ap-1-0 core-eu-1-0 core-us-1-0", "")
+	f.sh(f.clientsOf("us", "2s"))
+	f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints" | grep wss://us.example.com/`)
+	f.sh("barrage core compare")
+}
+
+// reshapes plans a change and rolls it out under load. The pods whose REGION/NAME has a prefix
+// in leaving must go, and no other may restart.
+func (f *fleet) reshapes(what string, leaving []string, change string) account {
+	f.t.Helper()
+	f.describe(change)
+	f.sh(f.command("barrage fleet plan"))
+	leaves := func(pod string) bool {
+		return slices.ContainsFunc(leaving, func(prefix string) bool { return strings.HasPrefix(pod, prefix) })
+	}
+	staying := slices.DeleteFunc(f.servers(false), leaves)
+	f.underLoad(what, func() {
+		ended := make(chan error, 1)
+		rollout := f.command("barrage fleet rollout")
+		go func() {
+			_, err := f.try(rollout)
+			ended <- err
+		}()
+		for len(ended) == 0 {
+			f.pointNames()
+			f.pause(time.Second)
+		}
+		if err := <-ended; err != nil {
+			f.t.Fatalf("the rollout: %v", err)
+		}
+		f.within(2*time.Minute, fmt.Sprint("no pods ", leaving), func() bool { return !slices.ContainsFunc(f.servers(true), leaves) })
+	})
+	if restarted := minus(staying, f.servers(false)); len(staying) == 0 || len(restarted) > 0 {
+		f.t.Errorf("of %d pods, these have restarted: %q", len(staying), restarted)
+	}
+	return f.report("load.json")
+}
+
+// servers lists the fleet's pods, except those of backups, as REGION/NAME and the container's id.
+func (f *fleet) servers(stoppingToo bool) (all []string) {
+	f.t.Helper()
+	for _, r := range f.regions() {
+		for pod := range strings.FieldsSeq(f.read(r, fleetPods+"?labelSelector=!job-name",
+			`{range .items[*]}{.metadata.name},{.status.containerStatuses[0].containerID},{.metadata.deletionTimestamp} {end}`)) {
+			if stoppingToo || strings.HasSuffix(pod, ",") {
+				all = append(all, r+"/"+pod)
+			}
+		}
+	}
+	return all
+}
+
+// pointNames points a name at each load balancer that has an address.
+func (f *fleet) pointNames() {
+	f.t.Helper()
+	for _, r := range f.regions() {
+		inGuide := map[string]string{"core-" + r + "-1-0": "core-" + r, "edge": r, "edge-quic": "quic-" + r}
+		for pair := range strings.FieldsSeq(f.read(r, "/api/v1/namespaces/barrage/services", `{range .items[*]}{.metadata.name}={.status.loadBalancer.ingress[*].ip} {end}`)) {
+			if service, ip, _ := strings.Cut(pair, "="); ip != "" {
+				f.lab("name", cmp.Or(inGuide[service], service)+".example.com", ip)
+			}
+		}
+	}
+}
+
+// hasMembers waits until exactly these core nodes answer, and each shard of each has them as its members.
+func (f *fleet) hasMembers(voters, learners string) {
+	f.t.Helper()
+	sorted := func(nodes []string) string { return strings.Join(slices.Sorted(slices.Values(nodes)), " ") }
+	f.wait(fmt.Sprintf("the voters %q and the learners %q", voters, learners), func() bool {
+		var status struct {
+			Unreachable []string
+			Nodes       []struct {
+				Shards []struct{ Voters, Nonvoters []string }
+			}
+		}
+		out, err := f.try("barrage core status -o json")
+		right := err == nil && json.Unmarshal([]byte(out), &status) == nil &&
+			len(status.Unreachable) == 0 && len(status.Nodes) == len(strings.Fields(voters+" "+learners))
+		for _, n := range status.Nodes {
+			right = right && len(n.Shards) > 0
+			for _, s := range n.Shards {
+				right = right && sorted(s.Voters) == voters && sorted(s.Nonvoters) == learners
+			}
+		}
+		if !right {
+			f.pause(2 * time.Second)
+		}
+		return right
+	})
+}
