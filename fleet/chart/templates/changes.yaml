@@ -45,8 +45,9 @@ a cluster, as in helm template and Argo CD, lookup finds nothing, so nothing is 
 {{- end }}
 {{- if $members }}
   {{- $steps := "" }}
+  {{- /* After a restore or a lost disk, the id of a node is its name and a number. */}}
   {{- range $members }}
-    {{- $steps = printf "%s\n  barrage core remove %s && %s wait pod/%s --for condition=Ready=false --timeout 2m && %s delete pvc data-%s --wait=false" $steps . $kubectl . $kubectl . }}
+    {{- $steps = printf "%s\n  barrage core remove $(barrage core status | grep -o '^%s[.0-9]*') && %s wait pod/%s --for condition=Ready=false --timeout 2m && %s delete pvc data-%s --wait=false" $steps . $kubectl . $kubectl . }}
   {{- end }}
   {{- $first := ternary "install with the earlier number, then " "" (empty $set) }}
   {{- fail (printf "core.replicas %v leaves out nodes that may still vote, so the others could lose their majority; %sremove them, and upgrade again:%s" $core.replicas $first $steps) }}

@@ -95,7 +95,7 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 			c[coreClaim+"0"], c[coreClaim+"1"], c[coreClaim+"2"], c[metricsAPI] = nil, nil, nil, nil
 		}}, "core.shards=4", ""},
 		"more":                  {nil, "core.replicas=5,backup.storage=1Ti", ""},
-		"fewer":                 {nil, "core.replicas=1", "barrage core remove barrage-core-2"},
+		"fewer":                 {nil, "core.replicas=1", "barrage core remove $(barrage core status | grep -o '^barrage-core-2[.0-9]*')"},
 		"fewer, only down":      {steps{unready}, "core.replicas=1", "delete pvc data-barrage-core-1"},
 		"fewer, still serving":  {steps{deleted}, "core.replicas=1", "lose their majority"},
 		"fewer, removed":        {steps{unready, deleted}, "core.replicas=1", ""},
