@@ -141,6 +141,15 @@ func TestWhatCannotChangeIsRefused(t *testing.T) {
 	}
 }
 
+func TestAnotherNamespaceIsNotTakenForAnOutage(t *testing.T) {
+	c := must(New(input("#more", "namespace: chat")))
+	l := healthy(c)
+	l.Core, l.NoCore = nil, "no core pod answers"
+	if p := must(c.Plan(l)); len(p.Refused) != 1 || len(p.Notes)+len(p.Unseen) > 0 {
+		t.Errorf("%+v", p)
+	}
+}
+
 func TestReshapingRestartsNothing(t *testing.T) {
 	for step, edits := range map[string][]string{
 		"remove the member core-eu-1-2": {"voters: 3", "voters: 1"},

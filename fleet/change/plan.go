@@ -63,6 +63,9 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 			c.planReshape(p, now, l, surplus)
 		}
 	}
+	if slices.ContainsFunc(p.Refused, func(r Refusal) bool { return r.Key == "namespace" }) {
+		return p, nil // l was read in the new namespace, where nothing runs
+	}
 	c.checkCore(p, l)
 	for _, cl := range c.Clusters().Clusters() {
 		c.checkCluster(p, cl.Name, l)
