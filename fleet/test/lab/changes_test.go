@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -165,10 +166,15 @@ func (f *fleet) pointNames() {
 	}
 }
 
+// incarnation ends the id of a node that has joined again.
+var incarnation = regexp.MustCompile(`\.\d+`)
+
 // hasMembers waits until exactly these core nodes answer, and each shard of each has them as its members.
 func (f *fleet) hasMembers(voters, learners string) {
 	f.t.Helper()
-	sorted := func(nodes []string) string { return strings.Join(slices.Sorted(slices.Values(nodes)), " ") }
+	sorted := func(nodes []string) string {
+		return incarnation.ReplaceAllString(strings.Join(slices.Sorted(slices.Values(nodes)), " "), "")
+	}
 	f.wait(fmt.Sprintf("the voters %q and the learners %q", voters, learners), func() bool {
 		var status struct {
 			Unreachable []string

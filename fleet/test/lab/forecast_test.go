@@ -114,7 +114,7 @@ func (f *fleet) crowds() {
 			f.pause(time.Second)
 			now = f.connections("us")
 			// Edges tolerate 3√mean too many, which is a third in so small a crowd.
-			return len(now) == most && slices.Max(now) <= mean*4/3+1 && slices.Min(now) >= mean/3
+			return len(now) == most && slices.Max(now) <= mean*4/3 && slices.Min(now) >= mean/2
 		})
 	})
 	// The clients that send messages connect now, to old and new edges, and stay when the
@@ -154,7 +154,7 @@ func (f *fleet) connections(region string) (counts []int) {
 
 const (
 	fewest = 2 // the min of each cluster's edges
-	most   = 5 // the max after scalesBy
+	most   = 4 // the max after scalesBy; even, because balancers give both nodes as many clients
 )
 
 func (f *fleet) shrinks() {

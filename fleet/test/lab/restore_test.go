@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -32,11 +33,12 @@ func (f *fleet) recovers() {
 	for _, c := range readTutorial(f.t, backupRunbook) {
 		f.sh(strings.Replace(c.text, "cronjob/backup", "cronjob/backup-settings", 1))
 	}
-	reader := f.serve("curl -sSN --cacert ../keys/public/ca.crt https://us.example.com/v1/rooms/lobby/events?token=" + f.token("eve", "chat"))
+	read := "curl -sSN --cacert ../keys/public/ca.crt https://us.example.com/v1/rooms/lobby/events?token=" + f.token("eve", "chat")
+	reader := f.serve(read)
 	carol := f.token("carol", "chat")
 	f.lobby(carol, `-d '{"text": "in no backup"}'`)
 	f.wait("the reader has the last message", func() bool { return strings.Contains(reader(), "in no backup") })
-	seen := len(reader())
+	ids := regexp.MustCompile(`(?m)^id: (.+)$`).FindAllStringSubmatch(reader(), -1)
 
 	f.step("all volumes lost", func() { f.losesVolumes(f.regions()...) })
 	f.step("restored", func() { f.follow("Restore") })
@@ -48,9 +50,11 @@ func (f *fleet) recovers() {
 	if got := f.lobby(f.token("mallory", "chat"), `-d '{"text": "hello"}'`); !strings.Contains(got, "banned") {
 		f.t.Errorf("a banned user publishes: %s", got)
 	}
+	// An edge without core ends its streams. The reader resumes as a browser does.
+	reader = f.serve(read + " -H 'Last-Event-ID: " + ids[len(ids)-1][1] + "'")
 	f.lobby(carol, `-d '{"text": "gadzooks, we are back"}'`)
 	f.wait("the reader has a gap, and then a masked message", func() bool {
-		_, after, _ := strings.Cut(reader()[seen:], "event: gap")
+		_, after, _ := strings.Cut(reader(), "event: gap")
 		return strings.Contains(after, "********, we are back")
 	})
 	if got := f.sh("barrage filter status"); !strings.Contains(got, "default") { // edges might only remember it
