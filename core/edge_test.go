@@ -34,6 +34,7 @@ type testEdge struct {
 	state      *rpc.ControlState // the newest one after the welcome
 	time       int64             // the shard's time in the last results
 	beats      int               // empty answers, which are heartbeats
+	survive    string            // of the newest welcome after the first
 
 	disconnects []*rpc.Disconnect
 	pieces      int // number of frames in which the disconnects came
@@ -113,6 +114,8 @@ func (e *testEdge) receive() {
 		switch f := m.GetFrame().(type) {
 		case nil:
 			e.beats++
+		case *rpc.AttachResponse_Welcome:
+			e.survive = f.Welcome.GetSurvive()
 		case *rpc.AttachResponse_State:
 			e.state = f.State
 		case *rpc.AttachResponse_Disconnects:

@@ -99,6 +99,44 @@ func TestRemovingANodeKeepsAMajority(t *testing.T) {
 	}
 }
 
+func TestEdgesLearnThatARegionIsNoLongerSurvived(t *testing.T) {
+	t.Parallel()
+	c := startSteadyCluster(t, 3)
+	n := c.leads(1)
+	eventually(t, "all shards have voters in three regions", func() bool {
+		for shard := range uint32(roomShards + 1) {
+			if len(n.Shard(shard).Status().GetVoters()) != 3 {
+				return false
+			}
+		}
+		return len(c.status(n).GetNodes()) == 3
+	})
+	e, f := c.attach(n, 7, 1), c.feed(n, 7)
+	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
+	e.publish(room, "ann", "k", "hello")
+	_ = e.published()
+	f.subscribe(room, 0, 0, 0)
+	before := f.subscribed()
+	if before.GetSurvive() != "region" || e.welcome.GetSurvive() != "region" {
+		t.Fatalf("the room survives %q, and the cluster %q", before.GetSurvive(), e.welcome.GetSurvive())
+	}
+	if res, err := c.operator(n).DropNode(t.Context(), &rpc.RemoveNode{Id: c.follows(1).Node()}); err != nil || res.GetCode() != 0 {
+		t.Fatal(res, err)
+	}
+	var update *rpc.RoomUpdate
+	for update.GetSurvive() != "zone" {
+		update = f.next().GetUpdate()
+	}
+	if update.GetEpoch() != before.GetEpoch() {
+		t.Errorf("the update is of another epoch: %v", update)
+	}
+	eventually(t, "the edge is told for the rooms that it does not read", func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return e.survive == "zone"
+	})
+}
+
 func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 	c, other := startCluster(t, 1), startCluster(t, 1)
 	stray := c.add()

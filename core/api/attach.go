@@ -66,10 +66,8 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 
 	state := stateCursor{changes: e.stateChanges}
 	state.sent, state.moved = s.shards.ForEdges()
-	err = stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
-		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state.sent.State, Survive: s.shards.PlacementSurvives(state.sent.State),
-		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.shards.Times(), Health: problems,
-	}}})
+	survive := s.shards.PlacementSurvives(state.sent.State)
+	err = stream.Send(s.welcome(state.sent.State, survive, problems))
 	sent := disconnectCursor{moved: ready}
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
@@ -78,6 +76,10 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		case <-beat.C:
 			if err = s.reportHealth(stream, &told); err == nil {
 				err = stream.Send(s.beat(hello.GetIncarnation()))
+			}
+			if now := s.shards.PlacementSurvives(state.sent.State); err == nil && now != survive {
+				survive = now
+				err = stream.Send(s.welcome(state.sent.State, survive, told.sent))
 			}
 		case <-told.recheck:
 			err = s.reportHealth(stream, &told)
@@ -104,6 +106,14 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		}
 	}
 	return err
+}
+
+// welcome is the first frame. It is sent again when survive changes, which edges of all versions understand.
+func (s *Server) welcome(state *rpc.ControlState, survive string, problems *rpc.Health) *rpc.AttachResponse {
+	return &rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
+		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: survive,
+		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.shards.Times(), Health: problems,
+	}}}
 }
 
 // read owns the receiving side of the stream. It returns nil if the edge continues in another attach.

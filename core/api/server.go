@@ -163,6 +163,7 @@ func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
 	defer comparer.Wait()
 	duty.Repeat(ctx, s.shards, shard, func() {
 		comparer.Check(ctx)
+		s.feeds.CheckVoters(shard)
 		if shard.ID() == shards.ControlID {
 			s.health.Check(ctx)
 			s.reportBackups()

@@ -34,6 +34,7 @@ type cursor struct {
 	corrupt     int           // consecutive reads that found damaged records
 	members     uint64        // as last sent
 	countsOnly  bool          // the same
+	survive     string        // the same
 	moderation  moderationCursor
 	postponed   bool // it is in feedWriter.bulk
 	behind      bool // it is in feedWriter.behind, or its page is being read

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -69,6 +70,13 @@ func (s *Server) Applied(shard uint32, e *room.Effects) { s.tails[shard].applied
 
 // Restored wakes all cursors of a shard whose state a snapshot has replaced.
 func (s *Server) Restored(shard uint32) { s.tails[shard].restored() }
+
+// CheckVoters tells the subscribers of a shard's rooms if a change of voters has changed what they survive.
+func (s *Server) CheckVoters(shard *replica.Shard) {
+	if tails := s.tails[shard.ID()]; tails != nil {
+		tails.setSurvive(s.shards.Survives(shard))
+	}
+}
 
 // Serve serves one edge's subscriptions until the stream ends.
 func (s *Server) Serve(stream rpc.Core_FeedServer) error {

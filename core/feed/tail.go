@@ -19,6 +19,8 @@ type tailCache struct {
 	rooms map[string]*tail
 	peak  shrink.Peak // of rooms
 	bytes int         // size of all tails
+
+	survive string // as last set
 }
 
 // A tail holds the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.

@@ -16,6 +16,7 @@ type update struct {
 	moderation   *rpc.ModerationState
 	reactions    []*rpc.ReactionCount
 	all          bool // the changes are unknown: send the room's current values
+	surviveOnly  bool // nothing has changed, except perhaps what the room survives; epoch is 0
 }
 
 // add merges a newer update into u. Joined and left users accumulate.
@@ -61,11 +62,29 @@ func (tc *tailCache) takeUpdate(c *cursor) (update, bool) {
 	defer tc.mu.Unlock()
 	u := c.update
 	c.update = update{}
-	return u, u.pending && (u.all || u.epoch == c.epoch)
+	return u, u.pending && (u.all || u.surviveOnly || u.epoch == c.epoch)
 }
 
 func (tc *tailCache) hasUpdate(c *cursor) bool {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	return c.update.pending
+}
+
+// setSurvive gives every cursor an update if the shard now survives another loss than before.
+func (tc *tailCache) setSurvive(survive string) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	if survive == tc.survive {
+		return
+	}
+	tc.survive = survive
+	for _, t := range tc.rooms {
+		for c := range t.subs {
+			if !c.update.pending {
+				c.update = update{pending: true, surviveOnly: true}
+			}
+			c.feed.mark(c)
+		}
+	}
 }

@@ -110,9 +110,10 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	}
 	c.answered, c.updated, c.members, c.countsOnly = true, time.Time{}, info.Members, info.CountsOnly
 	c.tails.place(c, info.Epoch, start+1, info.Head)
+	c.survive = w.s.shards.Survives(c.shard)
 	m := &rpc.Subscribed{
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members, CountsOnly: info.CountsOnly,
-		Policy: info.Policy, Survive: w.s.shards.Survives(c.shard), Start: start, Reactions: info.Reactions,
+		Policy: info.Policy, Survive: c.survive, Start: start, Reactions: info.Reactions,
 	}
 	if c.feed.moderationChanges {
 		m.ModerationChanges = c.moderation.start(info.Moderation, ask.GetSanctions())
@@ -196,6 +197,13 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 	if !ok {
 		return false, nil
 	}
+	survive := w.s.shards.Survives(c.shard)
+	if u.surviveOnly {
+		if survive == c.survive {
+			return false, nil
+		}
+		u.epoch, u.members, u.countsOnly = c.epoch, c.members, c.countsOnly
+	}
 	if u.all {
 		info, exists, _ := roomInfo(c)
 		if !exists || info.Epoch != c.epoch {
@@ -204,10 +212,10 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 		u.epoch, u.members, u.countsOnly, u.policy, u.reactions = info.Epoch, info.Members, info.CountsOnly, info.Policy, info.Reactions
 		u.moderation = cmp.Or(info.Moderation, &rpc.ModerationState{})
 	}
-	c.updated = now
+	c.updated, c.survive = now, survive
 	m := &rpc.RoomUpdate{
 		Room: c.room, Epoch: u.epoch, Members: u.members, CountsOnly: u.countsOnly, Joined: u.joined, Left: u.left, Policy: u.policy,
-		Survive: w.s.shards.Survives(c.shard), Reactions: u.reactions,
+		Survive: survive, Reactions: u.reactions,
 	}
 	switch {
 	case u.moderation == nil:
