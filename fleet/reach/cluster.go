@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
 )
 
 // A cluster says where to look for core pods.
@@ -41,6 +42,7 @@ func (c cluster) pods(ctx context.Context, only func(string) bool) (pods []pod, 
 	if err != nil {
 		return nil, err
 	}
+	ctx = klog.NewContext(ctx, klog.Logger{}) // or the library prints an error when a faster cluster cancels this search
 	list, err := client.Resource(corev1.SchemeGroupVersion.WithResource("pods")).Namespace(c.namespace).List(ctx, metav1.ListOptions{LabelSelector: c.selector})
 	if err != nil {
 		return nil, withRemedy(err, "list on pods", c.namespace)
