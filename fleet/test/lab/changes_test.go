@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -77,12 +78,13 @@ func (f *fleet) dropsRegion() {
 waves: [{regions: [eu], soak: 10s, %[1]s}, {regions: [ap], %[1]s}]
 regions:
   - {name: us, $patch: delete}
-  - {name: ap, clusters: [{name: ap-1, learners: 0, core: ["core-ap.example.com:7000", "core-ap-1-1.example.com:7000"]}]}
+  - {name: ap, clusters: [{name: ap-1, voters: 2, learners: 0, core: ["core-ap.example.com:7000", "core-ap-1-1.example.com:7000"]}]}
 `, gate))
 	if load.Moves < 2 {
 		f.t.Errorf("the two clients of us were not drained: %d moves, %d reconnects", load.Moves, load.Reconnects)
 	}
 	f.hasMembers("core-ap-1-0 core-ap-1-1 core-eu-1-0", "")
+	f.promises("zone")
 	if now := f.volume("us"); now == "" || now != volume {
 		f.t.Errorf("the volume %q was not kept: %q", volume, now)
 	}
@@ -91,25 +93,44 @@ regions:
 	}
 }
 
-// addsRegion adds us again, which takes a vote from ap. Its volume still has the data of a removed node.
+// addsRegion adds us as a new cluster, which takes a vote from ap. It has no folder, and its Flux
+// follows nothing. Only its Secrets are left, and the volume of a removed node.
 func (f *fleet) addsRegion() {
 	f.follow(asOperator)
+	f.sh(f.command("git checkout"))
+	f.suspend("us", "flux-system", true)
+	f.sh(`kubectl --context us-1 delete -f clusters/us/us-1/flux-system/gotk-sync.yaml -f clusters/us/us-1/barrage.yaml
+git rm --quiet -r clusters/us && git commit --quiet -S -m 'us is shut down' && git push --quiet origin HEAD:main`)
+	startFlux := func() {
+		f.sh("timeout 120 sh -c 'until git fetch --quiet origin main && git ls-tree FETCH_HEAD clusters/us | grep .; do sleep 1; done'")
+		f.sh(f.command("git checkout"))
+		f.sh(f.command("kubectl --context us-1 apply") + " --force-conflicts") // unlike a new Flux, this one has managed itself
+	}
 	f.reshapes("a region added, and a voter less in another", []string{"ap/core-ap-1-1"}, threeWaves+`
 regions:
   - {name: ap, clusters: [{name: ap-1, voters: 1, core: ["core-ap.example.com:7000"]}]}
   - name: us
     endpoints: ["wss://us.example.com/v1/ws", "quic://quic-us.example.com:443"]
     clusters: [{name: us-1, core: ["core-us.example.com:7000"], voters: 1, min: 2, max: 20}]
-`)
+`, startFlux)
 	f.hasMembers("core-ap-1-0 core-eu-1-0 core-us-1-0", "")
+	f.promises("region")
 	f.sh(f.clientsOf("us", "2s"))
 	f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints" | grep wss://us.example.com/`)
 	f.sh("barrage core compare")
 }
 
+// promises checks which loss an edge that has not restarted says that a new message survives.
+func (f *fleet) promises(loss string) {
+	f.t.Helper()
+	if got := f.lobby(f.token("carol", "chat"), `-d '{"text": "hello"}'`); !strings.Contains(got, `"survive":"`+loss) {
+		f.t.Errorf("want a message that survives the loss of a %s: %s", loss, got)
+	}
+}
+
 // reshapes plans a change and rolls it out under load. The pods whose REGION/NAME has a prefix
 // in leaving must go, and no other may restart.
-func (f *fleet) reshapes(what string, leaving []string, change string) account {
+func (f *fleet) reshapes(what string, leaving []string, change string, meanwhile ...func()) account {
 	f.t.Helper()
 	f.describe(change)
 	f.sh(f.command("barrage fleet plan"))
@@ -120,10 +141,15 @@ func (f *fleet) reshapes(what string, leaving []string, change string) account {
 	f.underLoad(what, func() {
 		ended := make(chan error, 1)
 		rollout := f.command("barrage fleet rollout")
-		go func() {
+		var running sync.WaitGroup
+		f.t.Cleanup(running.Wait) // it logs, also if the section fails first
+		running.Go(func() {
 			_, err := f.try(rollout)
 			ended <- err
-		}()
+		})
+		for _, do := range meanwhile {
+			do()
+		}
 		for len(ended) == 0 {
 			f.pointNames()
 			f.pause(time.Second)

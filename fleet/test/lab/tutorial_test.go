@@ -166,6 +166,7 @@ set -eo pipefail
 	}
 	cmd := exec.CommandContext(u.t.Context(), "bash", "-c", script)
 	cmd.SysProcAttr = &private
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // with its children
 	cmd.Env = append(os.Environ(), u.env...)
 	cmd.Dir = u.dir
 	var out bytes.Buffer
