@@ -55,7 +55,7 @@ func (b backupService) Take(req *rpc.BackupRequest, stream rpc.Backups_TakeServe
 	var failed error
 	go func() {
 		defer close(chunks)
-		failed = s.writeBackup(ctx, h, chunkWriter{chunks, ctx.Done()})
+		failed = s.writeBackup(ctx, h, &chunkWriter{chunks: chunks, stop: ctx.Done()})
 	}()
 	err := sendChunks(stream, chunks)
 	cancel()
@@ -101,12 +101,15 @@ func sendChunks(stream rpc.Backups_TakeServer, chunks <-chan []byte) error {
 type chunkWriter struct {
 	chunks chan<- []byte
 	stop   <-chan struct{}
+	// When the receiver takes a chunk, it has sent the one before. So two buffers are enough.
+	sending, free []byte
 }
 
-func (w chunkWriter) Write(p []byte) (int, error) {
+func (w *chunkWriter) Write(p []byte) (int, error) {
 	for chunk := range slices.Chunk(p, call.Window) {
+		w.sending, w.free = append(w.free[:0], chunk...), w.sending
 		select {
-		case w.chunks <- slices.Clone(chunk):
+		case w.chunks <- w.sending:
 		case <-w.stop:
 			return 0, context.Canceled
 		case <-time.After(backupStall):

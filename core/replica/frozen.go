@@ -36,8 +36,13 @@ func (s *Shard) Freeze(ctx context.Context) *Frozen {
 	return &Frozen{Reader: r, Closer: closer, Index: s.position.index, Term: s.position.term, shard: s, stop: ctx.Done()}
 }
 
-// Verify checks that the parts of the state fit together.
-func (f *Frozen) Verify() error { return f.shard.verify(f) }
+// Verify checks that the parts of the state fit together, unless this node has done so since it started.
+func (f *Frozen) Verify() error {
+	if f.shard.verified.Load() {
+		return nil
+	}
+	return f.shard.verify(f)
+}
 
 // Scan implements machine.Reader.
 func (f *Frozen) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {

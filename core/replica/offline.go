@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 )
 
-// offlineMemory is the size of an Offline's cache and memory table. It reads and writes each pair once, in order.
+// offlineMemory is the size of an Offline's memory table. It reads and writes each pair once, in order.
 const offlineMemory = 8 << 20
 
 // ErrNoMember is an error of Offline.Replay.
@@ -58,7 +58,7 @@ func Create(cfg Config, log *slog.Logger) (*Offline, error) {
 func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
 	cfg.Fatal = func(error) {} // see watched
 	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
-	cfg.CacheBytes, cfg.memTableBytes = offlineMemory, offlineMemory
+	cfg.CacheBytes, cfg.memTableBytes = 3*offlineMemory, offlineMemory // two memory tables count against the cache
 	n, err := openDir(cfg, log, nil)
 	return &Offline{node: n}, err
 }

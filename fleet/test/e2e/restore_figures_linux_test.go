@@ -30,7 +30,7 @@ const (
 func TestFullBackupFigures(t *testing.T) {
 	c := startCluster(t, clusterOptions{})
 	c.fillRooms(t, *backupMessages)
-	time.Sleep(150 * time.Second) // the messages become history: their keys expire, and the stores are compacted
+	c.latencies(t, func() { time.Sleep(150 * time.Second) }) // the messages become history: their keys expire, and the stores are compacted
 	follower := (c.leader(t) + 1) % coreCount
 	o, file := c.command(t, follower), filepath.Join(t.TempDir(), "backup")
 	var with, without []time.Duration
