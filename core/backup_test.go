@@ -115,7 +115,7 @@ func TestOnlyAStoredBackupCounts(t *testing.T) {
 		"status 302":           {"--out", store + "/moved?sig=secret"},
 		"has accepted nothing": {"--out", store + "/hangs?sig=secret", "--timeout", "5s"},
 		"signed URL":           {"--out", "s3://bucket/b"},
-		"is not a backup":      {"--out", writeFile(t, dir, "notes", "important")},
+		"never overwritten":    {"--out", writeFile(t, dir, "notes", "important")},
 		"needs a folder":       {"--out", filepath.Join(dir, "b"), "--keep", "2"},
 		"not a public key":     {"--out", dir, "--encrypt-to", "AGE-secret"},
 		"is empty":             {"--out", dir, "--encrypt-to", ""},

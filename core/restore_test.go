@@ -190,6 +190,22 @@ func TestAnErasureReachesMessagesThatOnlyABackupHas(t *testing.T) {
 	}
 }
 
+func TestRetractionsOutliveASecondRestoreOfTheSameHistory(t *testing.T) {
+	t.Parallel()
+	list := writeFile(t, t.TempDir(), "list", offline(t, "inspect", frozenSettings, "--erasures"))
+	c, n, _ := restoreFrom(t, frozenAll, "--erase", list)
+	e, newer := c.attach(n, 8, 1), t.TempDir()
+	lobby := roomOf(t, e.welcome.GetState(), 1, "lobby")
+	e.send(moderateCommand(t, &rpc.Moderate{Room: lobby, Actor: "mod", Rank: 2, Action: "retract", Seq: 5}))
+	e.published()
+	c.command(n, "backup", "--out", newer, "--only", "settings")
+	c, n, said := restoreFrom(t, frozenAll+","+newer)
+	c.shows(n, lobby, "ann retracted", "eve retracted", "troll hello", "spam hello", "liz retracted", "restore ", "restore (purges ann and 7)", "restore (purges eve and 8)")
+	if !strings.Contains(said, "before an earlier restore") {
+		t.Errorf("there is no warning:\n%s", said)
+	}
+}
+
 func TestEachShardComesFromItsBestSource(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)

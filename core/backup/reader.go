@@ -22,7 +22,7 @@ type Damage struct {
 }
 
 func (d *Damage) Error() string {
-	return fmt.Sprintf("bytes %d to %d: %s; use another copy, or an older backup", d.From, d.To, d.What)
+	return fmt.Sprintf("bytes %d to %d: %s; for a damaged file, use another copy or an older backup", d.From, d.To, d.What)
 }
 
 // A Reader reads and checks a backup.
@@ -43,7 +43,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{from: from, sum: crc32.Checksum([]byte(Magic), castagnoli)}
 	err := r.read(len(Magic))
 	if d, ok := errors.AsType[*Damage](err); ok && d.To < int64(len(Magic)) || err == nil && string(r.content) != Magic {
-		return nil, r.damage("this is not a backup of Barrage, or its beginning is damaged")
+		return nil, r.damage("this does not begin like a backup of Barrage: unpack or decode it if you have packed it")
 	}
 	if err == nil {
 		err = r.next()

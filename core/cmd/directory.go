@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -38,7 +39,7 @@ func renew(ctx context.Context, c *cli.Call, o *renewOptions) error {
 
 type setAsideOptions struct {
 	Data string `yaml:"data" value:"DIR" help:"data directory of a stopped core node"`
-	Name string `yaml:"name" value:"NAME" help:"the data goes to DIR/set-aside-NAME; empty: the time"`
+	Name string `yaml:"name" value:"NAME" help:"the data goes to DIR/set-aside-NAME, with a number if that exists; empty: the time"`
 }
 
 func (o *setAsideOptions) Validate() error {
@@ -53,6 +54,9 @@ func (o *setAsideOptions) Validate() error {
 
 // setAside is "barrage core set-aside".
 func setAside(_ context.Context, c *cli.Call, o *setAsideOptions) error {
+	if _, err := os.Stat(o.Data); err != nil {
+		c.Warnf("%v; check --data", err)
+	}
 	to, err := datadir.SetAside(o.Data, cmp.Or(o.Name, time.Now().UTC().Format("20060102T150405Z")))
 	switch result := map[string]string{"data": o.Data, "moved_to": to}; {
 	case err != nil:

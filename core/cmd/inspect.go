@@ -21,6 +21,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 const aboutSources = `
@@ -72,8 +74,14 @@ func inScratch(parent string, f func(dir string) error) error {
 	return explainFull(errors.Join(f(dir), os.RemoveAll(dir)))
 }
 
+type inspectOptions struct {
+	SourceOptions `yaml:",inline"`
+
+	Erasures bool `yaml:"erasures" help:"print only the erased users, as a list for restore --erase"`
+}
+
 // inspect is "barrage core inspect".
-func inspect(ctx context.Context, c *cli.Call, o *SourceOptions) error {
+func inspect(ctx context.Context, c *cli.Call, o *inspectOptions) error {
 	return inScratch("", func(scratch string) error {
 		all, err := o.open(c, scratch)
 		if err != nil {
@@ -91,8 +99,21 @@ func inspect(ctx context.Context, c *cli.Call, o *SourceOptions) error {
 				}
 			}
 		}
+		if o.Erasures {
+			return errors.Join(append(errs, printErasures(c, all), all.Close())...)
+		}
 		printed := c.Print(map[string]any{"sources": append([]*restore.Source{}, all.List...)}, func(w io.Writer) error { return printSources(w, all.List) })
 		return errors.Join(append(errs, printed, all.Close())...)
+	})
+}
+
+func printErasures(c *cli.Call, all *restore.Sources) error {
+	list := append([]*rpc.Erasure{}, all.Erasures()...)
+	return c.Print(map[string]any{"erasures": list}, func(w io.Writer) (err error) {
+		for i := 0; i < len(list) && err == nil; i++ {
+			_, err = fmt.Fprintln(w, list[i].GetUser(), operator.Printable(list[i].GetRooms()), "#", human.Time(time.UnixMilli(list[i].GetTimeMs())))
+		}
+		return err
 	})
 }
 

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -143,6 +145,7 @@ func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, 
 			return err
 		}
 	}
+	b.Erasures = append(b.Erasures, all.Erasures()...)
 	if b.Plan, err = restore.NewPlan(all.List, b.Now); err != nil {
 		return err
 	}
@@ -181,8 +184,14 @@ func printPlan(w io.Writer, b *restore.Build) error {
 	}
 	fmt.Fprintf(t, "\nWhat will be missing:\n  - %s\n", strings.Join(b.Plan.Missing, "\n  - "))
 	fmt.Fprintf(t, "All rooms get new epochs, so clients get a gap. The first node will be %s at %s.\n", shards.BaseName(b.Node.ID), b.Node.Address)
-	if len(b.Erasures) > 0 {
-		fmt.Fprintf(t, "The list has %s to erase.\n", human.Count(len(b.Erasures), "user", "users"))
+	listed := map[string]int{} // by pattern
+	for _, e := range b.Erasures {
+		if e.GetTimeMs() == 0 {
+			listed[e.GetRooms()]++
+		}
+	}
+	for _, rooms := range slices.Sorted(maps.Keys(listed)) {
+		fmt.Fprintf(t, "The list erases %s in the rooms that match %q.\n", human.Count(listed[rooms], "user", "users"), rooms)
 	}
 	for _, warning := range b.Plan.Warnings {
 		fmt.Fprintln(t, "Warning:", warning)
@@ -200,7 +209,10 @@ func readErasures(path string) (list []*rpc.Erasure, _ error) {
 	}
 	for i, line := range strings.Split(text, "\n") {
 		words := strings.Fields(line)
-		if len(words) == 0 || strings.HasPrefix(words[0], "#") { // no id begins with it
+		if comment := slices.IndexFunc(words, func(w string) bool { return w[0] == '#' }); comment >= 0 { // no id or room begins with it
+			words = words[:comment]
+		}
+		if len(words) == 0 {
 			continue
 		}
 		e := &rpc.Erasure{User: words[0], Rooms: append(words, "*")[1]}

@@ -4,9 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -74,17 +71,4 @@ func (c *Control) loadErasure(key []byte) bool {
 	}
 	c.erasures = binary.BigEndian.Uint64(key[1:])
 	return true
-}
-
-// Erasures reads the recorded erasures, the oldest first.
-func Erasures(r machine.Reader) (list []*rpc.Erasure, err error) {
-	err = machine.Each(r, keyErasure, keyErasure+1, func(key, value []byte) error {
-		content, err := machine.OpenValue(key, value)
-		if err != nil {
-			return err
-		}
-		list = append(list, &rpc.Erasure{})
-		return proto.Unmarshal(content, list[len(list)-1])
-	})
-	return list, err
 }

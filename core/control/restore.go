@@ -11,8 +11,9 @@ import (
 
 // A Census collects what the stored pairs of control hold.
 type Census struct {
-	Audit, Erasures uint64
-	Sum             uint64 // of hashes of the pairs; it can be compared within one process
+	Erasures []*rpc.Erasure // the oldest first
+	Audit    uint64
+	Sum      uint64 // of hashes of the pairs; it can be compared within one process
 
 	control *Control
 }
@@ -33,7 +34,8 @@ func (c *Census) Add(key, value []byte) error {
 	case keyAudit:
 		c.Audit++
 	case keyErasure:
-		c.Erasures++
+		c.Erasures = append(c.Erasures, &rpc.Erasure{})
+		return proto.Unmarshal(content, c.Erasures[len(c.Erasures)-1])
 	case keyChunk:
 	default:
 		return c.control.loadPair(key, content)

@@ -56,7 +56,7 @@ type Build struct {
 	Plan     *Plan
 	Node     Node
 	Replaces []string       // further clusters whose edges should follow
-	Erasures []*rpc.Erasure // in addition to those that control has recorded
+	Erasures []*rpc.Erasure // see room.Restore.Finish
 	Now      time.Time
 	Log      *slog.Logger
 
@@ -99,17 +99,15 @@ func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Memb
 	if err := copyPart(ctx, from, store.Put, store); err != nil {
 		return err
 	}
-	erasures, err := control.Erasures(store)
-	if err = cmp.Or(err, compare(store, b.Plan.Shards[0])); err != nil {
+	if err := compare(store, b.Plan.Shards[0]); err != nil {
 		return err
 	}
-	erasures = append(erasures, b.Erasures...)
 	renewal := control.Renewal{
 		Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node, DayMS: b.Now.UnixMilli(),
 		Detail: fmt.Sprintf("cluster %s from the data of cluster %s at %s", m.Cluster, from.source.Cluster, from.Time.Format(time.RFC3339)),
 	}
 	for _, c := range b.Plan.Shards[1:] {
-		tables, err := b.fillRooms(ctx, node, c, erasures)
+		tables, err := b.fillRooms(ctx, node, c)
 		if err != nil {
 			return fmt.Errorf("shard %d: %w", c.ID, err)
 		}
@@ -118,7 +116,7 @@ func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Memb
 	return control.Renew(store, renewal)
 }
 
-func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice, erasures []*rpc.Erasure) (tables *rpc.ControlState, _ error) {
+func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice) (tables *rpc.ControlState, _ error) {
 	store, err := node.NewShard(c.ID)
 	if err != nil {
 		return nil, err
@@ -135,7 +133,7 @@ func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice, 
 		err = compare(store, c)
 	}
 	if err == nil {
-		err = x.Finish(erasures)
+		err = x.Finish(b.Erasures)
 	}
 	b.Repeated += x.Repeated
 	return x.Tables, err

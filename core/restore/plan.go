@@ -50,6 +50,11 @@ func NewPlan(sources []*Source, now time.Time) (*Plan, error) {
 		}
 	}
 	p.describe(now)
+	for _, s := range sources {
+		if s.Cluster != newest.Cluster {
+			p.Warnings = append(p.Warnings, s.Name+" is from before an earlier restore. Sources are not merged: its settings are not used, even those that the earlier restore has lost")
+		}
+	}
 	return p, nil
 }
 

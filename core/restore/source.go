@@ -51,6 +51,7 @@ type Part struct {
 
 	source            *Source
 	state             *rpc.ControlState // of control
+	erasures          []*rpc.Erasure    // of control
 	history, settings uint64            // as in room.Census
 }
 
@@ -83,6 +84,9 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 		if _, err := datadir.ReadMember(name); !errors.Is(err, os.ErrNotExist) {
 			return all.addDirectory(ctx, name)
 		}
+		for _, path := range location.Renamed(name) {
+			all.Log.Warn("a backup with a name of your own is not used with its folder; name the file to use it", "file", path)
+		}
 	}
 	files, err := location.Find(ctx, name, all.Stdin, all.Scratch)
 	for i := 0; i < len(files) && err == nil; i++ {
@@ -91,6 +95,19 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 		}
 	}
 	return err
+}
+
+// Erasures returns the erasures that any of the sources has recorded, each once.
+func (all *Sources) Erasures() (list []*rpc.Erasure) {
+	seen := map[string]bool{}
+	for _, s := range all.List {
+		for _, e := range s.Shards[0].erasures {
+			if id := fmt.Sprintln(e.GetUser(), e.GetRooms(), e.GetTimeMs()); !seen[id] {
+				seen[id], list = true, append(list, e)
+			}
+		}
+	}
+	return list
 }
 
 // Close closes the sources.
@@ -205,9 +222,9 @@ func (p *Part) count(each func(visitor) error) error {
 	if state.GetCluster() == "" {
 		return errNoCluster
 	}
-	p.Time, p.state, p.settings = time.UnixMilli(day).UTC(), state, c.Sum
+	p.Time, p.state, p.erasures, p.settings = time.UnixMilli(day).UTC(), state, c.Erasures, c.Sum
 	p.Counts = Counts{
-		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: c.Erasures,
+		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)),
 		Policies: len(state.GetPolicies().GetPolicies()), WordLists: len(state.GetFilters()), Webhooks: len(state.GetWebhooks().GetWebhooks()),
 	}
 	return nil

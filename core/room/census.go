@@ -8,8 +8,8 @@ import (
 )
 
 // The kinds of keys that a backup of the settings has, in order. Beside the settings these are the clock with the
-// level, and the retractions and purges, which a restore repeats on older history.
-var settingsBackup = []byte{keyAudit, keyClock, keyPolicies, keySanction, keyTombstone, keySlow, keyPurge, keyPatterns}
+// level, and the retractions and purges, which a restore repeats on older history, with the shift of their epochs.
+var settingsBackup = []byte{keyAudit, keyClock, keyPolicies, keyEpochShift, keySanction, keyTombstone, keySlow, keyPurge, keyPatterns}
 
 // isSetting reports whether a kind of key holds what people have decided. Such a key needs no room.
 func isSetting(kind byte) bool {

@@ -32,6 +32,9 @@ type Restore struct {
 	// Repeated counts the retractions and purges that Finish has added to the history.
 	Repeated int
 
+	// By how much earlier restores have shifted the epochs. These differ if one lies between the two sources.
+	historyShift, settingsShift uint64
+
 	shard *Shard
 	later []*rpc.Moderate // retractions and purges that the history lacks
 }
@@ -40,6 +43,9 @@ type Restore struct {
 func (x *Restore) AddHistory(key, value []byte) error {
 	if x.NewerSettings && isSetting(key[0]) {
 		return nil
+	}
+	if key[0] == keyEpochShift {
+		return readUvarint(key, value, &x.historyShift)
 	}
 	key, value, err := move(key, value, x.Index-x.OldIndex)
 	if err != nil {
@@ -53,16 +59,30 @@ func (x *Restore) AddSetting(key, value []byte) error {
 	switch kind := key[0]; {
 	case isSetting(kind), kind == keyClock && x.OldIndex == 0:
 		return x.Store.Put(key, value)
+	case kind == keyEpochShift:
+		return readUvarint(key, value, &x.settingsShift)
 	case kind == keyTombstone, kind == keyPurge:
 		return x.noteRetraction(key, value)
 	}
 	return nil
 }
 
-// noteRetraction keeps a retraction or a purge if it is newer than the history of its room.
-func (x *Restore) noteRetraction(key, value []byte) error {
+func readUvarint(key, value []byte, into *uint64) error {
 	content, err := machine.OpenValue(key, value)
+	*into, _ = binary.Uvarint(content)
+	return err
+}
+
+// epochShift returns by how much the epochs are shifted after this restore.
+func (x *Restore) epochShift() uint64 { return x.historyShift + x.Index - x.OldIndex }
+
+// noteRetraction keeps a retraction or a purge if the history has its room, but not the retraction itself.
+func (x *Restore) noteRetraction(key, value []byte) error {
+	key, value, err := move(key, value, x.epochShift()-x.settingsShift)
 	if err != nil {
+		return err
+	}
+	if known, _, err := x.Store.Get(key); err != nil || slices.Equal(known, value) {
 		return err
 	}
 	epoch, name, rest, _ := cutRoomKey(key[1:])
@@ -72,7 +92,7 @@ func (x *Restore) noteRetraction(key, value []byte) error {
 		return err
 	}
 	r, err := openRoom(roomKey, stored)
-	if by, _ := binary.Uvarint(content); err != nil || r.epoch != epoch+x.Index-x.OldIndex || by <= r.head {
+	if err != nil || r.epoch != epoch {
 		return err
 	}
 	if key[0] == keyPurge {
@@ -93,7 +113,7 @@ func (x *Restore) Finish(erasures []*rpc.Erasure) error {
 	if err := x.shard.Load(x.Store); err != nil {
 		return err
 	}
-	for _, step := range []func() error{x.readTables, x.keepEventIDs, x.endLeases, x.retractLater} {
+	for _, step := range []func() error{x.readTables, x.storeShifts, x.endLeases, x.retractLater} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -113,15 +133,15 @@ func (x *Restore) readTables() error {
 	return errors.Join(read(keyPolicies, t.Policies), read(keyPatterns, t.Sanctions), read(keyWebhooks, t.Webhooks))
 }
 
-func (x *Restore) keepEventIDs() error {
-	if x.shard.outbox == nil {
-		return nil
+func (x *Restore) storeShifts() error {
+	x.shard.batch = x.Store
+	if x.shard.put([]byte{keyEpochShift}, uvarint(x.epochShift())); x.shard.outbox == nil {
+		return x.Store.Commit()
 	}
 	earlier, err := readShifts(x.Store)
 	if err != nil {
 		return err
 	}
-	x.shard.batch = x.Store
 	x.shard.put([]byte{keyShifts}, earlier.encodeAfter(x.Index-x.OldIndex, x.shard.outbox))
 	return x.Store.Commit()
 }
@@ -154,7 +174,9 @@ func (x *Restore) retractLater() error {
 			continue
 		case code == protocol.OK:
 			x.Repeated++
-		case code != protocol.NotFound && code != protocol.Trimmed && code != protocol.Future: // with these, the history lacks the message
+		case code == protocol.NotFound, code == protocol.Trimmed, code == protocol.Future, code == protocol.BadArgument:
+			// The history lacks the message, or has a retraction at its seq.
+		default:
 			return fmt.Errorf("%s in room %s: %s", m.Action, m.Room, code)
 		}
 		x.later, wait = x.later[1:], 0

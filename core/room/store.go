@@ -49,9 +49,10 @@ import (
 //	f length user until rooms  in the rooms of a pattern, events of members up to the time until (uvarint) have no display
 //	                           name. The value is empty
 //
-// After a restore, at any level, because older releases skip it:
+// After a restore, at any level, because older releases skip them:
 //
 //	g                          by how much the numbers of events were shifted: see shifts
+//	q                          by how much all restores together have shifted the epochs (uvarint)
 //
 // Every value has a checksum (machine.EndValue).
 const (
@@ -81,6 +82,8 @@ const (
 
 	keyReactions = 'i'
 	keyReacted   = 'j'
+
+	keyEpochShift = 'q'
 
 	keyPause = 'z'
 )

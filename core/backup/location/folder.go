@@ -54,9 +54,20 @@ func newestIn(dir string) (paths []string, err error) {
 		paths = append(paths, slices.Max(all[series]))
 	}
 	if err == nil && len(paths) == 0 {
-		err = fmt.Errorf("%s has neither a node's data nor backups with the names that barrage gives them: name the files", dir)
+		err = fmt.Errorf("%s has neither a node's data nor backups with the names that barrage gives them: name the files, or a folder within it, such as set-aside-TIME", dir)
 	}
 	return paths, err
+}
+
+// Renamed returns the backups in a folder that Find does not consider.
+func Renamed(dir string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // Find reports the error
+	for _, e := range entries {
+		if path := filepath.Join(dir, e.Name()); e.Type().IsRegular() && e.Name()[0] != '.' && seriesOf(e.Name()) == "" && isBackupFile(path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 func (t Target) storeInFolder(h backup.Header, write func(io.Writer) error) (string, error) {

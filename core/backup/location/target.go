@@ -59,8 +59,8 @@ func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer
 			return "", err
 		}
 		return t.Name, errors.Join(write(f), f.Close())
-	case err == nil && info.Size() > 0 && !isBackupFile(t.Name):
-		return "", fmt.Errorf("%s exists and is not a backup: choose another name", t.Name)
+	case err == nil && info.Size() > 0: // it may be the last good backup of a cluster that has since lost its data
+		return "", fmt.Errorf("%s exists, and is never overwritten: choose another name, or a folder with --keep", t.Name)
 	}
 	if linked, err := filepath.EvalSymlinks(t.Name); err == nil {
 		return t.Name, t.storeFile(linked, write)

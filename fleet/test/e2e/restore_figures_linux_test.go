@@ -32,13 +32,13 @@ func TestFullBackupFigures(t *testing.T) {
 	c.fillRooms(t, *backupMessages)
 	c.latencies(t, func() { time.Sleep(150 * time.Second) }) // the messages become history: their keys expire, and the stores are compacted
 	follower := (c.leader(t) + 1) % coreCount
-	o, file := c.command(t, follower), filepath.Join(t.TempDir(), "backup")
+	o, folder := c.command(t, follower), t.TempDir()
 	var with, without []time.Duration
 	for spent := time.Duration(0); spent < backupMeasured; {
 		var took time.Duration
 		with = append(with, c.latencies(t, func() {
 			before, most := memoryDuring(c.cores[follower].pid(), func() {
-				took, _ = measure(t, o.bin, "core", "backup", "--out", file, "--server", o.server, "--tls", o.dir)
+				took, _ = measure(t, o.bin, "core", "backup", "--out", folder, "--server", o.server, "--tls", o.dir)
 			})
 			t.Logf("the node had %d MB before, and at most %d MB", before, most)
 		})...)
@@ -52,7 +52,7 @@ func TestFullBackupFigures(t *testing.T) {
 
 	c.loseCores(t)
 	began := time.Now()
-	_, out := measure(t, o.bin, "core", "restore", "--from", file, "--data", filepath.Join(c.dir, "c1"), "--node", "c1", "--yes")
+	_, out := measure(t, o.bin, "core", "restore", "--from", folder, "--data", filepath.Join(c.dir, "c1"), "--node", "c1", "--yes")
 	says(t, out, fmt.Sprint(backupRooms+1, " rooms"))
 	launch(t, c.cores[0])
 	waitReady(t, c.edges...)
