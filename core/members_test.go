@@ -50,6 +50,25 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 	}
 }
 
+// A drill begins a moment after it is announced, and its node still answers then.
+func TestRemovingANodeCountsWithADrill(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	op := c.operator(c.nodes[0])
+	eventually(t, "the drill is announced", func() bool {
+		_, _ = op.StartDrill(t.Context(), &rpc.PutDrill{Drill: &rpc.Drill{Part: rpc.PartCore, Name: "n3", ForMs: 120_000}})
+		state, _ := c.nodes[0].State()
+		return state.GetDrill() != nil
+	})
+	eventually(t, "the removal is refused", func() bool {
+		res, err := op.DropNode(t.Context(), &rpc.RemoveNode{Id: "n2"})
+		if err == nil && res.Err() == nil {
+			t.Fatal("n2 was removed")
+		}
+		return protocol.Code(res.GetCode()) == protocol.Forbidden
+	})
+}
+
 func TestRemovingANodeKeepsAMajority(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 3)

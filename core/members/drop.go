@@ -33,7 +33,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 	}
 	defer m.changing.Unlock()
 	nodes, _ := m.cfg.Statuses(ctx)
-	if err := safeToDrop(nodes, id); err != nil {
+	if err := safeToDrop(nodes, id, m.drill()); err != nil {
 		return call.Refusal(protocol.Forbidden, err.Error()), nil
 	}
 	by := call.Actor(ctx)
@@ -67,6 +67,15 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 		}
 	}
 	return m.control.Change(ctx, &rpc.ControlCommand{Actor: by, Op: &rpc.ControlCommand_RemoveNode{RemoveNode: &rpc.RemoveNode{Id: id}}}), nil
+}
+
+// drill returns the drill that is running or about to begin, or nil.
+func (m *Manager) drill() *rpc.Drill {
+	d := m.shards.State().GetDrill()
+	if now, _ := m.shards.Control().Time(); now >= rpc.DrillEnd(d) {
+		return nil
+	}
+	return d
 }
 
 // dropSelf asks another node to remove this one. A removed node receives no more entries of its shards, so it could
@@ -118,13 +127,15 @@ func (m *Manager) isGone(id string) bool {
 }
 
 // safeToDrop returns an error if a node cannot be removed safely. A majority of the remaining voters of each shard
-// must have answered.
-func safeToDrop(answered []*rpc.NodeStatus, id string) error {
+// must have answered, and must be spared by the drill, which may be nil.
+func safeToDrop(answered []*rpc.NodeStatus, id string, drill *rpc.Drill) error {
 	alive := map[string]bool{}
 	voters := map[uint32][]string{}
 	newest := map[uint32]uint64{}
 	for _, n := range answered {
-		alive[n.GetNode().GetId()] = true
+		node := n.GetNode()
+		_, cut := rpc.DrillFarEnd(drill, node.GetRegion())
+		alive[node.GetId()] = !cut && !rpc.DrillHits(drill, node.GetRegion(), rpc.PartCore, node.GetId())
 		for _, sh := range n.GetShards() { // use the member list of the node that has applied most
 			if _, ok := voters[sh.GetShard()]; !ok || sh.GetAppliedIndex() > newest[sh.GetShard()] {
 				voters[sh.GetShard()], newest[sh.GetShard()] = sh.GetVoters(), sh.GetAppliedIndex()
@@ -145,6 +156,8 @@ func safeToDrop(answered []*rpc.NodeStatus, id string) error {
 		switch {
 		case left == 0:
 			return fmt.Errorf("%s is the last voter of shard %d: add another node first", id, shard)
+		case up < left/2+1 && drill != nil:
+			return fmt.Errorf("without %s, shard %d could lose its majority during the running drill: wait until that has ended", id, shard)
 		case up < left/2+1:
 			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, up, left, shard)
 		}

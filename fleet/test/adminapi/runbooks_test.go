@@ -187,7 +187,7 @@ func (s *site) partition(t *testing.T) {
 	s.eu.until(t, "GET /v1/replicas", "", http.StatusOK, "unreachable:[core-ap]")
 	s.us.until(t, "GET /v1/drill", "", http.StatusOK, "running:true", "part:partition")
 	s.us.until(t, "POST /v1/drill", cut, http.StatusConflict, "drill_running")
-	s.eu.until(t, "DELETE /v1/nodes/core-us", "", http.StatusConflict, "only 1 of the remaining 2 voters")
+	s.eu.until(t, "DELETE /v1/nodes/core-us", "", http.StatusConflict, "during the running drill")
 
 	s.us.change(t, "DELETE /v1/drill", "", "end_drill", "the link between eu and ap is restored")
 	for _, o := range []*office{s.eu, s.ap} {
