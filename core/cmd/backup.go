@@ -152,7 +152,7 @@ func (t *taking) run(ctx context.Context) error {
 	}
 	cancel()
 	select {
-	case <-done:
+	case <-done: //nolint:errcheck // it only says that it was cancelled
 	case <-time.After(cleanUpFor):
 	}
 	return err

@@ -73,7 +73,7 @@ func TestTheNewestBackupsAreRestoredFromAnotherCluster(t *testing.T) {
 	out, err := w.restore(Restore{Sources: Sources{Identity: []byte(key.String()), Erase: []byte("ann\n")}}, -1)
 	w.check(err)
 	w.runs()
-	for _, want := range []string{newer, "will be missing", "1 user to erase", "WARNING", "core-eu-1-0.core.barrage.svc.eu-1.example.com:7000"} {
+	for _, want := range []string{newer, "will be missing", "erases 1 user", "WARNING", "core-eu-1-0.core.barrage.svc.eu-1.example.com:7000"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in:\n%s", want, out)
 		}

@@ -111,7 +111,7 @@ func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
 		if list := fmt.Sprint(page); err != nil || strings.Contains(list, "leaves") || !strings.Contains(list, "comes") || !strings.Contains(list, "troll") {
 			return fmt.Errorf("the members are %s: %w", list, err)
 		}
-		_, err = comes.publish(t, "gadzooks")
+		_, err = comes.room.Publish(ctx, client.Message{Text: "gadzooks"})
 		return err
 	})
 	comes.refused(t, "zounds", protocol.Blocked)
