@@ -200,7 +200,7 @@ func (k task) fails(evidence string) {
 	err := k.cmd.Wait()
 	out := k.log.String()
 	k.f.t.Logf("the rollout said\n%s", indent(out))
-	if err == nil || !strings.Contains(out, "was rolled back by") || !strings.Contains(out, evidence) || strings.Contains(out, "wave 2") {
+	if err == nil || !strings.Contains(out, "was rolled back by") || !strings.Contains(out, evidence) || strings.Contains(out, "us-1: moved to") {
 		k.f.t.Errorf("%v: want %q", err, evidence)
 	}
 }
