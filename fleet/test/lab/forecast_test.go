@@ -51,6 +51,13 @@ func (f *fleet) foresees() {
 	server := f.background("prometheus --log.level=error --config.file=" + dir + "/prometheus.yml --storage.tsdb.path=" + dir + "/data --web.listen-address=" + address)
 	defer server.stop()
 
+	// At the end, Flux undoes the restart below by another one. The next section must not see that.
+	defer func() {
+		f.within(3*time.Minute, "only the described predictors run", func() bool {
+			return !strings.Contains(f.read("us", fleetPods, "{.items[*].metadata.annotations}"), "restartedAt")
+		})
+		f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
+	}()
 	for _, part := range []string{"barrage-edge", "barrage-predictor"} {
 		f.suspend("us", part, true)
 		defer f.suspend("us", part, false) // otherwise Flux would undo these changes
