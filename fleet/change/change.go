@@ -71,10 +71,12 @@ func New(in Input) (c *Change, err error) {
 	if c.nowFiles, err = render.Render(c.now, in.Components); err != nil {
 		return nil, err
 	}
-	if now, err := Read(c.nowFiles); err != nil || !now.SameShape(c.have) {
+	now, err := Read(c.nowFiles)
+	if err != nil || !now.SameShape(c.have) {
 		c.refused.addf("patches", "use voters, learners and core.storage instead", "a patch changes the number of core nodes or their disks")
 		return c, err
 	}
+	c.refused.nodeServices(c.have, now) // leaving nodes still vote during the waves
 	for _, name := range c.leaving {
 		emptied, err := render.Emptied(c.all, name, in.Components)
 		if err != nil {
@@ -93,8 +95,7 @@ func (c *Change) reshapes() bool {
 // after the waves, because their rollback could not shrink it.
 func (c *Change) backupGrowsFrom() config.Bytes {
 	if b := c.in.Want.Backup; c.have[b.Cluster] != nil {
-		const id = "PersistentVolumeClaim/backups"
-		if from := requested(c.have[b.Cluster].objects[id]["spec"]); from < requested(c.want[b.Cluster].objects[id]["spec"]) {
+		if from := requested(c.have[b.Cluster].objects[backupClaim]["spec"]); from < requested(c.want[b.Cluster].objects[backupClaim]["spec"]) {
 			return config.Bytes(from)
 		}
 	}

@@ -81,7 +81,7 @@ func contains(t *testing.T, got any, want string) {
 
 func TestEveryKeyHasARule(t *testing.T) {
 	keys := map[string]bool{}
-	eachKey(reflect.ValueOf(*edited()), "", "", func(key, _ string, _ any) { keys[key] = true })
+	eachKey(reflect.ValueOf(*edited()), "", "", func(key, _ string, _ reflect.Value) { keys[key] = true })
 	for key := range keys {
 		if rules[key].effect == "" {
 			t.Errorf("decide what a change of %s does to a running fleet, and add it to the rules", key)
@@ -124,6 +124,8 @@ var refused = []refusal{
 	{"regions.clusters.core", "learners: 1, core: [", "voters: 2, core: ['us-b:7000', ", "still has the address"},
 	{"regions.clusters.domain", "eu-1.example", "eu.example", ""},
 	{"services", "#more", "services: {edge: {class: other}}", ""},
+	{"services", "#more", "services: {core: {type: ClusterIP}}", "learner-us-1-0 would lose the LoadBalancer"},
+	{"patches", "#more", withoutService, "learner-us-1-0 would lose the LoadBalancer"},
 	{"patches", "#more", patch("replace", "replicas", "1"), ""},
 	{"patches", "#more", patch("replace", "volumeClaimTemplates/0/spec/resources/requests/storage", "90Gi"), ""},
 	{"patches", "#more", patch("replace", "persistentVolumeClaimRetentionPolicy/whenScaled", "Delete"), "could be deleted"},

@@ -33,7 +33,10 @@ type folder struct {
 
 type object = map[string]any
 
-const coreFile = "/core/objects.yaml"
+const (
+	coreFile    = "/core/objects.yaml"
+	backupClaim = "PersistentVolumeClaim/backups"
+)
 
 // Read returns the layout of rendered files.
 func Read(files render.Files) (Layout, error) {

@@ -35,11 +35,14 @@ type Storage struct {
 	Claims map[string]Claim // by node
 	Sets   map[string]int64 // bytes in the template of each StatefulSet
 	Pods   []string         // of core nodes and edges
+
+	Backups *Claim // nil: there is none
 }
 
-// A Claim is the volume of a core node.
+// A Claim is the volume of a core node, or of the backups.
 type Claim struct {
-	Requested, Capacity int64  // bytes; no capacity: it is not bound
+	Requested, Capacity int64 // bytes; no capacity: it is not bound
+	Class               string
 	Fixed               string // why it cannot grow
 	Leaving             string // id of the member that a rollout was about to remove
 }
@@ -154,6 +157,12 @@ func (c *Change) surplus(l Live) (ids, foreign []string) {
 
 // NeedsStorage reports whether Plan needs Cluster.Storage. Next always does.
 func (c *Change) NeedsStorage() bool { return c.reshapes() || c.in.Began != nil }
+
+// AddsBackupClaim reports whether Plan also wants one cluster's Storage, which may have that claim from before.
+func (c *Change) AddsBackupClaim(cluster string) bool {
+	has := func(f *folder) bool { return f != nil && f.objects[backupClaim] != nil }
+	return has(c.want[cluster]) && !has(c.have[cluster])
+}
 
 // needsCore reports whether members change, or may have changed since the reshaping began.
 func (c *Change) needsCore() bool {

@@ -46,7 +46,7 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 		if was := c.earlier(func(*spec.Fleet) bool { return true }); was == nil {
 			p.Unseen = append(p.Unseen, "the earlier description: the repository has no valid fleet/fleet.yaml, so only the rendered files are compared")
 		} else {
-			p.Keys = changedKeys(was, c.in.Want)
+			p.Keys = c.changedKeys(was)
 			p.Refused.fixed("name", cmp.Or(c.have[sorted(c.have)[0]].fixed["name"], was.Name), c.in.Want.Name)
 		}
 	}
@@ -58,6 +58,7 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
+		p.Notes = append(p.Notes, firstServices(c.have, now)...)
 		c.planWaves(p, now, l)
 		if p.Reshapes {
 			c.planReshape(p, now, l, surplus)
@@ -69,6 +70,7 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 	c.checkCore(p, l)
 	for _, cl := range c.Clusters().Clusters() {
 		c.checkCluster(p, cl.Name, l)
+		c.checkBackupClaim(p, cl.Name, l.Clusters[cl.Name])
 	}
 	return p, nil
 }
@@ -100,6 +102,7 @@ func (c *Change) planWaves(p *Plan, now Layout, l Live) {
 					continue
 				}
 				changed, step.Restarts = append(changed, cl.Name), append(step.Restarts, replaced...)
+				notice = append(notice, losses(cl.Name, c.have[cl.Name], now[cl.Name])...)
 				if slices.Contains(replaced, cl.Name+"/edge") {
 					notice = append(notice, "those of "+cl.Name+" reconnect and resume")
 				}
@@ -246,10 +249,20 @@ func (c *Change) checkCluster(p *Plan, name string, l Live) {
 				p.Notes = append(p.Notes, n.Name+" has a volume from before; it gets an empty one, and the old one is retained")
 			}
 		case name == c.in.Want.Backup.Cluster && c.backupGrowsFrom() > 0 && claim.Fixed != "": // both have the cluster's class
-			p.Refused.addf("backup.storage", "create a larger claim, and name it in backup.claim", "the volume cannot grow: %s", claim.Fixed)
+			p.Refused.addf("backup.storage", ownClaim, "the volume cannot grow: %s", claim.Fixed)
 		case want.storage > max(have.storage, claim.Capacity) && claim.Fixed != "":
-			p.Refused.addf("core.storage", "set allowVolumeExpansion if the driver supports it, or remove the cluster and add it again with a class that does", "the volume of %s cannot grow: %s", n.Name, claim.Fixed)
+			p.Refused.addf("core.storage", "set allowVolumeExpansion if the driver supports it, or remove the cluster and add it again with a class that does"+lendVoters, "the volume of %s cannot grow: %s", n.Name, claim.Fixed)
 		}
+	}
+}
+
+func (c *Change) checkBackupClaim(p *Plan, name string, seen Cluster) {
+	switch {
+	case !c.AddsBackupClaim(name):
+	case seen.Storage == nil:
+		p.Unseen = append(p.Unseen, "whether "+name+" has a claim backups from before: "+seen.NoStorage)
+	case seen.Storage.Backups != nil:
+		p.Refused.retained(name, *seen.Storage.Backups, c.want[name].objects[backupClaim])
 	}
 }
 

@@ -56,6 +56,9 @@ func ForRender(have Layout, f *spec.Fleet, made render.Files) (Refusals, error) 
 	for _, name := range sorted(want) {
 		all.sameFlux(have[name], want[name])
 	}
+	if slices.ContainsFunc(all, func(r Refusal) bool { return r.Key == "patches" }) {
+		return all, nil // a rollout would refuse it too
+	}
 	const remedy = "use barrage fleet rollout, which does that"
 	if gone := have.without(want); len(gone) > 0 {
 		all.addf("regions", remedy, "core must remove its members %s before their pods stop", names(gone))
@@ -77,6 +80,7 @@ func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
 		_, c := f.Cluster(name)
 		if (is.voters != c.Voters || is.learners != c.Learner) && (was == nil || !slices.Equal(was.nodes, is.nodes)) {
 			all.addf("patches", "set the cluster's voters and learners instead", "a patch changes the core nodes of %s", name)
+			continue
 		}
 		keys := []string{"name", "namespace", "git.url", "git.branch"}
 		if was != nil {
@@ -95,6 +99,7 @@ func refusals(have, want Layout, f *spec.Fleet) (all Refusals) {
 		}
 	}
 	all.addresses(have, want)
+	all.nodeServices(have, want)
 	return all
 }
 
@@ -111,6 +116,9 @@ func (all *Refusals) sameFlux(was, is *folder) {
 // itself says; without it, the earlier files have to do.
 func (all *Refusals) placement(have, want Layout, f *spec.Fleet, actual map[string]string) {
 	for _, name := range sorted(want) {
+		if len(want[name].nodes) == 0 {
+			continue // a patch has removed them, and with them these keys
+		}
 		was := actual
 		if was == nil {
 			was = cmp.Or(have[name], have[sorted(have)[0]]).fixed
@@ -156,20 +164,26 @@ func (all *Refusals) immutable(was, is *folder) {
 		if a == nil {
 			continue
 		}
-		kind, _, _ := strings.Cut(id, "/")
+		kind, name, _ := strings.Cut(id, "/")
+		remedy := replaceCluster
+		if id == backupClaim { // claims outlast the removal of their cluster
+			remedy = "keep it, or " + ownClaim
+		} else if kind == "PersistentVolumeClaim" {
+			remedy = "keep it, or use a claim with another name"
+		}
 		for _, field := range map[string][]string{
 			"Deployment": {"selector"}, "StatefulSet": {"selector", "serviceName", "podManagementPolicy", "ordinals"},
 			"PersistentVolumeClaim": {"storageClassName", "accessModes"},
 		}[kind] {
 			if !reflect.DeepEqual(at(a, field), at(b, field)) {
-				all.addf(id, replaceCluster, "its %s cannot change while it is in use", field)
+				all.addf(id, remedy, "its %s cannot change while it is in use", field)
 			}
 		}
-		if at(a, "type") == spec.LoadBalancer && at(b, "type") == spec.LoadBalancer && text(a, "loadBalancerClass") != text(b, "loadBalancerClass") {
+		if otherClass(was.objects[id], is.objects[id]) && !slices.ContainsFunc(was.nodes, func(n spec.Node) bool { return n.Name == name }) {
 			all.addf("services", "drain the region, roll out type: ClusterIP, and then the new class", "Kubernetes refuses another class for %s", id)
 		}
 		if from, to := requested(a), requested(b); to < from {
-			all.addf(id, "keep the size, or use a claim with another name", "a volume cannot shrink from %s to %s", size(from), size(to))
+			all.addf(id, remedy, "a volume cannot shrink from %s to %s", size(from), size(to))
 		}
 	}
 	if is.storage < was.storage {
@@ -211,6 +225,19 @@ func (all *Refusals) keepsData(was, is *folder) {
 		if exposed(was.objects[id]) && is.objects[id] == nil {
 			all.addf("objects", "keep it for one more rollout, which protects it", "Flux would delete %s with its data", id)
 		}
+	}
+}
+
+// retained refuses a claim for backups that does not fit the one that the cluster has kept.
+func (all *Refusals) retained(cluster string, old Claim, want object) {
+	const remedy = "set backup.claim: backups instead of backup.storage to use it as it is, or " + ownClaim
+	switch to, class := requested(want["spec"]), text(want, "spec", "storageClassName"); {
+	case class != "" && class != old.Class:
+		all.addf("backup.storage", remedy, "%s still has the claim backups, whose class %q cannot become %q", cluster, old.Class, class)
+	case to < old.Requested:
+		all.addf("backup.storage", remedy, "%s still has the claim backups, which cannot shrink from %s to %s", cluster, size(old.Requested), size(to))
+	case to > old.Requested && old.Fixed != "":
+		all.addf("backup.storage", remedy, "%s still has the claim backups, which cannot grow: %s", cluster, old.Fixed)
 	}
 }
 

@@ -1,11 +1,6 @@
 package change
 
-import (
-	"reflect"
-	"strings"
-
-	"github.com/barrage-im/barrage/fleet/spec"
-)
+import "strings"
 
 // A rule says what a change of a key does. With a remedy, the change is refused, and the
 // effect is the reason.
@@ -13,7 +8,11 @@ type rule struct{ effect, remedy string }
 
 const (
 	newFleet       = "start a new fleet from a backup (barrage fleet restore)"
-	replaceCluster = "keep it, or remove the cluster in one rollout and add it again in the next"
+	replaceCluster = "keep it, or " + addAgain
+	addAgain       = "remove the cluster in one rollout and add it again in the next" + lendVoters
+	lendVoters     = "; give its voters to another cluster meanwhile, so that their number stays odd"
+	ownClaim       = "create another claim, and set backup.claim instead of backup.storage"
+	inWaves        = "applied wave by wave"
 )
 
 // rules has every key of a description, without the indexes of lists.
@@ -33,7 +32,7 @@ var rules = func() map[string]rule {
 	add(rule{"core keeps the value with which it was created", "keep that value, or start a new, empty fleet"}, "core", "shards survive home")
 	add(rule{"a volume keeps its class", replaceCluster}, "core "+cluster, "storage_class")
 	add(rule{"Flux would never see a rollout there", "change only this key, run barrage fleet render, and push that commit to the new place and then to the old one"}, "git", "url branch")
-	add(rule{"that would delete or take over the cluster's Flux", "keep it, or remove the cluster, delete its folder and its Flux objects, and add it again"}, "flux "+cluster+".flux", "existing namespace")
+	add(rule{"that would delete or take over the cluster's Flux", "keep it, or remove the cluster, delete its folder and its Flux objects, and add it again" + lendVoters}, "flux "+cluster+".flux", "existing namespace")
 	add(rule{"the cluster's folder and its nodes are known by this name", replaceCluster}, "regions "+cluster, "name")
 	add(rule{"the other nodes would lose it before they learn the new address", "point the old name to the new place in DNS, or replace the node"}, cluster, "core domain")
 
@@ -44,13 +43,13 @@ var rules = func() map[string]rule {
 	local := rule{effect: "only barrage fleet itself uses it"}
 	add(local, "", "version.tag waves "+cluster+".context")
 
-	waves := rule{effect: "applied wave by wave"}
+	waves := rule{effect: inWaves}
 	add(waves, "version", "image digest")
 	add(waves, "git", "secret signers interval")
 	add(waves, "flux", "service_account provider registry images policy pull webhook alerts alert_key timeout")
 	add(waves, "secrets", "decryption certificates issuer public_issuer")
 	add(waves, "core edge", "cpu memory")
-	add(waves, "edge", "per_pod drain before_drain api filter_keys admission.address admission.secret admission.connect")
+	add(waves, "edge", "per_pod drain before_drain api admission.address admission.secret admission.connect")
 	add(waves, "federation", "replicas webhooks")
 	add(waves, "predictor", "mode prometheus autoscaler lead max events")
 	add(waves, "tracing", "share rate names collector protocol")
@@ -62,45 +61,8 @@ var rules = func() map[string]rule {
 	}
 	add(rule{effect: waves.effect + "; the rules of the other keys also hold for the resulting objects"}, " "+cluster, "patches objects")
 	add(rule{effect: waves.effect + "; tokens that no longer match are refused"}, "edge federation", "keys jwks jwks_allow issuer issuers audience")
+	add(rule{effect: waves.effect + "; new edges refuse word lists that none of these keys has signed"}, "edge", "filter_keys")
 	add(rule{effect: waves.effect + "; pages that are no longer listed cannot connect"}, "edge", "origins")
 	add(rule{effect: waves.effect + "; clients may need another address"}, "", "edge.tls edge.service edge.node_port regions.endpoints services "+cluster+".services")
 	return all
 }()
-
-// A Key is a key that differs from the description that runs.
-type Key struct {
-	Key    string `json:"key"`
-	Effect string `json:"effect"`
-}
-
-// changedKeys leaves out clusters that come or go, and keys that can be refused. Steps and
-// refusals name those.
-func changedKeys(was, is *spec.Fleet) []Key {
-	before, keys := map[string]any{}, []Key{}
-	eachKey(reflect.ValueOf(*was), "", "", func(_, place string, value any) { before[place] = value })
-	eachKey(reflect.ValueOf(*is), "", "", func(key, place string, value any) {
-		if old, had := before[place]; had && !reflect.DeepEqual(old, value) && rules[key].remedy == "" {
-			keys = append(keys, Key{place, rules[key].effect})
-		}
-	})
-	return keys
-}
-
-// eachKey visits the values of a description. place is the key with the names of region and cluster.
-func eachKey(v reflect.Value, key, place string, visit func(key, place string, value any)) {
-	switch {
-	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			if tag := v.Type().Field(i).Tag.Get("yaml"); tag != "" {
-				name, _, _ := strings.Cut(tag, ",")
-				eachKey(v.Field(i), strings.Trim(key+"."+name, "."), strings.Trim(place+"."+name, "."), visit)
-			}
-		}
-	case key == "regions" || key == "regions.clusters":
-		for i := range v.Len() {
-			eachKey(v.Index(i), key, place+"["+v.Index(i).FieldByName("Name").String()+"]", visit)
-		}
-	default:
-		visit(key, place, v.Interface())
-	}
-}

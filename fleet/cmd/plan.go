@@ -163,7 +163,7 @@ func (s *survey) cluster(ctx context.Context, r *row) change.Cluster {
 	for name, pods := range r.Replicas {
 		c.Replicas[name] = pods.Wanted
 	}
-	if s.NeedsStorage() {
+	if s.NeedsStorage() || s.AddsBackupClaim(r.Cluster) {
 		ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 		defer cancel()
 		v, err := s.volumes(r.Cluster)

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -192,4 +194,36 @@ func TestARefusedChangeWritesNothing(t *testing.T) {
 		t.Error("something was written")
 	}
 	must(t, "render", w.desc, "--out", w.work, "--fresh")
+}
+
+func TestAMissingBranchHasARemedy(t *testing.T) {
+	w := newWorld(t)
+	w.save(strings.Replace(w.text(), "git:\n", "git:\n  branch: other\n", 1))
+	_, err := w.run("plan", "--kubeconfig", w.kubeconfig)
+	if err == nil || !strings.Contains(err.Error(), "has no branch other; correct git.branch") {
+		t.Errorf("got %v", err)
+	}
+	_, noRepo := rollout.Clone(t.Context(), t.TempDir(), "main", t.TempDir(), "")
+	var coded interface{ ExitCode() int }
+	if errors.As(errors.Join(err, noRepo), &coded) {
+		t.Errorf("the command exits with git's %d", coded.ExitCode())
+	}
+}
+
+func TestThePlanReadsARetainedClaimOfBackups(t *testing.T) {
+	w := newWorld(t)
+	api := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		var items string
+		if strings.HasSuffix(r.URL.Path, "/persistentvolumeclaims") {
+			items = `{"metadata": {"name": "backups"}, "spec": {"resources": {"requests": {"storage": "9Gi"}}}}`
+		}
+		out.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(out, `{"apiVersion": "v1", "kind": "PersistentVolumeClaimList", "items": [%s]}`, items)
+	}))
+	defer api.Close()
+	kubeconfig := gittest.Write(t, t.TempDir(), "kubeconfig", fmt.Sprintf("clusters: [{name: eu, cluster: {server: %q}}]\ncontexts: [{name: eu-1, context: {cluster: eu}}]", api.URL))
+	w.save(w.text() + "backup: {cluster: eu-1, storage: 5GiB}\n")
+	if out, err := w.run("plan", "--kubeconfig", kubeconfig); err == nil || !strings.Contains(err.Error(), "cannot shrink from 9Gi to 5Gi") {
+		t.Errorf("%v: %s", err, out)
+	}
 }

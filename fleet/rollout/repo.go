@@ -66,6 +66,10 @@ type Repo struct {
 func Clone(ctx context.Context, remote, branch, dir, sign string) (*Repo, error) {
 	r := &Repo{dir: dir, branch: branch, sign: sign}
 	if _, err := git(ctx, "", "clone", "--quiet", "--branch", branch, "--single-branch", "--", remote, dir); err != nil {
+		if strings.Contains(err.Error(), "not found in upstream") {
+			return nil, fmt.Errorf("%w: %s has no branch %s; correct git.branch, or push the rendered files there. "+
+				"To move a running fleet, change only that key, run barrage fleet render, and push that commit to the new branch and then to the old one", ErrUnreachable, redacted(remote), branch)
+		}
 		return nil, fmt.Errorf("%w: branch %s of %s: %w", ErrUnreachable, branch, redacted(remote), err)
 	}
 	if _, err := r.git(ctx, "var", "GIT_COMMITTER_IDENT"); err != nil { // no identity is set, for example in a container
@@ -106,6 +110,9 @@ func run(ctx context.Context, dir string, stdin io.Reader, args ...string) ([]by
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		if errors.Is(err, exec.ErrNotFound) {
 			return nil, errors.New("git is not installed")
+		}
+		if exit, is := errors.AsType[*exec.ExitError](err); is {
+			err = errors.New(exit.Error()) // git's exit code must not become ours
 		}
 		return nil, fmt.Errorf("git %s: %w: %s", args[0], err, strings.TrimSpace(stderr.String()))
 	}

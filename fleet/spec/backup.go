@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
@@ -79,6 +80,8 @@ func (c *checker) backupTarget(b Backup) {
 		c.bad("backup.storage", "use 1GiB or more")
 	case b.Claim != "" && !domain.MatchString(name):
 		c.bad("backup.claim", "%q: want the name of a PersistentVolumeClaim", name)
+	case strings.HasPrefix(b.Claim, "data-core-") || strings.HasPrefix(b.Claim, "data-learner-"):
+		c.bad("backup.claim", "%q is a core node's own disk, which backups would fill and be lost with: name another claim, or set storage instead", name)
 	case b.URLSecret != "" && !domain.MatchString(name):
 		c.bad("backup.url_secret", "want the name of a Secret, not the URL itself")
 	case b.URLSecret != "" && c.f.Has("backup.keep"):

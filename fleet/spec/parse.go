@@ -209,6 +209,9 @@ func (c *checker) flux() {
 	if x.Images && x.Policy == "" {
 		c.bad("flux.images", "set flux.policy too: the range of versions to use, such as 1.x")
 	}
+	if !x.Images && x.Policy != "" {
+		c.warn("flux.policy", "it has no effect: set flux.images: true, or remove it")
+	}
 	if x.Provider != "" && (!x.Images || !slices.Contains([]string{"aws", "gcp", "azure"}, x.Provider)) {
 		c.bad("flux.provider", "%q: use aws, gcp or azure, with flux.images", x.Provider)
 	}

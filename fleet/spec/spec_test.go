@@ -68,6 +68,7 @@ func TestMistakesInAFleet(t *testing.T) {
 		"a collector's key":  {"core:\n", "tracing: {collector: 'https://me:key@example.com'}\ncore:\n", "the URL contains a user or password"},
 		"a protocol":         {"core:\n", "tracing: {protocol: http}\ncore:\n", `tracing.protocol: "http": use http/protobuf or grpc`},
 		"webhooks":           {"core:\n", "federation: {webhooks: all}\ncore:\n", `federation.webhooks: "all": use public or private`},
+		"a node's disk":      {"core:\n", "backup: {cluster: eu-1, claim: data-core-eu-1-0}\ncore:\n", "a core node's own disk"},
 		"nobody delivers":    {"core:\n", "federation: {webhooks: public, replicas: 0}\ncore:\n", "set federation.replicas to 1 or more"},
 	} {
 		text := strings.Replace(good(t), c.old, c.new, 1)
@@ -89,6 +90,13 @@ func TestQUICNeedsTheEdgesOwnCertificate(t *testing.T) {
 	_, err := Parse("fleet.yaml", []byte(strings.Replace(text, "  per_pod: 20000\n", "  per_pod: 20000\n  tls: false\n", 1)))
 	if err == nil || !strings.Contains(err.Error(), "fleet.yaml:23: regions[0].endpoints: QUIC and WebTransport are always encrypted") {
 		t.Errorf("without TLS: %v", err)
+	}
+}
+
+func TestAPolicyWithoutImagesWarns(t *testing.T) {
+	f, err := Parse("fleet.yaml", []byte(good(t)+"flux: {policy: 1.x}\n"))
+	if err != nil || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].Error(), "flux.policy: it has no effect") {
+		t.Errorf("%+v: %v", f, err)
 	}
 }
 

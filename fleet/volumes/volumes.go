@@ -3,6 +3,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -57,6 +58,9 @@ func (c *Cluster) Read(ctx context.Context) (*change.Storage, error) {
 				Requested: claim.Spec.Resources.Requests.Storage().Value(), Capacity: claim.Status.Capacity.Storage().Value(),
 				Fixed: c.whyFixed(ctx, claim.Spec.StorageClassName), Leaving: claim.Annotations[leavingMark],
 			}
+		} else if claim.Name == "backups" {
+			class := claim.Spec.StorageClassName
+			s.Backups = &change.Claim{Requested: claim.Spec.Resources.Requests.Storage().Value(), Class: *cmp.Or(class, new("")), Fixed: c.whyFixed(ctx, class)}
 		}
 	}); err != nil {
 		return nil, err
