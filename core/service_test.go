@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -229,12 +228,11 @@ func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) {
 	_ = e.published()
 	client := rpc.NewCoreClient(c.dial(c.nodes[0], pki.Edge, "edge"))
 	var wg sync.WaitGroup
-	var short atomic.Int64
 	for range 200 {
 		wg.Go(func() {
 			page, err := client.ReadHistory(t.Context(), &rpc.HistoryRequest{Room: room, Limit: 1000})
 			if err != nil || page.GetCount() < 200 {
-				short.Add(1)
+				t.Errorf("a read has %d messages, code %s: %v", page.GetCount(), protocol.Code(page.GetCode()), err)
 			}
 		})
 	}
@@ -245,9 +243,6 @@ func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) {
 		t.Error(err)
 	}
 	wg.Wait()
-	if n := short.Load(); n > 0 {
-		t.Errorf("%d reads failed or were truncated", n)
-	}
 }
 
 func TestABadProposalDoesNotBreakARelay(t *testing.T) {

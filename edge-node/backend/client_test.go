@@ -105,7 +105,8 @@ func TestHTTPSConnectionsAreKept(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if n := connections.Load() - before; n != 1 {
+		// With HTTP/1, net/http drops a connection if its writer gets no CPU for 50 ms after the answer.
+		if n := connections.Load() - before; n > 5 || http2 && n != 1 {
 			t.Errorf("HTTP/2 %t: 20 requests took %d connections", http2, n)
 		}
 	}
