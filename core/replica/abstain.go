@@ -70,40 +70,6 @@ func (s *Shard) mayElect(candidate []byte, end logEnd) bool {
 	return complete
 }
 
-// screen is the goroutine that passes requests on to Raft, for a replica that has started with an abstention.
-func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
-	for {
-		var call raft.RPC
-		select {
-		case call = <-s.trans.Consumer():
-		case <-ctx.Done():
-			return
-		}
-		switch req := call.Command.(type) {
-		case *raft.RequestPreVoteRequest:
-			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
-				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
-				continue
-			}
-		case *raft.RequestVoteRequest:
-			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
-				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
-				continue
-			}
-		case *raft.AppendEntriesRequest:
-			if s.abstention.isSet() && reachesEnd(req) {
-				call.RespChan = s.watchRefill(call.RespChan)
-			}
-		}
-		select {
-		case to <- call:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // reachesEnd reports whether a request goes up to the end of the leader's log. Raft fills a request if there are more
 // entries. Shortened requests, and those of notifyCommit, may end anywhere; they have no Leader.
 func reachesEnd(req *raft.AppendEntriesRequest) bool {

@@ -289,22 +289,7 @@ func TestASnapshotForARemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 	c.put(1, "after the snapshot")
 	c.equal(1)
 
-	s := leader.Shard(1)
-	all, err := s.snaps.List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	meta, data, err := s.snaps.Open(all[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer data.Close()
-	trans := shardTransport{transport: transport{s.trans, s.node, s.proposer.far, s.logs, s.beats, &s.followers}, shard: s}
-	err = trans.InstallSnapshot("removed", raft.ServerAddress(successor.cfg.Address), &raft.InstallSnapshotRequest{
-		RPCHeader: s.header(), SnapshotVersion: meta.Version, Term: s.raft.CurrentTerm(), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
-		Size: meta.Size, Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
-	}, &raft.InstallSnapshotResponse{}, data)
-	if err == nil {
+	if _, err := holdSnapshot(t, leader)("removed", successor); err == nil {
 		t.Error("the snapshot was sent")
 	}
 	c.put(1, "later")

@@ -143,9 +143,7 @@ func (s *Shard) startRaft() (err error) {
 	trans := shardTransport{
 		transport: transport{NetworkTransport: s.trans, node: n, far: s.proposer.far, logs: s.logs, beats: s.beats, followers: &s.followers},
 		shard:     s,
-	}
-	if s.abstention.isSet() {
-		trans.screened = make(chan raft.RPC)
+		screened:  make(chan raft.RPC),
 	}
 	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, trans); err != nil {
 		return err
@@ -156,9 +154,7 @@ func (s *Shard) startRaft() (err error) {
 		return s.raft.Shutdown()
 	})
 	s.start = s.raft.LastIndex()
-	if trans.screened != nil {
-		n.run(func(ctx context.Context) { s.screen(ctx, trans.screened) })
-	}
+	n.run(func(ctx context.Context) { s.screen(ctx, trans.screened) })
 	return nil
 }
 

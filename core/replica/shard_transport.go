@@ -19,15 +19,10 @@ import (
 type shardTransport struct {
 	transport
 	shard    *Shard
-	screened chan raft.RPC // nil: Raft gets the requests directly
+	screened chan raft.RPC // see screen.go
 }
 
-func (t shardTransport) Consumer() <-chan raft.RPC {
-	if t.screened != nil {
-		return t.screened
-	}
-	return t.transport.Consumer()
-}
+func (t shardTransport) Consumer() <-chan raft.RPC { return t.screened }
 
 func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
@@ -92,8 +87,8 @@ func saysUnfit(heartbeat *raft.AppendEntriesResponse) bool { return heartbeat.No
 
 // InstallSnapshot keeps the entries that the follower needs after the snapshot: see retention.go.
 func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	// Raft makes a last attempt to reach a node that it has removed. If a successor has that address by now, an old
-	// snapshot would erase the entries that the successor has stored since.
+	// Raft makes a last attempt to reach a node that it has removed. If a successor has that address by now, it
+	// would get a snapshot with members among which it is missing.
 	if slices.ContainsFunc(t.shard.Peers(), func(p Peer) bool { return p.Address == string(target) && p.ID != string(id) }) {
 		return fmt.Errorf("%s was replaced by another node at %s", id, target)
 	}

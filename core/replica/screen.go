@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"context"
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// screen is the goroutine that passes requests on to Raft. It answers those that Raft would get wrong: requests for a
+// vote during an abstention (abstain.go), and repetitions of what this replica already has.
+func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+	for {
+		var call raft.RPC
+		select {
+		case call = <-s.trans.Consumer():
+		case <-ctx.Done():
+			return
+		}
+		switch req := call.Command.(type) {
+		case *raft.RequestPreVoteRequest:
+			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
+				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
+				continue
+			}
+		case *raft.RequestVoteRequest:
+			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
+				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
+				continue
+			}
+		case *raft.AppendEntriesRequest:
+			if s.abstention.isSet() && reachesEnd(req) {
+				call.RespChan = s.watchRefill(call.RespChan)
+			}
+			s.skipTruncated(req)
+		case *raft.InstallSnapshotRequest:
+			// Raft would erase the whole log, with the newer entries that this replica has confirmed.
+			if s.hasSnapshot(ctx, to, req) {
+				_, err := io.Copy(io.Discard, call.Reader)
+				call.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: err == nil}, err)
+				continue
+			}
+			if ctx.Err() != nil { // Raft has not answered
+				return
+			}
+		}
+		select {
+		case to <- call:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// hasSnapshot reports whether this replica has the entry at which a snapshot ends. It asks Raft, so that the answer
+// includes the requests that Raft is still working on.
+func (s *Shard) hasSnapshot(ctx context.Context, to chan<- raft.RPC, req *raft.InstallSnapshotRequest) bool {
+	if req.LastLogIndex == 0 {
+		return false
+	}
+	// The first probe may wait behind another snapshot, which skipTruncated sees only the second time.
+	for range 2 {
+		probe := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm}
+		s.skipTruncated(probe)
+		answer := make(chan raft.RPCResponse, 1)
+		select {
+		case to <- raft.RPC{Command: probe, RespChan: answer}:
+		case <-ctx.Done():
+			return false
+		}
+		select {
+		case a := <-answer:
+			if resp, ok := a.Response.(*raft.AppendEntriesResponse); !ok || resp.Success || resp.LastLog < req.LastLogIndex {
+				return ok && resp.Success
+			}
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return false
+}
+
+// skipTruncated removes the part of a request that lies before the log, in this replica's snapshot. That part is
+// committed, so it equals the leader's. Raft would refuse the request, because it cannot compare it. This happens when
+// the answer to the first entries after a snapshot is lost.
+func (s *Shard) skipTruncated(req *raft.AppendEntriesRequest) {
+	if req.PrevLogEntry >= s.raft.LastIndex() {
+		return
+	}
+	first, err := s.logs.FirstIndex()
+	if err != nil || first > 0 && first <= req.PrevLogEntry {
+		return
+	}
+	snapshots, err := s.snaps.List()
+	if err != nil || len(snapshots) == 0 {
+		return
+	}
+	truncated := snapshots[0].Index
+	if first > 0 {
+		truncated = min(truncated, first-1)
+	}
+	skipped, rest := logEnd{req.PrevLogTerm, req.PrevLogEntry}, req.Entries
+	for len(rest) > 0 && rest[0].Index <= truncated {
+		skipped, rest = logEnd{rest[0].Term, rest[0].Index}, rest[1:]
+	}
+	if skipped.Index == 0 || skipped.Index > truncated || skipped.Term > snapshots[0].Term { // a later term belongs to another history
+		return
+	}
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, skipped.Index+uint64(len(rest)))
+	req.PrevLogEntry, req.PrevLogTerm, req.Entries = 0, 0, rest
+}

@@ -1,0 +1,93 @@
+package replica
+
+import (
+	"bytes"
+	"io"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// holdSnapshot reads the leader's snapshot now, and returns the function that sends it later.
+func holdSnapshot(t *testing.T, leader *member) func(id string, to *member) (bool, error) {
+	s := leader.Shard(1)
+	all, _ := s.snaps.List()
+	meta, stream, err := s.snaps.Open(all[0].ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+	data, err := io.ReadAll(stream)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(id string, to *member) (bool, error) {
+		var resp raft.InstallSnapshotResponse
+		trans := shardTransport{transport: transport{s.trans, s.node, s.proposer.far, s.logs, s.beats, &s.followers}, shard: s}
+		err := trans.InstallSnapshot(raft.ServerID(id), raft.ServerAddress(to.cfg.Address), &raft.InstallSnapshotRequest{
+			RPCHeader: s.header(), SnapshotVersion: meta.Version, Term: s.raft.CurrentTerm(), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
+			Size: meta.Size, Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
+		}, &resp, bytes.NewReader(data))
+		return resp.Success, err
+	}
+}
+
+// joinedBySnapshot returns a leader, and a learner whose log begins after a snapshot.
+func joinedBySnapshot(t *testing.T) (c *cluster, leader, learner *member) {
+	c, leader = one(t, nil)
+	c.put(1, "before")
+	c.snapshot(leader)
+	learner = c.must(c.open("b", t.TempDir(), nil))
+	c.addPeer(leader, Peer{ID: "b", Address: learner.cfg.Address})
+	c.equal(1)
+	c.put(1, "after")
+	c.equal(1)
+	return c, leader, learner
+}
+
+func TestALateSnapshotErasesNoEntry(t *testing.T) {
+	t.Parallel()
+	c, leader, learner := joinedBySnapshot(t)
+	beforeTheLog := holdSnapshot(t, leader)
+	c.snapshot(leader)
+	withinTheLog := holdSnapshot(t, leader)
+	c.put(1, "confirmed")
+	c.equal(1)
+	confirmed := learner.Shard(1).AppliedIndex()
+	for _, send := range []func(string, *member) (bool, error){withinTheLog, beforeTheLog} {
+		if ok, err := send("b", learner); !ok || err != nil {
+			t.Errorf("the leader would send it again: %v", err)
+		}
+		if err := learner.Shard(1).logs.GetLog(confirmed, &raft.Log{}); err != nil {
+			t.Fatalf("the confirmed entry: %v", err)
+		}
+	}
+	c.put(1, "later")
+	c.equal(1)
+}
+
+// A leader repeats them if the answer is lost. After a refusal it would go back to the snapshot, again and again.
+func TestTheFirstEntriesAfterASnapshotCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	c, leader, learner := joinedBySnapshot(t)
+	s := leader.Shard(1)
+	first, _ := learner.Shard(1).logs.FirstIndex()
+	for _, x := range []struct {
+		name       string
+		laterTerms uint64
+	}{{"the same history", 0}, {"another history", 1}} {
+		var entry raft.Log
+		if err := s.logs.GetLog(first, &entry); err != nil {
+			t.Fatal(err)
+		}
+		var resp raft.AppendEntriesResponse
+		err := s.trans.AppendEntries("b", raft.ServerAddress(learner.cfg.Address), &raft.AppendEntriesRequest{
+			RPCHeader: s.header(), Term: entry.Term, PrevLogEntry: first - 1, PrevLogTerm: entry.Term + x.laterTerms, Entries: []*raft.Log{&entry},
+		}, &resp)
+		if err != nil || resp.Success != (x.laterTerms == 0) {
+			t.Errorf("%s: success is %v: %v", x.name, resp.Success, err)
+		}
+	}
+	c.put(1, "later")
+	c.equal(1)
+}
