@@ -42,7 +42,10 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 	if len(c.have) > 0 {
 		p.Members = c.needsCore() || len(surplus) > 0 && l.noCore() == ""
 		p.Reshapes = p.Members || c.NeedsStorage()
-		p.Refused.placement(c.have, c.want, c.in.Want, l.placement())
+		// A change of members waits for core anyway, and the files cannot tell whether a home region returns.
+		if actual := l.placement(); actual != nil || !p.Members || c.in.Began == nil {
+			p.Refused.placement(c.have, c.want, c.in.Want, actual)
+		}
 		if was := c.earlier(func(*spec.Fleet) bool { return true }); was == nil {
 			p.Unseen = append(p.Unseen, "the earlier description: the repository has no valid fleet/fleet.yaml, so only the rendered files are compared")
 		} else {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 const withoutService = "patches: [{target: {kind: Service, name: learner-us-1-0}, patch: {$patch: delete}}]"
@@ -88,4 +90,18 @@ func TestARetainedClaimOfBackupsMustFit(t *testing.T) {
 		contains(t, fmt.Sprintf("%d refusals: %v", len(refused), refused), want)
 	}
 	contains(t, must(c.Plan(Live{})).Unseen, "claim backups from before")
+}
+
+// A new node answers before it has joined, and then knows no home.
+func TestAReturningHomeIsNotRefusedHalfway(t *testing.T) {
+	in := input()
+	in.Files = rendered("home: eu", "")
+	in.Began, in.MembersChanged = in.Files, true
+	c := must(New(in))
+	l := healthy(c)
+	l.Core = &rpc.ClusterStatusResponse{}
+	if p := must(c.Plan(l)); len(p.Refused) > 0 {
+		t.Error(p.Refused)
+	}
+	contains(t, c.Next(l).Text, "members are not known")
 }
