@@ -46,6 +46,9 @@ const (
 	EpochChanged     Code = 133
 	Blocked          Code = 140
 	Held             Code = 141
+	Decided          Code = 142
+	SettingsConflict Code = 143
+	QueueFull        Code = 144
 
 	RateLimited Code = 200
 	SlowMode    Code = 201
@@ -58,6 +61,8 @@ const (
 	DiskFull    Code = 208
 	Corrupt     Code = 209
 	Unchecked   Code = 210
+
+	SettingsChanged Code = 211
 
 	Fenced      Code = 300
 	LaneUnknown Code = 301
@@ -104,6 +109,10 @@ type Error struct {
 	// Sanction has the end and the reason of the mute or ban behind Muted and Banned. It is
 	// nil if the server did not send them.
 	Sanction *wire.Sanction
+	// Rule is the spam rule behind Blocked and Held, or empty.
+	Rule string
+	// Item has the earlier decision behind Decided.
+	Item *wire.ReviewItem
 }
 
 func (e *Error) Error() string {
@@ -148,6 +157,7 @@ var codeNames = map[Code]string{
 	EpochChanged: "epoch_changed", RateLimited: "rate_limited", SlowMode: "slow_mode", OutOfOrder: "out_of_order",
 	Overloaded: "overloaded", Unavailable: "unavailable", Timeout: "timeout", Draining: "draining",
 	Muted: "muted", Banned: "banned", Blocked: "blocked", Held: "held", Unchecked: "unchecked",
+	Decided: "decided", SettingsConflict: "settings_conflict", QueueFull: "queue_full", SettingsChanged: "settings_changed",
 	KeysFull: "keys_full", DiskFull: "disk_full", Corrupt: "corrupt",
 	Fenced: "fenced", LaneUnknown: "lane_unknown", NotLeader: "not_leader", NoLeader: "no_leader", BadCommand: "bad_command",
 	CloseDraining: "draining", CloseSlow: "slow_consumer", CloseHeartbeat: "heartbeat_timeout",

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Actions of moderators: Moderate.action of the schema.
@@ -17,6 +19,19 @@ const (
 	Slow    = "slow"    // minimum pause between two messages of a user
 	Approve = "approve" // publish a message that the filter held
 	Purge   = "purge"   // remove everything that a user has written so far
+	Deny    = "deny"    // refuse a held message, or retract a reported one
+	Report  = "report"  // a member asks the moderators to review a message
+)
+
+// States and sources of the items of a review queue: ReviewItem of the schema.
+const (
+	StateWaiting  = "waiting"
+	StateApproved = "approved"
+	StateDenied   = "denied"
+	StateDecided  = "decided" // only in Review.state: approved or denied
+
+	SourceHeld   = KindHeld
+	SourceReport = Report
 )
 
 // Roles, the strongest first: Joined.role, and the roles that a token or a policy can
@@ -38,6 +53,9 @@ const (
 	CanHistory  = "history"
 	CanMembers  = "members"
 	CanModerate = "moderate"
+
+	CanReport     = "report"
+	CanRetractOwn = "retract_own"
 )
 
 // VerdictMask is the Published.verdict of a message in which the filter replaced words.
@@ -100,16 +118,16 @@ func CheckModerate(action, user string, seq, durationMS uint64, reason string) e
 		limit = uint64(MaxSlowMode.Milliseconds())
 	}
 	ofUser := slices.Contains([]string{Mute, Unmute, Ban, Unban, Purge}, action)
-	ofMessage := action == Retract || action == Approve
+	ofMessage := action == Retract || action == Approve || action == Deny || action == Report
 	switch {
 	case !ofUser && !ofMessage && action != Slow:
-		return Errorf(BadArgument, "the action must be retract, mute, unmute, ban, unban, slow, approve or purge")
+		return Errorf(BadArgument, "the action must be retract, mute, unmute, ban, unban, slow, approve, deny, report or purge")
 	case ofUser && CheckUser(user) != nil:
 		return Errorf(BadArgument, "%s needs a user id, as in the claim sub of a token, not %.70q", action, user)
 	case !ofUser && user != "":
 		return Errorf(BadArgument, "%s takes no user", action)
 	case ofMessage != (seq != 0) && action != Purge:
-		return Errorf(BadArgument, "retract and approve need the seq of a message; other actions take none")
+		return Errorf(BadArgument, "retract, report, approve and deny need the seq of a message; other actions take none")
 	case seq > MaxSeq:
 		return Errorf(BadArgument, "seq must be at most 2^53-1")
 	case durationMS > limit:
@@ -132,6 +150,21 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 		return err
 	}
 	return CheckModerate(action, user, 0, durationMS, reason)
+}
+
+// CheckModerateCommand is CheckModeration for a whole command, which may name an item of the
+// review queue in place of a seq.
+func CheckModerateCommand(m *wire.Moderate) error {
+	seq := m.GetSeq()
+	switch decides := m.GetAction() == Approve || m.GetAction() == Deny; {
+	case m.GetItem() != 0 && !decides:
+		return Errorf(BadArgument, "only approve and deny take an item")
+	case decides && (m.GetItem() == 0) == (seq == 0):
+		return Errorf(BadArgument, "%s needs either the id of an item of the review queue, or the seq of a held message in the moderation feed", m.GetAction())
+	case m.GetItem() != 0:
+		seq = m.GetItem()
+	}
+	return CheckModeration(m.GetAction(), m.GetUser(), m.GetPurge(), seq, m.GetDurationMs(), m.GetReason())
 }
 
 // RecordSender returns the sender of a record, or nil if there is none. record includes

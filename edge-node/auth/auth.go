@@ -33,7 +33,13 @@ type Claims struct {
 	Issued  time.Time // when the token was made; zero: it does not say
 	Rooms   []token.Grant
 	Service bool // the token is that of an application's server
+	Tags    []string
+	Profile []byte // an encoded wire.Profile that has passed protocol.CheckProfile; nil: none
+	Prefix  string // the issuer is confined to the rooms and users that begin with it; empty: it is not
 }
+
+// Reaches reports whether the token's issuer has anything to do with a room or a user.
+func (c *Claims) Reaches(name string) bool { return strings.HasPrefix(name, c.Prefix) }
 
 // May reports whether the claims allow the verb on the room. A room's policy
 // may allow more.

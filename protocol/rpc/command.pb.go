@@ -10,6 +10,7 @@
 package rpc
 
 import (
+	wire "github.com/barrage-im/barrage/protocol/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -643,6 +644,8 @@ type Publish struct {
 	Rules         uint64                 `protobuf:"varint,8,opt,name=rules,proto3" json:"rules,omitempty"`                             // version of the rules that gave the verdict; 0: none were in force
 	Origin        uint64                 `protobuf:"varint,9,opt,name=origin,proto3" json:"origin,omitempty"`                           // protocol.BodyHash of the body as the client sent it, where the edge changed it: a retry is known by it whatever the rules say meanwhile
 	Service       bool                   `protobuf:"varint,10,opt,name=service,proto3" json:"service,omitempty"`                        // a back end has sent it, or a moderator has approved it, so slow mode does not apply. From level 3 on
+	Facts         []byte                 `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`                             // fields 14 and 15 of barrage.v1.Message, encoded. A retry may have others. From level 3 on
+	Settings      uint64                 `protobuf:"varint,12,opt,name=settings,proto3" json:"settings,omitempty"`                      // RoomSettings.digest of the settings by which the edge has judged it; refused with settings_changed if the room has others. From level 3 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,20 +750,40 @@ func (x *Publish) GetService() bool {
 	return false
 }
 
+func (x *Publish) GetFacts() []byte {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+func (x *Publish) GetSettings() uint64 {
+	if x != nil {
+		return x.Settings
+	}
+	return 0
+}
+
 // Moderate changes what users may do in a room, or takes a message back.
 type Moderate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
-	Actor         string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	Rank          uint32                 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"`                               // the actor's
-	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge; from level 3 on, of a back end: out
-	User          string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`                                // whom; of a retraction: empty
-	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                                 // retract; purge: the message that was clicked, or 0
-	DurationMs    uint64                 `protobuf:"varint,7,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // mute, ban: 0 until lifted. slow: between two messages; 0: as the policy says
-	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	DeadlineMs    int64                  `protobuf:"varint,9,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"` // the shard's time; 0 none
-	Name          string                 `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`                               // the actor's display name
-	Purge         bool                   `protobuf:"varint,11,opt,name=purge,proto3" json:"purge,omitempty"`                            // ban: also take back everything that the user has written. From level 2 on, as the action purge
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Room       string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Actor      string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
+	Rank       uint32                 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"`                               // the actor's
+	Action     string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`                            // retract, mute, unmute, ban, unban, slow, purge; from level 3 on, of a back end: out; and those of review.go
+	User       string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`                                // whom; of a retraction: empty
+	Seq        uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`                                 // retract; purge: the message that was clicked, or 0
+	DurationMs uint64                 `protobuf:"varint,7,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // mute, ban: 0 until lifted. slow: between two messages; 0: as the policy says
+	Reason     string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	DeadlineMs int64                  `protobuf:"varint,9,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"` // the shard's time; 0 none
+	Name       string                 `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`                               // the actor's display name
+	Purge      bool                   `protobuf:"varint,11,opt,name=purge,proto3" json:"purge,omitempty"`                            // ban: also take back everything that the user has written. From level 2 on, as the action purge
+	// From level 3 on:
+	Item          uint64          `protobuf:"varint,12,opt,name=item,proto3" json:"item,omitempty"`          // approve, deny: of the review queue; 0: the one that held names
+	Configure     *wire.Configure `protobuf:"bytes,13,opt,name=configure,proto3" json:"configure,omitempty"` // configure; its room is not used
+	Message       *wire.Message   `protobuf:"bytes,14,opt,name=message,proto3" json:"message,omitempty"`     // configure, report: message seq, as the leader has read it. note: what to append
+	Epoch         uint64          `protobuf:"varint,15,opt,name=epoch,proto3" json:"epoch,omitempty"`        // of the room when the leader read the message
+	Held          *Held           `protobuf:"bytes,16,opt,name=held,proto3" json:"held,omitempty"`           // hold; approve and deny without item
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -872,6 +895,248 @@ func (x *Moderate) GetPurge() bool {
 	return false
 }
 
+func (x *Moderate) GetItem() uint64 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
+func (x *Moderate) GetConfigure() *wire.Configure {
+	if x != nil {
+		return x.Configure
+	}
+	return nil
+}
+
+func (x *Moderate) GetMessage() *wire.Message {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *Moderate) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Moderate) GetHeld() *Held {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+// Held is a message that the filter keeps back.
+type Held struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Item          *wire.ReviewItem       `protobuf:"bytes,1,opt,name=item,proto3" json:"item,omitempty"`                    // message, rule, match, categories and reason
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                      // of its publish
+	LookUp        bool                   `protobuf:"varint,3,opt,name=look_up,json=lookUp,proto3" json:"look_up,omitempty"` // do not add it: only say whether the queue has it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Held) Reset() {
+	*x = Held{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Held) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Held) ProtoMessage() {}
+
+func (x *Held) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Held.ProtoReflect.Descriptor instead.
+func (*Held) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Held) GetItem() *wire.ReviewItem {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
+func (x *Held) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Held) GetLookUp() bool {
+	if x != nil {
+		return x.LookUp
+	}
+	return false
+}
+
+// RoomSettings are a room's settings, as core stores them and edges get them.
+type RoomSettings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      *wire.Settings         `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`                  // without the slow mode, which is in Moderation. Only a version: there are none
+	Digest        uint64                 `protobuf:"varint,2,opt,name=digest,proto3" json:"digest,omitempty"`                     // of the fields by which edges judge messages; 0: none is set
+	PinnedIn      int64                  `protobuf:"varint,3,opt,name=pinned_in,json=pinnedIn,proto3" json:"pinned_in,omitempty"` // when the room of the pinned message was created, by the shard's time: a later one uses its seq again
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomSettings) Reset() {
+	*x = RoomSettings{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomSettings) ProtoMessage() {}
+
+func (x *RoomSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomSettings.ProtoReflect.Descriptor instead.
+func (*RoomSettings) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *RoomSettings) GetSettings() *wire.Settings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *RoomSettings) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *RoomSettings) GetPinnedIn() int64 {
+	if x != nil {
+		return x.PinnedIn
+	}
+	return 0
+}
+
+// StoredReview is an item of a review queue, as core stores it.
+type StoredReview struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Item          *wire.ReviewItem       `protobuf:"bytes,1,opt,name=item,proto3" json:"item,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                                  // as in Held
+	Identity      []byte                 `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`                        // recognises a retry, or a further report
+	TextUntil     int64                  `protobuf:"varint,4,opt,name=text_until,json=textUntil,proto3" json:"text_until,omitempty"`    // the shard's time; 0: the text is gone
+	ReportedIn    int64                  `protobuf:"varint,5,opt,name=reported_in,json=reportedIn,proto3" json:"reported_in,omitempty"` // as RoomSettings.pinned_in
+	Decision      uint64                 `protobuf:"varint,6,opt,name=decision,proto3" json:"decision,omitempty"`                       // orders the decisions
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredReview) Reset() {
+	*x = StoredReview{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredReview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredReview) ProtoMessage() {}
+
+func (x *StoredReview) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredReview.ProtoReflect.Descriptor instead.
+func (*StoredReview) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *StoredReview) GetItem() *wire.ReviewItem {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
+func (x *StoredReview) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *StoredReview) GetIdentity() []byte {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *StoredReview) GetTextUntil() int64 {
+	if x != nil {
+		return x.TextUntil
+	}
+	return 0
+}
+
+func (x *StoredReview) GetReportedIn() int64 {
+	if x != nil {
+		return x.ReportedIn
+	}
+	return 0
+}
+
+func (x *StoredReview) GetDecision() uint64 {
+	if x != nil {
+		return x.Decision
+	}
+	return 0
+}
+
 // Sanction is what a user may not do in a room.
 type Sanction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -889,7 +1154,7 @@ type Sanction struct {
 
 func (x *Sanction) Reset() {
 	*x = Sanction{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	mi := &file_protocol_rpc_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -901,7 +1166,7 @@ func (x *Sanction) String() string {
 func (*Sanction) ProtoMessage() {}
 
 func (x *Sanction) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	mi := &file_protocol_rpc_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -914,7 +1179,7 @@ func (x *Sanction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sanction.ProtoReflect.Descriptor instead.
 func (*Sanction) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Sanction) GetUser() string {
@@ -986,7 +1251,7 @@ type PatternSanctions struct {
 
 func (x *PatternSanctions) Reset() {
 	*x = PatternSanctions{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[8]
+	mi := &file_protocol_rpc_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -998,7 +1263,7 @@ func (x *PatternSanctions) String() string {
 func (*PatternSanctions) ProtoMessage() {}
 
 func (x *PatternSanctions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[8]
+	mi := &file_protocol_rpc_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1011,7 +1276,7 @@ func (x *PatternSanctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatternSanctions.ProtoReflect.Descriptor instead.
 func (*PatternSanctions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PatternSanctions) GetVersion() uint64 {
@@ -1041,7 +1306,7 @@ type Moderation struct {
 
 func (x *Moderation) Reset() {
 	*x = Moderation{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[9]
+	mi := &file_protocol_rpc_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +1318,7 @@ func (x *Moderation) String() string {
 func (*Moderation) ProtoMessage() {}
 
 func (x *Moderation) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[9]
+	mi := &file_protocol_rpc_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +1331,7 @@ func (x *Moderation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderation.ProtoReflect.Descriptor instead.
 func (*Moderation) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Moderation) GetSanctions() []*Sanction {
@@ -1101,7 +1366,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[10]
+	mi := &file_protocol_rpc_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1378,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[10]
+	mi := &file_protocol_rpc_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1391,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Presence) GetRooms() []*RoomPresence {
@@ -1148,7 +1413,7 @@ type RoomPresence struct {
 
 func (x *RoomPresence) Reset() {
 	*x = RoomPresence{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[11]
+	mi := &file_protocol_rpc_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1425,7 @@ func (x *RoomPresence) String() string {
 func (*RoomPresence) ProtoMessage() {}
 
 func (x *RoomPresence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[11]
+	mi := &file_protocol_rpc_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1438,7 @@ func (x *RoomPresence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomPresence.ProtoReflect.Descriptor instead.
 func (*RoomPresence) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RoomPresence) GetRoom() string {
@@ -1209,13 +1474,14 @@ type UserPresence struct {
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Sessions      uint32                 `protobuf:"varint,3,opt,name=sessions,proto3" json:"sessions,omitempty"` // 0 = left
+	Profile       []byte                 `protobuf:"bytes,4,opt,name=profile,proto3" json:"profile,omitempty"`    // an encoded barrage.v1.Profile. From level 3 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UserPresence) Reset() {
 	*x = UserPresence{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[12]
+	mi := &file_protocol_rpc_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1493,7 @@ func (x *UserPresence) String() string {
 func (*UserPresence) ProtoMessage() {}
 
 func (x *UserPresence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[12]
+	mi := &file_protocol_rpc_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1506,7 @@ func (x *UserPresence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPresence.ProtoReflect.Descriptor instead.
 func (*UserPresence) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UserPresence) GetUser() string {
@@ -1264,6 +1530,13 @@ func (x *UserPresence) GetSessions() uint32 {
 	return 0
 }
 
+func (x *UserPresence) GetProfile() []byte {
+	if x != nil {
+		return x.Profile
+	}
+	return nil
+}
+
 // React adds the reactions that an edge has counted in a room during half a second.
 type React struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1278,7 +1551,7 @@ type React struct {
 
 func (x *React) Reset() {
 	*x = React{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	mi := &file_protocol_rpc_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1563,7 @@ func (x *React) String() string {
 func (*React) ProtoMessage() {}
 
 func (x *React) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	mi := &file_protocol_rpc_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1576,7 @@ func (x *React) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use React.ProtoReflect.Descriptor instead.
 func (*React) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *React) GetRoom() string {
@@ -1337,7 +1610,7 @@ type ReactionCount struct {
 
 func (x *ReactionCount) Reset() {
 	*x = ReactionCount{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	mi := &file_protocol_rpc_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1622,7 @@ func (x *ReactionCount) String() string {
 func (*ReactionCount) ProtoMessage() {}
 
 func (x *ReactionCount) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	mi := &file_protocol_rpc_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1635,7 @@ func (x *ReactionCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReactionCount.ProtoReflect.Descriptor instead.
 func (*ReactionCount) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReactionCount) GetKind() string {
@@ -1392,7 +1665,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[15]
+	mi := &file_protocol_rpc_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1677,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[15]
+	mi := &file_protocol_rpc_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1690,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Release) GetRooms() []string {
@@ -1437,7 +1710,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[16]
+	mi := &file_protocol_rpc_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1722,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[16]
+	mi := &file_protocol_rpc_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1735,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{19}
 }
 
 // Term is a new leader's first command: every lease is renewed once, so that an
@@ -1476,7 +1749,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[17]
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1761,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[17]
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1774,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Term) GetNode() string {
@@ -1522,7 +1795,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[18]
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1807,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[18]
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1820,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -1579,7 +1852,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[19]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1864,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[19]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1877,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Webhook) GetName() string {
@@ -1694,7 +1967,7 @@ type WebhookHeader struct {
 
 func (x *WebhookHeader) Reset() {
 	*x = WebhookHeader{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1979,7 @@ func (x *WebhookHeader) String() string {
 func (*WebhookHeader) ProtoMessage() {}
 
 func (x *WebhookHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1992,7 @@ func (x *WebhookHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookHeader.ProtoReflect.Descriptor instead.
 func (*WebhookHeader) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WebhookHeader) GetName() string {
@@ -1747,7 +2020,7 @@ type EraseName struct {
 
 func (x *EraseName) Reset() {
 	*x = EraseName{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +2032,7 @@ func (x *EraseName) String() string {
 func (*EraseName) ProtoMessage() {}
 
 func (x *EraseName) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +2045,7 @@ func (x *EraseName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseName.ProtoReflect.Descriptor instead.
 func (*EraseName) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *EraseName) GetUser() string {
@@ -1802,7 +2075,7 @@ type Webhooks struct {
 
 func (x *Webhooks) Reset() {
 	*x = Webhooks{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +2087,7 @@ func (x *Webhooks) String() string {
 func (*Webhooks) ProtoMessage() {}
 
 func (x *Webhooks) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +2100,7 @@ func (x *Webhooks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhooks.ProtoReflect.Descriptor instead.
 func (*Webhooks) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Webhooks) GetVersion() uint64 {
@@ -1873,7 +2146,7 @@ type RegionChange struct {
 
 func (x *RegionChange) Reset() {
 	*x = RegionChange{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +2158,7 @@ func (x *RegionChange) String() string {
 func (*RegionChange) ProtoMessage() {}
 
 func (x *RegionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +2171,7 @@ func (x *RegionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionChange.ProtoReflect.Descriptor instead.
 func (*RegionChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RegionChange) GetNumber() uint64 {
@@ -1956,7 +2229,7 @@ type ReplayEvents struct {
 
 func (x *ReplayEvents) Reset() {
 	*x = ReplayEvents{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2241,7 @@ func (x *ReplayEvents) String() string {
 func (*ReplayEvents) ProtoMessage() {}
 
 func (x *ReplayEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2254,7 @@ func (x *ReplayEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplayEvents.ProtoReflect.Descriptor instead.
 func (*ReplayEvents) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReplayEvents) GetWebhook() string {
@@ -2015,7 +2288,7 @@ type EventsDelivered struct {
 
 func (x *EventsDelivered) Reset() {
 	*x = EventsDelivered{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2300,7 @@ func (x *EventsDelivered) String() string {
 func (*EventsDelivered) ProtoMessage() {}
 
 func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2313,7 @@ func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsDelivered.ProtoReflect.Descriptor instead.
 func (*EventsDelivered) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *EventsDelivered) GetCursors() []*EventsCursor {
@@ -2062,7 +2335,7 @@ type EventsCursor struct {
 
 func (x *EventsCursor) Reset() {
 	*x = EventsCursor{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[26]
+	mi := &file_protocol_rpc_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2347,7 @@ func (x *EventsCursor) String() string {
 func (*EventsCursor) ProtoMessage() {}
 
 func (x *EventsCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[26]
+	mi := &file_protocol_rpc_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2360,7 @@ func (x *EventsCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsCursor.ProtoReflect.Descriptor instead.
 func (*EventsCursor) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EventsCursor) GetWebhook() string {
@@ -2129,7 +2402,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[27]
+	mi := &file_protocol_rpc_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2414,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[27]
+	mi := &file_protocol_rpc_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2427,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Policies) GetVersion() uint64 {
@@ -2200,13 +2473,17 @@ type Policy struct {
 	Reactions      []string               `protobuf:"bytes,23,rep,name=reactions,proto3" json:"reactions,omitempty"`                                  // the kinds that members may react with; empty: the built-in ones; only "off": none
 	DeliverRate    uint32                 `protobuf:"varint,24,opt,name=deliver_rate,json=deliverRate,proto3" json:"deliver_rate,omitempty"`          // messages per second that viewers get at most: 5, 10, 20 or 50; 0: all
 	FlushWindow    string                 `protobuf:"bytes,25,opt,name=flush_window,json=flushWindow,proto3" json:"flush_window,omitempty"`           // how long edges may hold messages to send several in one write: auto (also when empty): up to 200 ms in crowds, short: up to 50 ms, or off
+	ReservedKinds  []string               `protobuf:"bytes,26,rep,name=reserved_kinds,json=reservedKinds,proto3" json:"reserved_kinds,omitempty"`     // only back ends may publish messages of these kinds
+	RetractOwn     bool                   `protobuf:"varint,27,opt,name=retract_own,json=retractOwn,proto3" json:"retract_own,omitempty"`             // authors may retract their own messages
+	Spam           []*wire.SpamRule       `protobuf:"bytes,28,rep,name=spam,proto3" json:"spam,omitempty"`
+	Raid           []*wire.SpamRule       `protobuf:"bytes,29,rep,name=raid,proto3" json:"raid,omitempty"` // what raid mode adds; empty: the built-in rules
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[28]
+	mi := &file_protocol_rpc_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2218,7 +2495,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[28]
+	mi := &file_protocol_rpc_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2231,7 +2508,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Policy) GetPattern() string {
@@ -2409,6 +2686,34 @@ func (x *Policy) GetFlushWindow() string {
 	return ""
 }
 
+func (x *Policy) GetReservedKinds() []string {
+	if x != nil {
+		return x.ReservedKinds
+	}
+	return nil
+}
+
+func (x *Policy) GetRetractOwn() bool {
+	if x != nil {
+		return x.RetractOwn
+	}
+	return false
+}
+
+func (x *Policy) GetSpam() []*wire.SpamRule {
+	if x != nil {
+		return x.Spam
+	}
+	return nil
+}
+
+func (x *Policy) GetRaid() []*wire.SpamRule {
+	if x != nil {
+		return x.Raid
+	}
+	return nil
+}
+
 // Result answers one command of a Section. code is a row of the code table, 0
 // for done.
 type Result struct {
@@ -2422,13 +2727,15 @@ type Result struct {
 	SlowModeMs    uint32                 `protobuf:"varint,7,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"` // publish: set by moderators for the room; 0: as the policy says
 	Masked        bool                   `protobuf:"varint,8,opt,name=masked,proto3" json:"masked,omitempty"`                             // with duplicate: the stored text is not the one that was sent
 	Sanction      *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                          // with muted and banned
+	Settings      *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                         // configure, and with settings_changed
+	Item          *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                 // hold, report, approve, deny, and with decided
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[29]
+	mi := &file_protocol_rpc_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2747,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[29]
+	mi := &file_protocol_rpc_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2760,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Result) GetCode() uint32 {
@@ -2519,11 +2826,25 @@ func (x *Result) GetSanction() *Sanction {
 	return nil
 }
 
+func (x *Result) GetSettings() *RoomSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Result) GetItem() *wire.ReviewItem {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
 var File_protocol_rpc_command_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\n" +
-	"\x1aprotocol/rpc/command.proto\x12\x0ebarrage.rpc.v1\"l\n" +
+	"\x1aprotocol/rpc/command.proto\x12\x0ebarrage.rpc.v1\x1a\x18protocol/wire/wire.proto\"l\n" +
 	"\x05Entry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x123\n" +
 	"\bsections\x18\x02 \x03(\v2\x17.barrage.rpc.v1.SectionR\bsections\x12\x15\n" +
@@ -2561,7 +2882,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05Lease\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x15\n" +
-	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\"\xee\x01\n" +
+	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\"\xa0\x02\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
@@ -2574,7 +2895,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05rules\x18\b \x01(\x04R\x05rules\x12\x16\n" +
 	"\x06origin\x18\t \x01(\x04R\x06origin\x12\x18\n" +
 	"\aservice\x18\n" +
-	" \x01(\bR\aservice\"\x8a\x02\n" +
+	" \x01(\bR\aservice\x12\x14\n" +
+	"\x05facts\x18\v \x01(\fR\x05facts\x12\x1a\n" +
+	"\bsettings\x18\f \x01(\x04R\bsettings\"\xc2\x03\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +
@@ -2589,7 +2912,29 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"deadlineMs\x12\x12\n" +
 	"\x04name\x18\n" +
 	" \x01(\tR\x04name\x12\x14\n" +
-	"\x05purge\x18\v \x01(\bR\x05purge\"\xc2\x01\n" +
+	"\x05purge\x18\v \x01(\bR\x05purge\x12\x12\n" +
+	"\x04item\x18\f \x01(\x04R\x04item\x123\n" +
+	"\tconfigure\x18\r \x01(\v2\x15.barrage.v1.ConfigureR\tconfigure\x12-\n" +
+	"\amessage\x18\x0e \x01(\v2\x13.barrage.v1.MessageR\amessage\x12\x14\n" +
+	"\x05epoch\x18\x0f \x01(\x04R\x05epoch\x12(\n" +
+	"\x04held\x18\x10 \x01(\v2\x14.barrage.rpc.v1.HeldR\x04held\"]\n" +
+	"\x04Held\x12*\n" +
+	"\x04item\x18\x01 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x17\n" +
+	"\alook_up\x18\x03 \x01(\bR\x06lookUp\"u\n" +
+	"\fRoomSettings\x120\n" +
+	"\bsettings\x18\x01 \x01(\v2\x14.barrage.v1.SettingsR\bsettings\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\x04R\x06digest\x12\x1b\n" +
+	"\tpinned_in\x18\x03 \x01(\x03R\bpinnedIn\"\xc4\x01\n" +
+	"\fStoredReview\x12*\n" +
+	"\x04item\x18\x01 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
+	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1d\n" +
+	"\n" +
+	"text_until\x18\x04 \x01(\x03R\ttextUntil\x12\x1f\n" +
+	"\vreported_in\x18\x05 \x01(\x03R\n" +
+	"reportedIn\x12\x1a\n" +
+	"\bdecision\x18\x06 \x01(\x04R\bdecision\"\xc2\x01\n" +
 	"\bSanction\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
@@ -2614,11 +2959,12 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x1a\n" +
 	"\bsessions\x18\x02 \x01(\rR\bsessions\x122\n" +
 	"\x05users\x18\x03 \x03(\v2\x1c.barrage.rpc.v1.UserPresenceR\x05users\x12\x18\n" +
-	"\areplace\x18\x04 \x01(\bR\areplace\"R\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\"l\n" +
 	"\fUserPresence\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
-	"\bsessions\x18\x03 \x01(\rR\bsessions\"r\n" +
+	"\bsessions\x18\x03 \x01(\rR\bsessions\x12\x18\n" +
+	"\aprofile\x18\x04 \x01(\fR\aprofile\"r\n" +
 	"\x05React\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x125\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\x06counts\x12\x1e\n" +
@@ -2681,7 +3027,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\areplays\x18\x04 \x01(\x04R\areplays\"X\n" +
 	"\bPolicies\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\x99\x06\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xb5\a\n" +
 	"\x06Policy\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x1c\n" +
 	"\tplacement\x18\x02 \x01(\tR\tplacement\x12'\n" +
@@ -2712,7 +3058,12 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\tadmission\x18\x16 \x01(\tR\tadmission\x12\x1c\n" +
 	"\treactions\x18\x17 \x03(\tR\treactions\x12!\n" +
 	"\fdeliver_rate\x18\x18 \x01(\rR\vdeliverRate\x12!\n" +
-	"\fflush_window\x18\x19 \x01(\tR\vflushWindow\"\x91\x02\n" +
+	"\fflush_window\x18\x19 \x01(\tR\vflushWindow\x12%\n" +
+	"\x0ereserved_kinds\x18\x1a \x03(\tR\rreservedKinds\x12\x1f\n" +
+	"\vretract_own\x18\x1b \x01(\bR\n" +
+	"retractOwn\x12(\n" +
+	"\x04spam\x18\x1c \x03(\v2\x14.barrage.v1.SpamRuleR\x04spam\x12(\n" +
+	"\x04raid\x18\x1d \x03(\v2\x14.barrage.v1.SpamRuleR\x04raid\"\xf7\x02\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -2723,7 +3074,10 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\fslow_mode_ms\x18\a \x01(\rR\n" +
 	"slowModeMs\x12\x16\n" +
 	"\x06masked\x18\b \x01(\bR\x06masked\x124\n" +
-	"\bsanction\x18\t \x01(\v2\x18.barrage.rpc.v1.SanctionR\bsanction*H\n" +
+	"\bsanction\x18\t \x01(\v2\x18.barrage.rpc.v1.SanctionR\bsanction\x128\n" +
+	"\bsettings\x18\n" +
+	" \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12*\n" +
+	"\x04item\x18\v \x01(\v2\x16.barrage.v1.ReviewItemR\x04item*H\n" +
 	"\x04Rank\x12\n" +
 	"\n" +
 	"\x06MEMBER\x10\x00\x12\r\n" +
@@ -2745,7 +3099,7 @@ func file_protocol_rpc_command_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_protocol_rpc_command_proto_goTypes = []any{
 	(Rank)(0),                // 0: barrage.rpc.v1.Rank
 	(*Entry)(nil),            // 1: barrage.rpc.v1.Entry
@@ -2755,64 +3109,82 @@ var file_protocol_rpc_command_proto_goTypes = []any{
 	(*Lease)(nil),            // 5: barrage.rpc.v1.Lease
 	(*Publish)(nil),          // 6: barrage.rpc.v1.Publish
 	(*Moderate)(nil),         // 7: barrage.rpc.v1.Moderate
-	(*Sanction)(nil),         // 8: barrage.rpc.v1.Sanction
-	(*PatternSanctions)(nil), // 9: barrage.rpc.v1.PatternSanctions
-	(*Moderation)(nil),       // 10: barrage.rpc.v1.Moderation
-	(*Presence)(nil),         // 11: barrage.rpc.v1.Presence
-	(*RoomPresence)(nil),     // 12: barrage.rpc.v1.RoomPresence
-	(*UserPresence)(nil),     // 13: barrage.rpc.v1.UserPresence
-	(*React)(nil),            // 14: barrage.rpc.v1.React
-	(*ReactionCount)(nil),    // 15: barrage.rpc.v1.ReactionCount
-	(*Release)(nil),          // 16: barrage.rpc.v1.Release
-	(*Tick)(nil),             // 17: barrage.rpc.v1.Tick
-	(*Term)(nil),             // 18: barrage.rpc.v1.Term
-	(*RaiseLevel)(nil),       // 19: barrage.rpc.v1.RaiseLevel
-	(*Webhook)(nil),          // 20: barrage.rpc.v1.Webhook
-	(*WebhookHeader)(nil),    // 21: barrage.rpc.v1.WebhookHeader
-	(*EraseName)(nil),        // 22: barrage.rpc.v1.EraseName
-	(*Webhooks)(nil),         // 23: barrage.rpc.v1.Webhooks
-	(*RegionChange)(nil),     // 24: barrage.rpc.v1.RegionChange
-	(*ReplayEvents)(nil),     // 25: barrage.rpc.v1.ReplayEvents
-	(*EventsDelivered)(nil),  // 26: barrage.rpc.v1.EventsDelivered
-	(*EventsCursor)(nil),     // 27: barrage.rpc.v1.EventsCursor
-	(*Policies)(nil),         // 28: barrage.rpc.v1.Policies
-	(*Policy)(nil),           // 29: barrage.rpc.v1.Policy
-	(*Result)(nil),           // 30: barrage.rpc.v1.Result
+	(*Held)(nil),             // 8: barrage.rpc.v1.Held
+	(*RoomSettings)(nil),     // 9: barrage.rpc.v1.RoomSettings
+	(*StoredReview)(nil),     // 10: barrage.rpc.v1.StoredReview
+	(*Sanction)(nil),         // 11: barrage.rpc.v1.Sanction
+	(*PatternSanctions)(nil), // 12: barrage.rpc.v1.PatternSanctions
+	(*Moderation)(nil),       // 13: barrage.rpc.v1.Moderation
+	(*Presence)(nil),         // 14: barrage.rpc.v1.Presence
+	(*RoomPresence)(nil),     // 15: barrage.rpc.v1.RoomPresence
+	(*UserPresence)(nil),     // 16: barrage.rpc.v1.UserPresence
+	(*React)(nil),            // 17: barrage.rpc.v1.React
+	(*ReactionCount)(nil),    // 18: barrage.rpc.v1.ReactionCount
+	(*Release)(nil),          // 19: barrage.rpc.v1.Release
+	(*Tick)(nil),             // 20: barrage.rpc.v1.Tick
+	(*Term)(nil),             // 21: barrage.rpc.v1.Term
+	(*RaiseLevel)(nil),       // 22: barrage.rpc.v1.RaiseLevel
+	(*Webhook)(nil),          // 23: barrage.rpc.v1.Webhook
+	(*WebhookHeader)(nil),    // 24: barrage.rpc.v1.WebhookHeader
+	(*EraseName)(nil),        // 25: barrage.rpc.v1.EraseName
+	(*Webhooks)(nil),         // 26: barrage.rpc.v1.Webhooks
+	(*RegionChange)(nil),     // 27: barrage.rpc.v1.RegionChange
+	(*ReplayEvents)(nil),     // 28: barrage.rpc.v1.ReplayEvents
+	(*EventsDelivered)(nil),  // 29: barrage.rpc.v1.EventsDelivered
+	(*EventsCursor)(nil),     // 30: barrage.rpc.v1.EventsCursor
+	(*Policies)(nil),         // 31: barrage.rpc.v1.Policies
+	(*Policy)(nil),           // 32: barrage.rpc.v1.Policy
+	(*Result)(nil),           // 33: barrage.rpc.v1.Result
+	(*wire.Configure)(nil),   // 34: barrage.v1.Configure
+	(*wire.Message)(nil),     // 35: barrage.v1.Message
+	(*wire.ReviewItem)(nil),  // 36: barrage.v1.ReviewItem
+	(*wire.Settings)(nil),    // 37: barrage.v1.Settings
+	(*wire.SpamRule)(nil),    // 38: barrage.v1.SpamRule
 }
 var file_protocol_rpc_command_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
 	3,  // 1: barrage.rpc.v1.Section.traces:type_name -> barrage.rpc.v1.Trace
 	5,  // 2: barrage.rpc.v1.Command.lease:type_name -> barrage.rpc.v1.Lease
 	6,  // 3: barrage.rpc.v1.Command.publish:type_name -> barrage.rpc.v1.Publish
-	11, // 4: barrage.rpc.v1.Command.presence:type_name -> barrage.rpc.v1.Presence
-	16, // 5: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
+	14, // 4: barrage.rpc.v1.Command.presence:type_name -> barrage.rpc.v1.Presence
+	19, // 5: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
 	7,  // 6: barrage.rpc.v1.Command.moderate:type_name -> barrage.rpc.v1.Moderate
-	14, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
-	17, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
-	18, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
-	28, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
-	19, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	23, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	26, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
-	9,  // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	25, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
-	22, // 16: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
-	8,  // 17: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
-	8,  // 18: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
-	12, // 19: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
-	13, // 20: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
-	15, // 21: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
-	21, // 22: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
-	20, // 23: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
-	24, // 24: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
-	27, // 25: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
-	29, // 26: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	8,  // 27: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	17, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
+	20, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
+	21, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
+	31, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
+	22, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	26, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	29, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
+	12, // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	28, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
+	25, // 16: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
+	34, // 17: barrage.rpc.v1.Moderate.configure:type_name -> barrage.v1.Configure
+	35, // 18: barrage.rpc.v1.Moderate.message:type_name -> barrage.v1.Message
+	8,  // 19: barrage.rpc.v1.Moderate.held:type_name -> barrage.rpc.v1.Held
+	36, // 20: barrage.rpc.v1.Held.item:type_name -> barrage.v1.ReviewItem
+	37, // 21: barrage.rpc.v1.RoomSettings.settings:type_name -> barrage.v1.Settings
+	36, // 22: barrage.rpc.v1.StoredReview.item:type_name -> barrage.v1.ReviewItem
+	11, // 23: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
+	11, // 24: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
+	15, // 25: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
+	16, // 26: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
+	18, // 27: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
+	24, // 28: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
+	23, // 29: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
+	27, // 30: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
+	30, // 31: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
+	32, // 32: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
+	38, // 33: barrage.rpc.v1.Policy.spam:type_name -> barrage.v1.SpamRule
+	38, // 34: barrage.rpc.v1.Policy.raid:type_name -> barrage.v1.SpamRule
+	11, // 35: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
+	9,  // 36: barrage.rpc.v1.Result.settings:type_name -> barrage.rpc.v1.RoomSettings
+	36, // 37: barrage.rpc.v1.Result.item:type_name -> barrage.v1.ReviewItem
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }
@@ -2843,7 +3215,7 @@ func file_protocol_rpc_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_command_proto_rawDesc), len(file_protocol_rpc_command_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   30,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

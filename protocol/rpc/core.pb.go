@@ -11,6 +11,7 @@
 package rpc
 
 import (
+	wire "github.com/barrage-im/barrage/protocol/wire"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -25,6 +26,316 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// RoomRequest asks for something that belongs to a room's name, whether the room exists or not.
+type RoomRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`  // who wants to read; refused when banned. Empty: nobody in particular
+	Rank          uint32                 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"` // of user
+	Cursor        string                 `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"` // ReadReview: as in barrage.v1.Review
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomRequest) Reset() {
+	*x = RoomRequest{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomRequest) ProtoMessage() {}
+
+func (x *RoomRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomRequest.ProtoReflect.Descriptor instead.
+func (*RoomRequest) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RoomRequest) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *RoomRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *RoomRequest) GetRank() uint32 {
+	if x != nil {
+		return x.Rank
+	}
+	return 0
+}
+
+func (x *RoomRequest) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *RoomRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *RoomRequest) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+// Refusal says why a RoomRequest has no answer.
+type Refusal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Ban           *Sanction              `protobuf:"bytes,3,opt,name=ban,proto3" json:"ban,omitempty"` // with banned
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Refusal) Reset() {
+	*x = Refusal{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Refusal) ProtoMessage() {}
+
+func (x *Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
+func (*Refusal) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Refusal) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *Refusal) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *Refusal) GetBan() *Sanction {
+	if x != nil {
+		return x.Ban
+	}
+	return nil
+}
+
+type SettingsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Refusal       *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Settings      *RoomSettings          `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	SlowModeMs    uint32                 `protobuf:"varint,3,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"` // as in Moderation
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsResponse) Reset() {
+	*x = SettingsResponse{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsResponse) ProtoMessage() {}
+
+func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsResponse.ProtoReflect.Descriptor instead.
+func (*SettingsResponse) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SettingsResponse) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+func (x *SettingsResponse) GetSettings() *RoomSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *SettingsResponse) GetSlowModeMs() uint32 {
+	if x != nil {
+		return x.SlowModeMs
+	}
+	return 0
+}
+
+type ReviewResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Refusal       *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Page          *wire.ReviewPage       `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewResponse) Reset() {
+	*x = ReviewResponse{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewResponse) ProtoMessage() {}
+
+func (x *ReviewResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewResponse.ProtoReflect.Descriptor instead.
+func (*ReviewResponse) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReviewResponse) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+func (x *ReviewResponse) GetPage() *wire.ReviewPage {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+type SanctionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Refusal       *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Page          *Moderation            `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SanctionsResponse) Reset() {
+	*x = SanctionsResponse{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SanctionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SanctionsResponse) ProtoMessage() {}
+
+func (x *SanctionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SanctionsResponse.ProtoReflect.Descriptor instead.
+func (*SanctionsResponse) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SanctionsResponse) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+func (x *SanctionsResponse) GetPage() *Moderation {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
 type FindKeysRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -35,7 +346,7 @@ type FindKeysRequest struct {
 
 func (x *FindKeysRequest) Reset() {
 	*x = FindKeysRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[0]
+	mi := &file_protocol_rpc_core_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +358,7 @@ func (x *FindKeysRequest) String() string {
 func (*FindKeysRequest) ProtoMessage() {}
 
 func (x *FindKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[0]
+	mi := &file_protocol_rpc_core_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +371,7 @@ func (x *FindKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindKeysRequest.ProtoReflect.Descriptor instead.
 func (*FindKeysRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{0}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FindKeysRequest) GetRoom() string {
@@ -89,7 +400,7 @@ type SoughtKey struct {
 
 func (x *SoughtKey) Reset() {
 	*x = SoughtKey{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[1]
+	mi := &file_protocol_rpc_core_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -101,7 +412,7 @@ func (x *SoughtKey) String() string {
 func (*SoughtKey) ProtoMessage() {}
 
 func (x *SoughtKey) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[1]
+	mi := &file_protocol_rpc_core_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -114,7 +425,7 @@ func (x *SoughtKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SoughtKey.ProtoReflect.Descriptor instead.
 func (*SoughtKey) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{1}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SoughtKey) GetUser() string {
@@ -156,7 +467,7 @@ type FindKeysResponse struct {
 
 func (x *FindKeysResponse) Reset() {
 	*x = FindKeysResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[2]
+	mi := &file_protocol_rpc_core_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -168,7 +479,7 @@ func (x *FindKeysResponse) String() string {
 func (*FindKeysResponse) ProtoMessage() {}
 
 func (x *FindKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[2]
+	mi := &file_protocol_rpc_core_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -181,7 +492,7 @@ func (x *FindKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindKeysResponse.ProtoReflect.Descriptor instead.
 func (*FindKeysResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{2}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FindKeysResponse) GetCode() uint32 {
@@ -218,7 +529,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[3]
+	mi := &file_protocol_rpc_core_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +541,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[3]
+	mi := &file_protocol_rpc_core_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +554,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{3}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FoundKey) GetSeq() uint64 {
@@ -290,7 +601,7 @@ type LookAtRoomsRequest struct {
 
 func (x *LookAtRoomsRequest) Reset() {
 	*x = LookAtRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[4]
+	mi := &file_protocol_rpc_core_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -302,7 +613,7 @@ func (x *LookAtRoomsRequest) String() string {
 func (*LookAtRoomsRequest) ProtoMessage() {}
 
 func (x *LookAtRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[4]
+	mi := &file_protocol_rpc_core_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -315,7 +626,7 @@ func (x *LookAtRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookAtRoomsRequest.ProtoReflect.Descriptor instead.
 func (*LookAtRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{4}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LookAtRoomsRequest) GetRooms() []string {
@@ -334,7 +645,7 @@ type LookAtRoomsResponse struct {
 
 func (x *LookAtRoomsResponse) Reset() {
 	*x = LookAtRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[5]
+	mi := &file_protocol_rpc_core_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -346,7 +657,7 @@ func (x *LookAtRoomsResponse) String() string {
 func (*LookAtRoomsResponse) ProtoMessage() {}
 
 func (x *LookAtRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[5]
+	mi := &file_protocol_rpc_core_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -359,7 +670,7 @@ func (x *LookAtRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookAtRoomsResponse.ProtoReflect.Descriptor instead.
 func (*LookAtRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{5}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LookAtRoomsResponse) GetRooms() []*RoomGlance {
@@ -382,7 +693,7 @@ type RoomGlance struct {
 
 func (x *RoomGlance) Reset() {
 	*x = RoomGlance{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[6]
+	mi := &file_protocol_rpc_core_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -394,7 +705,7 @@ func (x *RoomGlance) String() string {
 func (*RoomGlance) ProtoMessage() {}
 
 func (x *RoomGlance) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[6]
+	mi := &file_protocol_rpc_core_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -407,7 +718,7 @@ func (x *RoomGlance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGlance.ProtoReflect.Descriptor instead.
 func (*RoomGlance) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{6}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RoomGlance) GetCode() uint32 {
@@ -462,7 +773,7 @@ type HeartbeatShare struct {
 
 func (x *HeartbeatShare) Reset() {
 	*x = HeartbeatShare{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[7]
+	mi := &file_protocol_rpc_core_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -474,7 +785,7 @@ func (x *HeartbeatShare) String() string {
 func (*HeartbeatShare) ProtoMessage() {}
 
 func (x *HeartbeatShare) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[7]
+	mi := &file_protocol_rpc_core_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -487,7 +798,7 @@ func (x *HeartbeatShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatShare.ProtoReflect.Descriptor instead.
 func (*HeartbeatShare) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *HeartbeatShare) GetClasses() []*HeartbeatClass {
@@ -537,7 +848,7 @@ type HeartbeatClass struct {
 
 func (x *HeartbeatClass) Reset() {
 	*x = HeartbeatClass{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[8]
+	mi := &file_protocol_rpc_core_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +860,7 @@ func (x *HeartbeatClass) String() string {
 func (*HeartbeatClass) ProtoMessage() {}
 
 func (x *HeartbeatClass) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[8]
+	mi := &file_protocol_rpc_core_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +873,7 @@ func (x *HeartbeatClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatClass.ProtoReflect.Descriptor instead.
 func (*HeartbeatClass) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HeartbeatClass) GetClass() string {
@@ -590,7 +901,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[9]
+	mi := &file_protocol_rpc_core_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +913,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[9]
+	mi := &file_protocol_rpc_core_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +926,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -645,7 +956,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[10]
+	mi := &file_protocol_rpc_core_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +968,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[10]
+	mi := &file_protocol_rpc_core_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +981,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Span) GetTrace() []byte {
@@ -709,7 +1020,7 @@ type SpansKept struct {
 
 func (x *SpansKept) Reset() {
 	*x = SpansKept{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[11]
+	mi := &file_protocol_rpc_core_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +1032,7 @@ func (x *SpansKept) String() string {
 func (*SpansKept) ProtoMessage() {}
 
 func (x *SpansKept) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[11]
+	mi := &file_protocol_rpc_core_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +1045,7 @@ func (x *SpansKept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpansKept.ProtoReflect.Descriptor instead.
 func (*SpansKept) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{16}
 }
 
 // TraceRequest asks for the traces of a message, and for those of these ids.
@@ -749,7 +1060,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[12]
+	mi := &file_protocol_rpc_core_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +1072,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[12]
+	mi := &file_protocol_rpc_core_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +1085,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TraceRequest) GetRoom() string {
@@ -807,7 +1118,7 @@ type FetchFilterRequest struct {
 
 func (x *FetchFilterRequest) Reset() {
 	*x = FetchFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[13]
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +1130,7 @@ func (x *FetchFilterRequest) String() string {
 func (*FetchFilterRequest) ProtoMessage() {}
 
 func (x *FetchFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[13]
+	mi := &file_protocol_rpc_core_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +1143,7 @@ func (x *FetchFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchFilterRequest.ProtoReflect.Descriptor instead.
 func (*FetchFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FetchFilterRequest) GetDigest() []byte {
@@ -851,7 +1162,7 @@ type FilterChunk struct {
 
 func (x *FilterChunk) Reset() {
 	*x = FilterChunk{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[14]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +1174,7 @@ func (x *FilterChunk) String() string {
 func (*FilterChunk) ProtoMessage() {}
 
 func (x *FilterChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[14]
+	mi := &file_protocol_rpc_core_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +1187,7 @@ func (x *FilterChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterChunk.ProtoReflect.Descriptor instead.
 func (*FilterChunk) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FilterChunk) GetData() []byte {
@@ -904,7 +1215,7 @@ type AttachRequest struct {
 
 func (x *AttachRequest) Reset() {
 	*x = AttachRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[15]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +1227,7 @@ func (x *AttachRequest) String() string {
 func (*AttachRequest) ProtoMessage() {}
 
 func (x *AttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[15]
+	mi := &file_protocol_rpc_core_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +1240,7 @@ func (x *AttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachRequest.ProtoReflect.Descriptor instead.
 func (*AttachRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AttachRequest) GetFrame() isAttachRequest_Frame {
@@ -1012,7 +1323,7 @@ type HandOver struct {
 
 func (x *HandOver) Reset() {
 	*x = HandOver{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[16]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1335,7 @@ func (x *HandOver) String() string {
 func (*HandOver) ProtoMessage() {}
 
 func (x *HandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[16]
+	mi := &file_protocol_rpc_core_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1348,7 @@ func (x *HandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
 func (*HandOver) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
 }
 
 // AttachResponse without a frame says that the node is there: see Welcome.beat_ms.
@@ -1060,7 +1371,7 @@ type AttachResponse struct {
 
 func (x *AttachResponse) Reset() {
 	*x = AttachResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[17]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1383,7 @@ func (x *AttachResponse) String() string {
 func (*AttachResponse) ProtoMessage() {}
 
 func (x *AttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[17]
+	mi := &file_protocol_rpc_core_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1396,7 @@ func (x *AttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachResponse.ProtoReflect.Descriptor instead.
 func (*AttachResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AttachResponse) GetFrame() isAttachResponse_Frame {
@@ -1236,7 +1547,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1559,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[18]
+	mi := &file_protocol_rpc_core_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1572,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Share) GetFair() uint32 {
@@ -1330,7 +1641,7 @@ type StateChanges struct {
 
 func (x *StateChanges) Reset() {
 	*x = StateChanges{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1653,7 @@ func (x *StateChanges) String() string {
 func (*StateChanges) ProtoMessage() {}
 
 func (x *StateChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[19]
+	mi := &file_protocol_rpc_core_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1666,7 @@ func (x *StateChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChanges.ProtoReflect.Descriptor instead.
 func (*StateChanges) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StateChanges) GetChanges() [][]byte {
@@ -1375,7 +1686,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1698,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[20]
+	mi := &file_protocol_rpc_core_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1711,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Health) GetProblems() []*ShardProblem {
@@ -1420,7 +1731,7 @@ type ShardProblem struct {
 
 func (x *ShardProblem) Reset() {
 	*x = ShardProblem{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1743,7 @@ func (x *ShardProblem) String() string {
 func (*ShardProblem) ProtoMessage() {}
 
 func (x *ShardProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[21]
+	mi := &file_protocol_rpc_core_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1756,7 @@ func (x *ShardProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardProblem.ProtoReflect.Descriptor instead.
 func (*ShardProblem) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ShardProblem) GetShard() uint32 {
@@ -1479,7 +1790,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1802,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[22]
+	mi := &file_protocol_rpc_core_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1815,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Proposal) GetShard() uint32 {
@@ -1563,7 +1874,7 @@ type ProposalResults struct {
 
 func (x *ProposalResults) Reset() {
 	*x = ProposalResults{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1886,7 @@ func (x *ProposalResults) String() string {
 func (*ProposalResults) ProtoMessage() {}
 
 func (x *ProposalResults) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[23]
+	mi := &file_protocol_rpc_core_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1899,7 @@ func (x *ProposalResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResults.ProtoReflect.Descriptor instead.
 func (*ProposalResults) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ProposalResults) GetShard() uint32 {
@@ -1641,7 +1952,7 @@ type LaneReset struct {
 
 func (x *LaneReset) Reset() {
 	*x = LaneReset{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1653,7 +1964,7 @@ func (x *LaneReset) String() string {
 func (*LaneReset) ProtoMessage() {}
 
 func (x *LaneReset) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[24]
+	mi := &file_protocol_rpc_core_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1666,7 +1977,7 @@ func (x *LaneReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneReset.ProtoReflect.Descriptor instead.
 func (*LaneReset) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LaneReset) GetShard() uint32 {
@@ -1714,7 +2025,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +2037,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[25]
+	mi := &file_protocol_rpc_core_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +2050,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Welcome) GetNode() string {
@@ -1803,7 +2114,7 @@ type ShardTime struct {
 
 func (x *ShardTime) Reset() {
 	*x = ShardTime{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1815,7 +2126,7 @@ func (x *ShardTime) String() string {
 func (*ShardTime) ProtoMessage() {}
 
 func (x *ShardTime) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[26]
+	mi := &file_protocol_rpc_core_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1828,7 +2139,7 @@ func (x *ShardTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardTime.ProtoReflect.Descriptor instead.
 func (*ShardTime) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ShardTime) GetShard() uint32 {
@@ -1859,7 +2170,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +2182,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[27]
+	mi := &file_protocol_rpc_core_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +2195,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FeedRequest) GetFrame() isFeedRequest_Frame {
@@ -1954,7 +2265,7 @@ type FeedHello struct {
 
 func (x *FeedHello) Reset() {
 	*x = FeedHello{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2277,7 @@ func (x *FeedHello) String() string {
 func (*FeedHello) ProtoMessage() {}
 
 func (x *FeedHello) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[28]
+	mi := &file_protocol_rpc_core_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2290,7 @@ func (x *FeedHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedHello.ProtoReflect.Descriptor instead.
 func (*FeedHello) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FeedHello) GetIncarnation() uint64 {
@@ -2023,7 +2334,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2346,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[29]
+	mi := &file_protocol_rpc_core_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2359,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Subscribe) GetRoom() string {
@@ -2103,7 +2414,7 @@ type Resume struct {
 
 func (x *Resume) Reset() {
 	*x = Resume{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2426,7 @@ func (x *Resume) String() string {
 func (*Resume) ProtoMessage() {}
 
 func (x *Resume) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[30]
+	mi := &file_protocol_rpc_core_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2439,7 @@ func (x *Resume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resume.ProtoReflect.Descriptor instead.
 func (*Resume) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Resume) GetEpoch() uint64 {
@@ -2154,7 +2465,7 @@ type Unsubscribe struct {
 
 func (x *Unsubscribe) Reset() {
 	*x = Unsubscribe{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2166,7 +2477,7 @@ func (x *Unsubscribe) String() string {
 func (*Unsubscribe) ProtoMessage() {}
 
 func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[31]
+	mi := &file_protocol_rpc_core_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2179,7 +2490,7 @@ func (x *Unsubscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unsubscribe.ProtoReflect.Descriptor instead.
 func (*Unsubscribe) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Unsubscribe) GetRoom() string {
@@ -2206,7 +2517,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2218,7 +2529,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[32]
+	mi := &file_protocol_rpc_core_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2231,7 +2542,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FeedResponse) GetPack() []*FeedResponse {
@@ -2341,13 +2652,15 @@ type Subscribed struct {
 	Reactions         []*ReactionCount       `protobuf:"bytes,10,rep,name=reactions,proto3" json:"reactions,omitempty"`                                          // the totals
 	ModerationChanges *ModerationChanges     `protobuf:"bytes,11,opt,name=moderation_changes,json=moderationChanges,proto3" json:"moderation_changes,omitempty"` // in place of moderation: the first page; unset: there is no moderation
 	CountsOnly        bool                   `protobuf:"varint,12,opt,name=counts_only,json=countsOnly,proto3" json:"counts_only,omitempty"`                     // as in RoomUpdate
+	Settings          *RoomSettings          `protobuf:"bytes,13,opt,name=settings,proto3" json:"settings,omitempty"`                                            // unset: none
+	Review            *wire.ReviewState      `protobuf:"bytes,14,opt,name=review,proto3" json:"review,omitempty"`                                                // unset: the queue is empty
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2672,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[33]
+	mi := &file_protocol_rpc_core_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2685,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Subscribed) GetRoom() string {
@@ -2459,6 +2772,20 @@ func (x *Subscribed) GetCountsOnly() bool {
 	return false
 }
 
+func (x *Subscribed) GetSettings() *RoomSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Subscribed) GetReview() *wire.ReviewState {
+	if x != nil {
+		return x.Review
+	}
+	return nil
+}
+
 // ModerationChanges is one page of the changes of a room's moderation. The edge applies
 // them together when the last page has come.
 type ModerationChanges struct {
@@ -2475,7 +2802,7 @@ type ModerationChanges struct {
 
 func (x *ModerationChanges) Reset() {
 	*x = ModerationChanges{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2487,7 +2814,7 @@ func (x *ModerationChanges) String() string {
 func (*ModerationChanges) ProtoMessage() {}
 
 func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[34]
+	mi := &file_protocol_rpc_core_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2500,7 +2827,7 @@ func (x *ModerationChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationChanges.ProtoReflect.Descriptor instead.
 func (*ModerationChanges) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ModerationChanges) GetReplace() bool {
@@ -2562,7 +2889,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2901,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[35]
+	mi := &file_protocol_rpc_core_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2914,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Block) GetRoom() string {
@@ -2649,7 +2976,7 @@ type TracedMessage struct {
 
 func (x *TracedMessage) Reset() {
 	*x = TracedMessage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2661,7 +2988,7 @@ func (x *TracedMessage) String() string {
 func (*TracedMessage) ProtoMessage() {}
 
 func (x *TracedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[36]
+	mi := &file_protocol_rpc_core_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2674,7 +3001,7 @@ func (x *TracedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TracedMessage.ProtoReflect.Descriptor instead.
 func (*TracedMessage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TracedMessage) GetSeq() uint64 {
@@ -2704,7 +3031,7 @@ type FeedGap struct {
 
 func (x *FeedGap) Reset() {
 	*x = FeedGap{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2716,7 +3043,7 @@ func (x *FeedGap) String() string {
 func (*FeedGap) ProtoMessage() {}
 
 func (x *FeedGap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[37]
+	mi := &file_protocol_rpc_core_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2729,7 +3056,7 @@ func (x *FeedGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedGap.ProtoReflect.Descriptor instead.
 func (*FeedGap) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FeedGap) GetRoom() string {
@@ -2782,13 +3109,15 @@ type RoomUpdate struct {
 	Reactions         []*ReactionCount       `protobuf:"bytes,9,rep,name=reactions,proto3" json:"reactions,omitempty"`                                           // all totals, set when one changed
 	ModerationChanges *ModerationChanges     `protobuf:"bytes,10,opt,name=moderation_changes,json=moderationChanges,proto3" json:"moderation_changes,omitempty"` // in place of moderation
 	CountsOnly        bool                   `protobuf:"varint,11,opt,name=counts_only,json=countsOnly,proto3" json:"counts_only,omitempty"`                     // the room keeps no names; when that ends, edges send theirs again
+	Settings          *RoomSettings          `protobuf:"bytes,12,opt,name=settings,proto3" json:"settings,omitempty"`                                            // set when they changed
+	Review            *wire.ReviewState      `protobuf:"bytes,13,opt,name=review,proto3" json:"review,omitempty"`                                                // set when it changed
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RoomUpdate) Reset() {
 	*x = RoomUpdate{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2800,7 +3129,7 @@ func (x *RoomUpdate) String() string {
 func (*RoomUpdate) ProtoMessage() {}
 
 func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[38]
+	mi := &file_protocol_rpc_core_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2813,7 +3142,7 @@ func (x *RoomUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomUpdate.ProtoReflect.Descriptor instead.
 func (*RoomUpdate) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RoomUpdate) GetRoom() string {
@@ -2893,6 +3222,20 @@ func (x *RoomUpdate) GetCountsOnly() bool {
 	return false
 }
 
+func (x *RoomUpdate) GetSettings() *RoomSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *RoomUpdate) GetReview() *wire.ReviewState {
+	if x != nil {
+		return x.Review
+	}
+	return nil
+}
+
 type RoomGone struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -2903,7 +3246,7 @@ type RoomGone struct {
 
 func (x *RoomGone) Reset() {
 	*x = RoomGone{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +3258,7 @@ func (x *RoomGone) String() string {
 func (*RoomGone) ProtoMessage() {}
 
 func (x *RoomGone) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[39]
+	mi := &file_protocol_rpc_core_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +3271,7 @@ func (x *RoomGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomGone.ProtoReflect.Descriptor instead.
 func (*RoomGone) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RoomGone) GetRoom() string {
@@ -2963,7 +3306,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3318,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[40]
+	mi := &file_protocol_rpc_core_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3331,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *HistoryRequest) GetRoom() string {
@@ -3080,7 +3423,7 @@ type HistoryPage struct {
 
 func (x *HistoryPage) Reset() {
 	*x = HistoryPage{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3435,7 @@ func (x *HistoryPage) String() string {
 func (*HistoryPage) ProtoMessage() {}
 
 func (x *HistoryPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[41]
+	mi := &file_protocol_rpc_core_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3448,7 @@ func (x *HistoryPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryPage.ProtoReflect.Descriptor instead.
 func (*HistoryPage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HistoryPage) GetCode() uint32 {
@@ -3197,7 +3540,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3552,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[42]
+	mi := &file_protocol_rpc_core_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3565,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EraseUserRequest) GetUser() string {
@@ -3263,7 +3606,7 @@ type EraseNameRequest struct {
 
 func (x *EraseNameRequest) Reset() {
 	*x = EraseNameRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3275,7 +3618,7 @@ func (x *EraseNameRequest) String() string {
 func (*EraseNameRequest) ProtoMessage() {}
 
 func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[43]
+	mi := &file_protocol_rpc_core_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3288,7 +3631,7 @@ func (x *EraseNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseNameRequest.ProtoReflect.Descriptor instead.
 func (*EraseNameRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EraseNameRequest) GetShard() uint32 {
@@ -3318,7 +3661,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3330,7 +3673,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[44]
+	mi := &file_protocol_rpc_core_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3343,7 +3686,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *EraseUserResponse) GetCode() uint32 {
@@ -3394,7 +3737,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3749,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[45]
+	mi := &file_protocol_rpc_core_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3762,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MembersRequest) GetRoom() string {
@@ -3472,7 +3815,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3827,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[46]
+	mi := &file_protocol_rpc_core_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3840,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MembersResponse) GetCode() uint32 {
@@ -3561,7 +3904,7 @@ type HeadRequest struct {
 
 func (x *HeadRequest) Reset() {
 	*x = HeadRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3573,7 +3916,7 @@ func (x *HeadRequest) String() string {
 func (*HeadRequest) ProtoMessage() {}
 
 func (x *HeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[47]
+	mi := &file_protocol_rpc_core_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3586,7 +3929,7 @@ func (x *HeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRequest.ProtoReflect.Descriptor instead.
 func (*HeadRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HeadRequest) GetRoom() string {
@@ -3632,7 +3975,7 @@ type HeadResponse struct {
 
 func (x *HeadResponse) Reset() {
 	*x = HeadResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3987,7 @@ func (x *HeadResponse) String() string {
 func (*HeadResponse) ProtoMessage() {}
 
 func (x *HeadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[48]
+	mi := &file_protocol_rpc_core_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +4000,7 @@ func (x *HeadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadResponse.ProtoReflect.Descriptor instead.
 func (*HeadResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{48}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *HeadResponse) GetCode() uint32 {
@@ -3704,7 +4047,7 @@ type BeginChecksumRequest struct {
 
 func (x *BeginChecksumRequest) Reset() {
 	*x = BeginChecksumRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3716,7 +4059,7 @@ func (x *BeginChecksumRequest) String() string {
 func (*BeginChecksumRequest) ProtoMessage() {}
 
 func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[49]
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3729,7 +4072,7 @@ func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumRequest.ProtoReflect.Descriptor instead.
 func (*BeginChecksumRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{49}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BeginChecksumRequest) GetShard() uint32 {
@@ -3750,7 +4093,7 @@ type BeginChecksumResponse struct {
 
 func (x *BeginChecksumResponse) Reset() {
 	*x = BeginChecksumResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +4105,7 @@ func (x *BeginChecksumResponse) String() string {
 func (*BeginChecksumResponse) ProtoMessage() {}
 
 func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[50]
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +4118,7 @@ func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumResponse.ProtoReflect.Descriptor instead.
 func (*BeginChecksumResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{50}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BeginChecksumResponse) GetCode() uint32 {
@@ -3807,7 +4150,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +4162,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[51]
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +4175,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{51}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
 }
 
 type ClockResponse struct {
@@ -3845,7 +4188,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3857,7 +4200,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[52]
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3870,7 +4213,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{52}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ClockResponse) GetDayUs() int64 {
@@ -3897,7 +4240,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3909,7 +4252,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[53]
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3922,7 +4265,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{53}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RelayRequest) GetEdge() uint64 {
@@ -3953,7 +4296,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +4308,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +4321,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RelayResponse) GetEdge() uint64 {
@@ -4038,7 +4381,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4393,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4406,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -4085,7 +4428,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4097,7 +4440,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4110,7 +4453,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -4151,7 +4494,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4163,7 +4506,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4176,7 +4519,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -4206,7 +4549,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4561,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4574,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -4283,7 +4626,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4295,7 +4638,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4308,7 +4651,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
 }
 
 type ShardStatus struct {
@@ -4336,7 +4679,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4691,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4704,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -4509,7 +4852,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4521,7 +4864,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4534,7 +4877,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -4661,7 +5004,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4673,7 +5016,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +5029,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -4727,7 +5070,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4739,7 +5082,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4752,7 +5095,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -4780,7 +5123,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4792,7 +5135,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4805,7 +5148,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -4852,7 +5195,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4864,7 +5207,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4877,7 +5220,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -4995,7 +5338,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5007,7 +5350,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5020,7 +5363,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -5048,7 +5391,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5060,7 +5403,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5073,7 +5416,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -5106,7 +5449,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5118,7 +5461,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5131,7 +5474,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -5145,7 +5488,29 @@ var File_protocol_rpc_core_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\"T\n" +
+	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x18protocol/wire/wire.proto\"\x8d\x01\n" +
+	"\vRoomRequest\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
+	"\x04rank\x18\x03 \x01(\rR\x04rank\x12\x16\n" +
+	"\x06cursor\x18\x04 \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x14\n" +
+	"\x05state\x18\x06 \x01(\tR\x05state\"c\n" +
+	"\aRefusal\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
+	"\x03ban\x18\x03 \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\"\xa1\x01\n" +
+	"\x10SettingsResponse\x121\n" +
+	"\arefusal\x18\x01 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\x128\n" +
+	"\bsettings\x18\x02 \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12 \n" +
+	"\fslow_mode_ms\x18\x03 \x01(\rR\n" +
+	"slowModeMs\"o\n" +
+	"\x0eReviewResponse\x121\n" +
+	"\arefusal\x18\x01 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\x12*\n" +
+	"\x04page\x18\x02 \x01(\v2\x16.barrage.v1.ReviewPageR\x04page\"v\n" +
+	"\x11SanctionsResponse\x121\n" +
+	"\arefusal\x18\x01 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\x12.\n" +
+	"\x04page\x18\x02 \x01(\v2\x1a.barrage.rpc.v1.ModerationR\x04page\"T\n" +
 	"\x0fFindKeysRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12-\n" +
 	"\x04keys\x18\x02 \x03(\v2\x19.barrage.rpc.v1.SoughtKeyR\x04keys\"^\n" +
@@ -5303,7 +5668,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03gap\x18\x03 \x01(\v2\x17.barrage.rpc.v1.FeedGapH\x00R\x03gap\x124\n" +
 	"\x06update\x18\x04 \x01(\v2\x1a.barrage.rpc.v1.RoomUpdateH\x00R\x06update\x12.\n" +
 	"\x04gone\x18\x05 \x01(\v2\x18.barrage.rpc.v1.RoomGoneH\x00R\x04goneB\a\n" +
-	"\x05frame\"\xc6\x03\n" +
+	"\x05frame\"\xb1\x04\n" +
 	"\n" +
 	"Subscribed\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -5321,7 +5686,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	" \x03(\v2\x1d.barrage.rpc.v1.ReactionCountR\treactions\x12P\n" +
 	"\x12moderation_changes\x18\v \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\x12\x1f\n" +
 	"\vcounts_only\x18\f \x01(\bR\n" +
-	"countsOnly\"\xdb\x01\n" +
+	"countsOnly\x128\n" +
+	"\bsettings\x18\r \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12/\n" +
+	"\x06review\x18\x0e \x01(\v2\x17.barrage.v1.ReviewStateR\x06review\"\xdb\x01\n" +
 	"\x11ModerationChanges\x12\x18\n" +
 	"\areplace\x18\x01 \x01(\bR\areplace\x12.\n" +
 	"\x05given\x18\x02 \x03(\v2\x18.barrage.rpc.v1.SanctionR\x05given\x12.\n" +
@@ -5346,7 +5713,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xee\x03\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xd9\x04\n" +
 	"\n" +
 	"RoomUpdate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
@@ -5363,7 +5730,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x12moderation_changes\x18\n" +
 	" \x01(\v2!.barrage.rpc.v1.ModerationChangesR\x11moderationChanges\x12\x1f\n" +
 	"\vcounts_only\x18\v \x01(\bR\n" +
-	"countsOnly\"4\n" +
+	"countsOnly\x128\n" +
+	"\bsettings\x18\f \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12/\n" +
+	"\x06review\x18\r \x01(\v2\x17.barrage.v1.ReviewStateR\x06review\"4\n" +
 	"\bRoomGone\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xf6\x01\n" +
@@ -5549,7 +5918,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x14\n" +
 	"\x05shard\x18\x03 \x01(\rR\x05shard\"F\n" +
 	"\rAuditResponse\x125\n" +
-	"\arecords\x18\x01 \x03(\v2\x1b.barrage.rpc.v1.AuditRecordR\arecords2\xd1\x06\n" +
+	"\arecords\x18\x01 \x03(\v2\x1b.barrage.rpc.v1.AuditRecordR\arecords2\x88\t\n" +
 	"\x04Core\x12K\n" +
 	"\x06Attach\x12\x1d.barrage.rpc.v1.AttachRequest\x1a\x1e.barrage.rpc.v1.AttachResponse(\x010\x01\x12E\n" +
 	"\x04Feed\x12\x1b.barrage.rpc.v1.FeedRequest\x1a\x1c.barrage.rpc.v1.FeedResponse(\x010\x01\x12J\n" +
@@ -5562,7 +5931,12 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12V\n" +
 	"\vLookAtRooms\x12\".barrage.rpc.v1.LookAtRoomsRequest\x1a#.barrage.rpc.v1.LookAtRoomsResponse\x12K\n" +
 	"\n" +
-	"Disconnect\x12\x1e.barrage.rpc.v1.DisconnectUser\x1a\x1d.barrage.rpc.v1.ControlResult2\xf6\x06\n" +
+	"Disconnect\x12\x1e.barrage.rpc.v1.DisconnectUser\x1a\x1d.barrage.rpc.v1.ControlResult\x12J\n" +
+	"\fModerateRoom\x12\x18.barrage.rpc.v1.Moderate\x1a .barrage.rpc.v1.ModerateResponse\x12M\n" +
+	"\fReadSettings\x12\x1b.barrage.rpc.v1.RoomRequest\x1a .barrage.rpc.v1.SettingsResponse\x12I\n" +
+	"\n" +
+	"ReadReview\x12\x1b.barrage.rpc.v1.RoomRequest\x1a\x1e.barrage.rpc.v1.ReviewResponse\x12O\n" +
+	"\rReadSanctions\x12\x1b.barrage.rpc.v1.RoomRequest\x1a!.barrage.rpc.v1.SanctionsResponse2\xf6\x06\n" +
 	"\x04Peer\x12H\n" +
 	"\x05Relay\x12\x1c.barrage.rpc.v1.RelayRequest\x1a\x1d.barrage.rpc.v1.RelayResponse(\x010\x01\x12A\n" +
 	"\x04Head\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1c.barrage.rpc.v1.HeadResponse\x12H\n" +
@@ -5575,7 +5949,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0fShareHeartbeats\x12\x1e.barrage.rpc.v1.HeartbeatShare\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12@\n" +
 	"\tFindSpans\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12M\n" +
 	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12\\\n" +
-	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\xd4\x11\n" +
+	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\xee\x12\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -5595,7 +5969,10 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x10DropAnnouncement\x12\".barrage.rpc.v1.RemoveAnnouncement\x1a\x1d.barrage.rpc.v1.ControlResult\x12D\n" +
 	"\x05Audit\x12\x1c.barrage.rpc.v1.AuditRequest\x1a\x1d.barrage.rpc.v1.AuditResponse\x12J\n" +
 	"\fModerateRoom\x12\x18.barrage.rpc.v1.Moderate\x1a .barrage.rpc.v1.ModerateResponse\x12I\n" +
-	"\x0eRoomModeration\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1a.barrage.rpc.v1.Moderation\x12I\n" +
+	"\x0eRoomModeration\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1a.barrage.rpc.v1.Moderation\x12M\n" +
+	"\fReadSettings\x12\x1b.barrage.rpc.v1.RoomRequest\x1a .barrage.rpc.v1.SettingsResponse\x12I\n" +
+	"\n" +
+	"ReadReview\x12\x1b.barrage.rpc.v1.RoomRequest\x1a\x1e.barrage.rpc.v1.ReviewResponse\x12I\n" +
 	"\bDropUser\x12\x1e.barrage.rpc.v1.DisconnectUser\x1a\x1d.barrage.rpc.v1.ControlResult\x12P\n" +
 	"\tEraseUser\x12 .barrage.rpc.v1.EraseUserRequest\x1a!.barrage.rpc.v1.EraseUserResponse\x12P\n" +
 	"\n" +
@@ -5623,283 +6000,314 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_protocol_rpc_core_proto_goTypes = []any{
-	(*FindKeysRequest)(nil),       // 0: barrage.rpc.v1.FindKeysRequest
-	(*SoughtKey)(nil),             // 1: barrage.rpc.v1.SoughtKey
-	(*FindKeysResponse)(nil),      // 2: barrage.rpc.v1.FindKeysResponse
-	(*FoundKey)(nil),              // 3: barrage.rpc.v1.FoundKey
-	(*LookAtRoomsRequest)(nil),    // 4: barrage.rpc.v1.LookAtRoomsRequest
-	(*LookAtRoomsResponse)(nil),   // 5: barrage.rpc.v1.LookAtRoomsResponse
-	(*RoomGlance)(nil),            // 6: barrage.rpc.v1.RoomGlance
-	(*HeartbeatShare)(nil),        // 7: barrage.rpc.v1.HeartbeatShare
-	(*HeartbeatClass)(nil),        // 8: barrage.rpc.v1.HeartbeatClass
-	(*Spans)(nil),                 // 9: barrage.rpc.v1.Spans
-	(*Span)(nil),                  // 10: barrage.rpc.v1.Span
-	(*SpansKept)(nil),             // 11: barrage.rpc.v1.SpansKept
-	(*TraceRequest)(nil),          // 12: barrage.rpc.v1.TraceRequest
-	(*FetchFilterRequest)(nil),    // 13: barrage.rpc.v1.FetchFilterRequest
-	(*FilterChunk)(nil),           // 14: barrage.rpc.v1.FilterChunk
-	(*AttachRequest)(nil),         // 15: barrage.rpc.v1.AttachRequest
-	(*HandOver)(nil),              // 16: barrage.rpc.v1.HandOver
-	(*AttachResponse)(nil),        // 17: barrage.rpc.v1.AttachResponse
-	(*Share)(nil),                 // 18: barrage.rpc.v1.Share
-	(*StateChanges)(nil),          // 19: barrage.rpc.v1.StateChanges
-	(*Health)(nil),                // 20: barrage.rpc.v1.Health
-	(*ShardProblem)(nil),          // 21: barrage.rpc.v1.ShardProblem
-	(*Proposal)(nil),              // 22: barrage.rpc.v1.Proposal
-	(*ProposalResults)(nil),       // 23: barrage.rpc.v1.ProposalResults
-	(*LaneReset)(nil),             // 24: barrage.rpc.v1.LaneReset
-	(*Welcome)(nil),               // 25: barrage.rpc.v1.Welcome
-	(*ShardTime)(nil),             // 26: barrage.rpc.v1.ShardTime
-	(*FeedRequest)(nil),           // 27: barrage.rpc.v1.FeedRequest
-	(*FeedHello)(nil),             // 28: barrage.rpc.v1.FeedHello
-	(*Subscribe)(nil),             // 29: barrage.rpc.v1.Subscribe
-	(*Resume)(nil),                // 30: barrage.rpc.v1.Resume
-	(*Unsubscribe)(nil),           // 31: barrage.rpc.v1.Unsubscribe
-	(*FeedResponse)(nil),          // 32: barrage.rpc.v1.FeedResponse
-	(*Subscribed)(nil),            // 33: barrage.rpc.v1.Subscribed
-	(*ModerationChanges)(nil),     // 34: barrage.rpc.v1.ModerationChanges
-	(*Block)(nil),                 // 35: barrage.rpc.v1.Block
-	(*TracedMessage)(nil),         // 36: barrage.rpc.v1.TracedMessage
-	(*FeedGap)(nil),               // 37: barrage.rpc.v1.FeedGap
-	(*RoomUpdate)(nil),            // 38: barrage.rpc.v1.RoomUpdate
-	(*RoomGone)(nil),              // 39: barrage.rpc.v1.RoomGone
-	(*HistoryRequest)(nil),        // 40: barrage.rpc.v1.HistoryRequest
-	(*HistoryPage)(nil),           // 41: barrage.rpc.v1.HistoryPage
-	(*EraseUserRequest)(nil),      // 42: barrage.rpc.v1.EraseUserRequest
-	(*EraseNameRequest)(nil),      // 43: barrage.rpc.v1.EraseNameRequest
-	(*EraseUserResponse)(nil),     // 44: barrage.rpc.v1.EraseUserResponse
-	(*MembersRequest)(nil),        // 45: barrage.rpc.v1.MembersRequest
-	(*MembersResponse)(nil),       // 46: barrage.rpc.v1.MembersResponse
-	(*HeadRequest)(nil),           // 47: barrage.rpc.v1.HeadRequest
-	(*HeadResponse)(nil),          // 48: barrage.rpc.v1.HeadResponse
-	(*BeginChecksumRequest)(nil),  // 49: barrage.rpc.v1.BeginChecksumRequest
-	(*BeginChecksumResponse)(nil), // 50: barrage.rpc.v1.BeginChecksumResponse
-	(*ClockRequest)(nil),          // 51: barrage.rpc.v1.ClockRequest
-	(*ClockResponse)(nil),         // 52: barrage.rpc.v1.ClockResponse
-	(*RelayRequest)(nil),          // 53: barrage.rpc.v1.RelayRequest
-	(*RelayResponse)(nil),         // 54: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 55: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 56: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 57: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 58: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 59: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 60: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 61: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 62: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 63: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 64: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 65: barrage.rpc.v1.RoomDetail
-	(*ListRoomsResponse)(nil),     // 66: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 67: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 68: barrage.rpc.v1.AuditResponse
-	(*Edge)(nil),                  // 69: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 70: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 71: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 72: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 73: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 74: barrage.rpc.v1.Policy
-	(*Moderation)(nil),            // 75: barrage.rpc.v1.Moderation
-	(*ReactionCount)(nil),         // 76: barrage.rpc.v1.ReactionCount
-	(*Sanction)(nil),              // 77: barrage.rpc.v1.Sanction
-	(*UserPresence)(nil),          // 78: barrage.rpc.v1.UserPresence
-	(*EraseName)(nil),             // 79: barrage.rpc.v1.EraseName
-	(*Node)(nil),                  // 80: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 81: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 82: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 83: barrage.rpc.v1.DisconnectUser
-	(*ControlCommand)(nil),        // 84: barrage.rpc.v1.ControlCommand
-	(*Moderate)(nil),              // 85: barrage.rpc.v1.Moderate
-	(*RemoveNode)(nil),            // 86: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 87: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 88: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 89: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 90: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 91: barrage.rpc.v1.RemoveAnnouncement
-	(*RemoveFilter)(nil),          // 92: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 93: barrage.rpc.v1.PutRegion
-	(*PauseRebalancing)(nil),      // 94: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 95: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 96: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 97: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 98: barrage.rpc.v1.Policies
-	(*Announcements)(nil),         // 99: barrage.rpc.v1.Announcements
+	(*RoomRequest)(nil),           // 0: barrage.rpc.v1.RoomRequest
+	(*Refusal)(nil),               // 1: barrage.rpc.v1.Refusal
+	(*SettingsResponse)(nil),      // 2: barrage.rpc.v1.SettingsResponse
+	(*ReviewResponse)(nil),        // 3: barrage.rpc.v1.ReviewResponse
+	(*SanctionsResponse)(nil),     // 4: barrage.rpc.v1.SanctionsResponse
+	(*FindKeysRequest)(nil),       // 5: barrage.rpc.v1.FindKeysRequest
+	(*SoughtKey)(nil),             // 6: barrage.rpc.v1.SoughtKey
+	(*FindKeysResponse)(nil),      // 7: barrage.rpc.v1.FindKeysResponse
+	(*FoundKey)(nil),              // 8: barrage.rpc.v1.FoundKey
+	(*LookAtRoomsRequest)(nil),    // 9: barrage.rpc.v1.LookAtRoomsRequest
+	(*LookAtRoomsResponse)(nil),   // 10: barrage.rpc.v1.LookAtRoomsResponse
+	(*RoomGlance)(nil),            // 11: barrage.rpc.v1.RoomGlance
+	(*HeartbeatShare)(nil),        // 12: barrage.rpc.v1.HeartbeatShare
+	(*HeartbeatClass)(nil),        // 13: barrage.rpc.v1.HeartbeatClass
+	(*Spans)(nil),                 // 14: barrage.rpc.v1.Spans
+	(*Span)(nil),                  // 15: barrage.rpc.v1.Span
+	(*SpansKept)(nil),             // 16: barrage.rpc.v1.SpansKept
+	(*TraceRequest)(nil),          // 17: barrage.rpc.v1.TraceRequest
+	(*FetchFilterRequest)(nil),    // 18: barrage.rpc.v1.FetchFilterRequest
+	(*FilterChunk)(nil),           // 19: barrage.rpc.v1.FilterChunk
+	(*AttachRequest)(nil),         // 20: barrage.rpc.v1.AttachRequest
+	(*HandOver)(nil),              // 21: barrage.rpc.v1.HandOver
+	(*AttachResponse)(nil),        // 22: barrage.rpc.v1.AttachResponse
+	(*Share)(nil),                 // 23: barrage.rpc.v1.Share
+	(*StateChanges)(nil),          // 24: barrage.rpc.v1.StateChanges
+	(*Health)(nil),                // 25: barrage.rpc.v1.Health
+	(*ShardProblem)(nil),          // 26: barrage.rpc.v1.ShardProblem
+	(*Proposal)(nil),              // 27: barrage.rpc.v1.Proposal
+	(*ProposalResults)(nil),       // 28: barrage.rpc.v1.ProposalResults
+	(*LaneReset)(nil),             // 29: barrage.rpc.v1.LaneReset
+	(*Welcome)(nil),               // 30: barrage.rpc.v1.Welcome
+	(*ShardTime)(nil),             // 31: barrage.rpc.v1.ShardTime
+	(*FeedRequest)(nil),           // 32: barrage.rpc.v1.FeedRequest
+	(*FeedHello)(nil),             // 33: barrage.rpc.v1.FeedHello
+	(*Subscribe)(nil),             // 34: barrage.rpc.v1.Subscribe
+	(*Resume)(nil),                // 35: barrage.rpc.v1.Resume
+	(*Unsubscribe)(nil),           // 36: barrage.rpc.v1.Unsubscribe
+	(*FeedResponse)(nil),          // 37: barrage.rpc.v1.FeedResponse
+	(*Subscribed)(nil),            // 38: barrage.rpc.v1.Subscribed
+	(*ModerationChanges)(nil),     // 39: barrage.rpc.v1.ModerationChanges
+	(*Block)(nil),                 // 40: barrage.rpc.v1.Block
+	(*TracedMessage)(nil),         // 41: barrage.rpc.v1.TracedMessage
+	(*FeedGap)(nil),               // 42: barrage.rpc.v1.FeedGap
+	(*RoomUpdate)(nil),            // 43: barrage.rpc.v1.RoomUpdate
+	(*RoomGone)(nil),              // 44: barrage.rpc.v1.RoomGone
+	(*HistoryRequest)(nil),        // 45: barrage.rpc.v1.HistoryRequest
+	(*HistoryPage)(nil),           // 46: barrage.rpc.v1.HistoryPage
+	(*EraseUserRequest)(nil),      // 47: barrage.rpc.v1.EraseUserRequest
+	(*EraseNameRequest)(nil),      // 48: barrage.rpc.v1.EraseNameRequest
+	(*EraseUserResponse)(nil),     // 49: barrage.rpc.v1.EraseUserResponse
+	(*MembersRequest)(nil),        // 50: barrage.rpc.v1.MembersRequest
+	(*MembersResponse)(nil),       // 51: barrage.rpc.v1.MembersResponse
+	(*HeadRequest)(nil),           // 52: barrage.rpc.v1.HeadRequest
+	(*HeadResponse)(nil),          // 53: barrage.rpc.v1.HeadResponse
+	(*BeginChecksumRequest)(nil),  // 54: barrage.rpc.v1.BeginChecksumRequest
+	(*BeginChecksumResponse)(nil), // 55: barrage.rpc.v1.BeginChecksumResponse
+	(*ClockRequest)(nil),          // 56: barrage.rpc.v1.ClockRequest
+	(*ClockResponse)(nil),         // 57: barrage.rpc.v1.ClockResponse
+	(*RelayRequest)(nil),          // 58: barrage.rpc.v1.RelayRequest
+	(*RelayResponse)(nil),         // 59: barrage.rpc.v1.RelayResponse
+	(*JoinRequest)(nil),           // 60: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 61: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 62: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 63: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 64: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 65: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 66: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 67: barrage.rpc.v1.ClusterStatusResponse
+	(*TransferLeaderRequest)(nil), // 68: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 69: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 70: barrage.rpc.v1.RoomDetail
+	(*ListRoomsResponse)(nil),     // 71: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 72: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 73: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 74: barrage.rpc.v1.Sanction
+	(*RoomSettings)(nil),          // 75: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 76: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 77: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 78: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 79: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 80: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 81: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 82: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 83: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 84: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 85: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 86: barrage.rpc.v1.UserPresence
+	(*EraseName)(nil),             // 87: barrage.rpc.v1.EraseName
+	(*Node)(nil),                  // 88: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 89: barrage.rpc.v1.PutFilter
+	(*AuditRecord)(nil),           // 90: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 91: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 92: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 93: barrage.rpc.v1.ControlCommand
+	(*RemoveNode)(nil),            // 94: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 95: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 96: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 97: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 98: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 99: barrage.rpc.v1.RemoveAnnouncement
+	(*RemoveFilter)(nil),          // 100: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 101: barrage.rpc.v1.PutRegion
+	(*PauseRebalancing)(nil),      // 102: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 103: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 104: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 105: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 106: barrage.rpc.v1.Policies
+	(*Announcements)(nil),         // 107: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	1,   // 0: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
-	3,   // 1: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
-	6,   // 2: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
-	8,   // 3: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
-	10,  // 4: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	69,  // 5: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
-	22,  // 6: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	16,  // 7: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
-	25,  // 8: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
-	23,  // 9: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	24,  // 10: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	70,  // 11: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	71,  // 12: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
-	20,  // 13: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
-	19,  // 14: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
-	18,  // 15: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
-	21,  // 16: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	72,  // 17: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	73,  // 18: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	70,  // 19: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
-	26,  // 20: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
-	20,  // 21: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
-	28,  // 22: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
-	29,  // 23: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
-	31,  // 24: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
-	30,  // 25: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
-	32,  // 26: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
-	33,  // 27: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
-	35,  // 28: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
-	37,  // 29: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
-	38,  // 30: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
-	39,  // 31: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	74,  // 32: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	75,  // 33: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	76,  // 34: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	34,  // 35: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	77,  // 36: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	77,  // 37: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
-	36,  // 38: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	78,  // 39: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	78,  // 40: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	74,  // 41: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	75,  // 42: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	76,  // 43: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
-	34,  // 44: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	77,  // 45: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
-	79,  // 46: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	78,  // 47: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	77,  // 48: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
-	26,  // 49: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	22,  // 50: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	23,  // 51: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	24,  // 52: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	80,  // 53: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	70,  // 54: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	73,  // 55: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	81,  // 56: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	80,  // 57: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	60,  // 58: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	70,  // 59: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	61,  // 60: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	74,  // 61: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	65,  // 62: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	82,  // 63: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	15,  // 64: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	27,  // 65: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	40,  // 66: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	45,  // 67: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	47,  // 68: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	13,  // 69: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	7,   // 70: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 71: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	0,   // 72: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	4,   // 73: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	83,  // 74: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	53,  // 75: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	47,  // 76: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	84,  // 77: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	55,  // 78: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	59,  // 79: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	51,  // 80: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	85,  // 81: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	43,  // 82: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	7,   // 83: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	12,  // 84: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	0,   // 85: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	49,  // 86: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	59,  // 87: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	59,  // 88: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	86,  // 89: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	63,  // 90: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	64,  // 91: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	47,  // 92: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	40,  // 93: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	45,  // 94: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	59,  // 95: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	87,  // 96: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	88,  // 97: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	89,  // 98: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	59,  // 99: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	90,  // 100: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	91,  // 101: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	67,  // 102: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	85,  // 103: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	47,  // 104: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	83,  // 105: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	42,  // 106: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	58,  // 107: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	92,  // 108: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	93,  // 109: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	94,  // 110: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	95,  // 111: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	96,  // 112: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	59,  // 113: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	12,  // 114: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	49,  // 115: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	17,  // 116: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	32,  // 117: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	41,  // 118: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	46,  // 119: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	48,  // 120: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	14,  // 121: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	7,   // 122: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	11,  // 123: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	2,   // 124: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	5,   // 125: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	97,  // 126: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	54,  // 127: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	48,  // 128: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	97,  // 129: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	56,  // 130: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	61,  // 131: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	52,  // 132: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	73,  // 133: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	73,  // 134: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	7,   // 135: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 136: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	2,   // 137: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	50,  // 138: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	62,  // 139: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	61,  // 140: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	97,  // 141: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 142: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	66,  // 143: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	65,  // 144: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	41,  // 145: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	46,  // 146: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	98,  // 147: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	97,  // 148: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 149: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 150: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	99,  // 151: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	97,  // 152: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 153: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	68,  // 154: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	57,  // 155: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	75,  // 156: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	97,  // 157: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	44,  // 158: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	97,  // 159: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 160: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 161: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 162: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 163: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	97,  // 164: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	7,   // 165: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	9,   // 166: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	50,  // 167: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	116, // [116:168] is the sub-list for method output_type
-	64,  // [64:116] is the sub-list for method input_type
-	64,  // [64:64] is the sub-list for extension type_name
-	64,  // [64:64] is the sub-list for extension extendee
-	0,   // [0:64] is the sub-list for field type_name
+	74,  // 0: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	1,   // 1: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
+	75,  // 2: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	1,   // 3: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
+	76,  // 4: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	1,   // 5: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
+	77,  // 6: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	6,   // 7: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
+	8,   // 8: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
+	11,  // 9: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
+	13,  // 10: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
+	15,  // 11: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
+	78,  // 12: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	27,  // 13: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	21,  // 14: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
+	30,  // 15: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
+	28,  // 16: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	29,  // 17: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	79,  // 18: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	80,  // 19: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	25,  // 20: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
+	24,  // 21: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
+	23,  // 22: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
+	26,  // 23: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
+	81,  // 24: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	82,  // 25: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	79,  // 26: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	31,  // 27: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
+	25,  // 28: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
+	33,  // 29: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
+	34,  // 30: barrage.rpc.v1.FeedRequest.subscribe:type_name -> barrage.rpc.v1.Subscribe
+	36,  // 31: barrage.rpc.v1.FeedRequest.unsubscribe:type_name -> barrage.rpc.v1.Unsubscribe
+	35,  // 32: barrage.rpc.v1.Subscribe.resume:type_name -> barrage.rpc.v1.Resume
+	37,  // 33: barrage.rpc.v1.FeedResponse.pack:type_name -> barrage.rpc.v1.FeedResponse
+	38,  // 34: barrage.rpc.v1.FeedResponse.subscribed:type_name -> barrage.rpc.v1.Subscribed
+	40,  // 35: barrage.rpc.v1.FeedResponse.block:type_name -> barrage.rpc.v1.Block
+	42,  // 36: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
+	43,  // 37: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
+	44,  // 38: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
+	83,  // 39: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	77,  // 40: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	84,  // 41: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	39,  // 42: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	75,  // 43: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	85,  // 44: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	74,  // 45: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	74,  // 46: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	41,  // 47: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
+	86,  // 48: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	86,  // 49: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	83,  // 50: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	77,  // 51: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	84,  // 52: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	39,  // 53: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
+	75,  // 54: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	85,  // 55: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	74,  // 56: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	87,  // 57: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	86,  // 58: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	74,  // 59: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	31,  // 60: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	27,  // 61: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	28,  // 62: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	29,  // 63: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	88,  // 64: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	79,  // 65: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	82,  // 66: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	89,  // 67: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	88,  // 68: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	65,  // 69: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	79,  // 70: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	66,  // 71: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	83,  // 72: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	70,  // 73: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	90,  // 74: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	20,  // 75: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	32,  // 76: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	45,  // 77: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	50,  // 78: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	52,  // 79: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	18,  // 80: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	12,  // 81: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 82: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	5,   // 83: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	9,   // 84: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	91,  // 85: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	92,  // 86: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	0,   // 87: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 88: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 89: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	58,  // 90: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	52,  // 91: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	93,  // 92: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	60,  // 93: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	64,  // 94: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	56,  // 95: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	92,  // 96: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	48,  // 97: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	12,  // 98: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	17,  // 99: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	5,   // 100: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	54,  // 101: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	64,  // 102: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	64,  // 103: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	94,  // 104: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	68,  // 105: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	69,  // 106: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	52,  // 107: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	45,  // 108: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	50,  // 109: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	64,  // 110: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	95,  // 111: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	96,  // 112: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	97,  // 113: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	64,  // 114: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	98,  // 115: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	99,  // 116: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	72,  // 117: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	92,  // 118: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	52,  // 119: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	0,   // 120: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 121: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	91,  // 122: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	47,  // 123: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	63,  // 124: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	100, // 125: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	101, // 126: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	102, // 127: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	103, // 128: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	104, // 129: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	64,  // 130: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	17,  // 131: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	54,  // 132: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	22,  // 133: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	37,  // 134: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	46,  // 135: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 136: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	53,  // 137: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	19,  // 138: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	12,  // 139: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 140: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	7,   // 141: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	10,  // 142: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	105, // 143: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	62,  // 144: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	2,   // 145: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 146: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	4,   // 147: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	59,  // 148: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	53,  // 149: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	105, // 150: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	61,  // 151: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	66,  // 152: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	57,  // 153: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	82,  // 154: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	82,  // 155: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	12,  // 156: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 157: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	7,   // 158: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	55,  // 159: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	67,  // 160: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	66,  // 161: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	105, // 162: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	105, // 163: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	71,  // 164: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	70,  // 165: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	46,  // 166: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 167: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	106, // 168: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	105, // 169: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	105, // 170: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	105, // 171: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	107, // 172: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	105, // 173: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	105, // 174: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	73,  // 175: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	62,  // 176: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	77,  // 177: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	2,   // 178: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 179: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	105, // 180: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	49,  // 181: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	105, // 182: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	105, // 183: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	105, // 184: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	105, // 185: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	105, // 186: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	105, // 187: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	12,  // 188: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 189: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	55,  // 190: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	133, // [133:191] is the sub-list for method output_type
+	75,  // [75:133] is the sub-list for method input_type
+	75,  // [75:75] is the sub-list for extension type_name
+	75,  // [75:75] is the sub-list for extension extendee
+	0,   // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -5909,12 +6317,12 @@ func file_protocol_rpc_core_proto_init() {
 	}
 	file_protocol_rpc_command_proto_init()
 	file_protocol_rpc_control_proto_init()
-	file_protocol_rpc_core_proto_msgTypes[15].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[20].OneofWrappers = []any{
 		(*AttachRequest_Hello)(nil),
 		(*AttachRequest_Proposal)(nil),
 		(*AttachRequest_HandOver)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[17].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[22].OneofWrappers = []any{
 		(*AttachResponse_Welcome)(nil),
 		(*AttachResponse_Results)(nil),
 		(*AttachResponse_Reset_)(nil),
@@ -5924,35 +6332,35 @@ func file_protocol_rpc_core_proto_init() {
 		(*AttachResponse_Changes)(nil),
 		(*AttachResponse_Share)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[27].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[32].OneofWrappers = []any{
 		(*FeedRequest_Hello)(nil),
 		(*FeedRequest_Subscribe)(nil),
 		(*FeedRequest_Unsubscribe)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[32].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[37].OneofWrappers = []any{
 		(*FeedResponse_Subscribed)(nil),
 		(*FeedResponse_Block)(nil),
 		(*FeedResponse_Gap)(nil),
 		(*FeedResponse_Update)(nil),
 		(*FeedResponse_Gone)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[54].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[59].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[58].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[63].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[61].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[62].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[66].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[67].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   69,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

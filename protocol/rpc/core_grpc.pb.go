@@ -34,6 +34,10 @@ const (
 	Core_FindKeys_FullMethodName        = "/barrage.rpc.v1.Core/FindKeys"
 	Core_LookAtRooms_FullMethodName     = "/barrage.rpc.v1.Core/LookAtRooms"
 	Core_Disconnect_FullMethodName      = "/barrage.rpc.v1.Core/Disconnect"
+	Core_ModerateRoom_FullMethodName    = "/barrage.rpc.v1.Core/ModerateRoom"
+	Core_ReadSettings_FullMethodName    = "/barrage.rpc.v1.Core/ReadSettings"
+	Core_ReadReview_FullMethodName      = "/barrage.rpc.v1.Core/ReadReview"
+	Core_ReadSanctions_FullMethodName   = "/barrage.rpc.v1.Core/ReadSanctions"
 )
 
 // CoreClient is the client API for Core service.
@@ -71,6 +75,13 @@ type CoreClient interface {
 	// Disconnect tells all edges to end a user's connections. The edge has checked that
 	// the caller may do that.
 	Disconnect(ctx context.Context, in *DisconnectUser, opts ...grpc.CallOption) (*ControlResult, error)
+	// ModerateRoom is for the actions that need more than one command of a lane: see
+	// NeedsLeader. The edge has checked the actor and its rank.
+	ModerateRoom(ctx context.Context, in *Moderate, opts ...grpc.CallOption) (*ModerateResponse, error)
+	// ReadSettings, ReadReview and ReadSanctions read from this node's own replica.
+	ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error)
+	ReadReview(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*ReviewResponse, error)
+	ReadSanctions(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SanctionsResponse, error)
 }
 
 type coreClient struct {
@@ -206,6 +217,46 @@ func (c *coreClient) Disconnect(ctx context.Context, in *DisconnectUser, opts ..
 	return out, nil
 }
 
+func (c *coreClient) ModerateRoom(ctx context.Context, in *Moderate, opts ...grpc.CallOption) (*ModerateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ModerateResponse)
+	err := c.cc.Invoke(ctx, Core_ModerateRoom_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *coreClient) ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SettingsResponse)
+	err := c.cc.Invoke(ctx, Core_ReadSettings_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *coreClient) ReadReview(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*ReviewResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReviewResponse)
+	err := c.cc.Invoke(ctx, Core_ReadReview_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *coreClient) ReadSanctions(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SanctionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SanctionsResponse)
+	err := c.cc.Invoke(ctx, Core_ReadSanctions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // CoreServer is the server API for Core service.
 // All implementations must embed UnimplementedCoreServer
 // for forward compatibility.
@@ -241,6 +292,13 @@ type CoreServer interface {
 	// Disconnect tells all edges to end a user's connections. The edge has checked that
 	// the caller may do that.
 	Disconnect(context.Context, *DisconnectUser) (*ControlResult, error)
+	// ModerateRoom is for the actions that need more than one command of a lane: see
+	// NeedsLeader. The edge has checked the actor and its rank.
+	ModerateRoom(context.Context, *Moderate) (*ModerateResponse, error)
+	// ReadSettings, ReadReview and ReadSanctions read from this node's own replica.
+	ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error)
+	ReadReview(context.Context, *RoomRequest) (*ReviewResponse, error)
+	ReadSanctions(context.Context, *RoomRequest) (*SanctionsResponse, error)
 	mustEmbedUnimplementedCoreServer()
 }
 
@@ -283,6 +341,18 @@ func (UnimplementedCoreServer) LookAtRooms(context.Context, *LookAtRoomsRequest)
 }
 func (UnimplementedCoreServer) Disconnect(context.Context, *DisconnectUser) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method Disconnect not implemented")
+}
+func (UnimplementedCoreServer) ModerateRoom(context.Context, *Moderate) (*ModerateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ModerateRoom not implemented")
+}
+func (UnimplementedCoreServer) ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadSettings not implemented")
+}
+func (UnimplementedCoreServer) ReadReview(context.Context, *RoomRequest) (*ReviewResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadReview not implemented")
+}
+func (UnimplementedCoreServer) ReadSanctions(context.Context, *RoomRequest) (*SanctionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadSanctions not implemented")
 }
 func (UnimplementedCoreServer) mustEmbedUnimplementedCoreServer() {}
 func (UnimplementedCoreServer) testEmbeddedByValue()              {}
@@ -474,6 +544,78 @@ func _Core_Disconnect_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Core_ModerateRoom_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Moderate)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoreServer).ModerateRoom(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Core_ModerateRoom_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoreServer).ModerateRoom(ctx, req.(*Moderate))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Core_ReadSettings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoreServer).ReadSettings(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Core_ReadSettings_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoreServer).ReadSettings(ctx, req.(*RoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Core_ReadReview_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoreServer).ReadReview(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Core_ReadReview_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoreServer).ReadReview(ctx, req.(*RoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Core_ReadSanctions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoreServer).ReadSanctions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Core_ReadSanctions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoreServer).ReadSanctions(ctx, req.(*RoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Core_ServiceDesc is the grpc.ServiceDesc for Core service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -512,6 +654,22 @@ var Core_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Disconnect",
 			Handler:    _Core_Disconnect_Handler,
+		},
+		{
+			MethodName: "ModerateRoom",
+			Handler:    _Core_ModerateRoom_Handler,
+		},
+		{
+			MethodName: "ReadSettings",
+			Handler:    _Core_ReadSettings_Handler,
+		},
+		{
+			MethodName: "ReadReview",
+			Handler:    _Core_ReadReview_Handler,
+		},
+		{
+			MethodName: "ReadSanctions",
+			Handler:    _Core_ReadSanctions_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
@@ -1100,6 +1258,8 @@ const (
 	Operator_Audit_FullMethodName            = "/barrage.rpc.v1.Operator/Audit"
 	Operator_ModerateRoom_FullMethodName     = "/barrage.rpc.v1.Operator/ModerateRoom"
 	Operator_RoomModeration_FullMethodName   = "/barrage.rpc.v1.Operator/RoomModeration"
+	Operator_ReadSettings_FullMethodName     = "/barrage.rpc.v1.Operator/ReadSettings"
+	Operator_ReadReview_FullMethodName       = "/barrage.rpc.v1.Operator/ReadReview"
 	Operator_DropUser_FullMethodName         = "/barrage.rpc.v1.Operator/DropUser"
 	Operator_EraseUser_FullMethodName        = "/barrage.rpc.v1.Operator/EraseUser"
 	Operator_PushFilter_FullMethodName       = "/barrage.rpc.v1.Operator/PushFilter"
@@ -1143,6 +1303,8 @@ type OperatorClient interface {
 	// ModerateRoom acts with the rank of an operator; actor is the caller.
 	ModerateRoom(ctx context.Context, in *Moderate, opts ...grpc.CallOption) (*ModerateResponse, error)
 	RoomModeration(ctx context.Context, in *HeadRequest, opts ...grpc.CallOption) (*Moderation, error)
+	ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error)
+	ReadReview(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*ReviewResponse, error)
 	// DropUser ends a user's connections to all edges, as Core.Disconnect does.
 	DropUser(ctx context.Context, in *DisconnectUser, opts ...grpc.CallOption) (*ControlResult, error)
 	// EraseUser purges what a user has written, in some of the rooms; the cursor goes on.
@@ -1356,6 +1518,26 @@ func (c *operatorClient) RoomModeration(ctx context.Context, in *HeadRequest, op
 	return out, nil
 }
 
+func (c *operatorClient) ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SettingsResponse)
+	err := c.cc.Invoke(ctx, Operator_ReadSettings_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) ReadReview(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*ReviewResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReviewResponse)
+	err := c.cc.Invoke(ctx, Operator_ReadReview_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) DropUser(ctx context.Context, in *DisconnectUser, opts ...grpc.CallOption) (*ControlResult, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
@@ -1499,6 +1681,8 @@ type OperatorServer interface {
 	// ModerateRoom acts with the rank of an operator; actor is the caller.
 	ModerateRoom(context.Context, *Moderate) (*ModerateResponse, error)
 	RoomModeration(context.Context, *HeadRequest) (*Moderation, error)
+	ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error)
+	ReadReview(context.Context, *RoomRequest) (*ReviewResponse, error)
 	// DropUser ends a user's connections to all edges, as Core.Disconnect does.
 	DropUser(context.Context, *DisconnectUser) (*ControlResult, error)
 	// EraseUser purges what a user has written, in some of the rooms; the cursor goes on.
@@ -1585,6 +1769,12 @@ func (UnimplementedOperatorServer) ModerateRoom(context.Context, *Moderate) (*Mo
 }
 func (UnimplementedOperatorServer) RoomModeration(context.Context, *HeadRequest) (*Moderation, error) {
 	return nil, status.Error(codes.Unimplemented, "method RoomModeration not implemented")
+}
+func (UnimplementedOperatorServer) ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadSettings not implemented")
+}
+func (UnimplementedOperatorServer) ReadReview(context.Context, *RoomRequest) (*ReviewResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadReview not implemented")
 }
 func (UnimplementedOperatorServer) DropUser(context.Context, *DisconnectUser) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method DropUser not implemented")
@@ -1964,6 +2154,42 @@ func _Operator_RoomModeration_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_ReadSettings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ReadSettings(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ReadSettings_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ReadSettings(ctx, req.(*RoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_ReadReview_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ReadReview(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ReadReview_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ReadReview(ctx, req.(*RoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_DropUser_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DisconnectUser)
 	if err := dec(in); err != nil {
@@ -2229,6 +2455,14 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RoomModeration",
 			Handler:    _Operator_RoomModeration_Handler,
+		},
+		{
+			MethodName: "ReadSettings",
+			Handler:    _Operator_ReadSettings_Handler,
+		},
+		{
+			MethodName: "ReadReview",
+			Handler:    _Operator_ReadReview_Handler,
 		},
 		{
 			MethodName: "DropUser",

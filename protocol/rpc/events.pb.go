@@ -533,6 +533,10 @@ type RoomEvent struct {
 	Region        string                 `protobuf:"bytes,16,opt,name=region,proto3" json:"region,omitempty"`                   // region.changed, with its new state and the previous one
 	State         string                 `protobuf:"bytes,17,opt,name=state,proto3" json:"state,omitempty"`
 	Previous      string                 `protobuf:"bytes,18,opt,name=previous,proto3" json:"previous,omitempty"`
+	Profile       []byte                 `protobuf:"bytes,19,opt,name=profile,proto3" json:"profile,omitempty"`  // member.joined: an encoded barrage.v1.Profile
+	Item          uint64                 `protobuf:"varint,20,opt,name=item,proto3" json:"item,omitempty"`       // message.reported, message.approved, message.denied: of the review queue. user is the author, actor who reported or decided, action the item's source, seq the message's place in the room or 0
+	Fields        []string               `protobuf:"bytes,21,rep,name=fields,proto3" json:"fields,omitempty"`    // room.configured: the settings that actor has changed; no actor: a pinned message was retracted
+	Version       uint64                 `protobuf:"varint,22,opt,name=version,proto3" json:"version,omitempty"` // room.configured: of the settings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -693,6 +697,34 @@ func (x *RoomEvent) GetPrevious() string {
 	return ""
 }
 
+func (x *RoomEvent) GetProfile() []byte {
+	if x != nil {
+		return x.Profile
+	}
+	return nil
+}
+
+func (x *RoomEvent) GetItem() uint64 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
+func (x *RoomEvent) GetFields() []string {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+func (x *RoomEvent) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 var File_protocol_rpc_events_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_events_proto_rawDesc = "" +
@@ -725,7 +757,7 @@ const file_protocol_rpc_events_proto_rawDesc = "" +
 	"\n" +
 	"RoomEvents\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\x04R\x06cursor\x121\n" +
-	"\x06events\x18\x02 \x03(\v2\x19.barrage.rpc.v1.RoomEventR\x06events\"\x9f\x03\n" +
+	"\x06events\x18\x02 \x03(\v2\x19.barrage.rpc.v1.RoomEventR\x06events\"\xff\x03\n" +
 	"\tRoomEvent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x17\n" +
@@ -745,7 +777,11 @@ const file_protocol_rpc_events_proto_rawDesc = "" +
 	"\x06reason\x18\x0f \x01(\tR\x06reason\x12\x16\n" +
 	"\x06region\x18\x10 \x01(\tR\x06region\x12\x14\n" +
 	"\x05state\x18\x11 \x01(\tR\x05state\x12\x1a\n" +
-	"\bprevious\x18\x12 \x01(\tR\bprevious2\x9e\x01\n" +
+	"\bprevious\x18\x12 \x01(\tR\bprevious\x12\x18\n" +
+	"\aprofile\x18\x13 \x01(\fR\aprofile\x12\x12\n" +
+	"\x04item\x18\x14 \x01(\x04R\x04item\x12\x16\n" +
+	"\x06fields\x18\x15 \x03(\tR\x06fields\x12\x18\n" +
+	"\aversion\x18\x16 \x01(\x04R\aversion2\x9e\x01\n" +
 	"\x06Events\x12K\n" +
 	"\x06Follow\x12\x1d.barrage.rpc.v1.FollowRequest\x1a\x1e.barrage.rpc.v1.FollowResponse(\x010\x01\x12G\n" +
 	"\x06Replay\x12\x1d.barrage.rpc.v1.ReplayRequest\x1a\x1e.barrage.rpc.v1.ReplayResponseB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"

@@ -36,6 +36,9 @@ type CheckRequest struct {
 	Verdict       string                 `protobuf:"bytes,8,opt,name=verdict,proto3" json:"verdict,omitempty"` // of the edge's own rules: pass, flag, mask or shadow; stronger ones are not asked about
 	Region        string                 `protobuf:"bytes,9,opt,name=region,proto3" json:"region,omitempty"`
 	DeadlineMs    uint32                 `protobuf:"varint,10,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
+	Role          string                 `protobuf:"bytes,11,opt,name=role,proto3" json:"role,omitempty"`                       // of the user in the room: owner, moderator or member
+	Tags          []string               `protobuf:"bytes,12,rep,name=tags,proto3" json:"tags,omitempty"`                       // of the user's token
+	BackEnd       bool                   `protobuf:"varint,13,opt,name=back_end,json=backEnd,proto3" json:"back_end,omitempty"` // the application's back end publishes the message
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +143,27 @@ func (x *CheckRequest) GetDeadlineMs() uint32 {
 	return 0
 }
 
+func (x *CheckRequest) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *CheckRequest) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *CheckRequest) GetBackEnd() bool {
+	if x != nil {
+		return x.BackEnd
+	}
+	return false
+}
+
 type CheckResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Verdict       string                 `protobuf:"bytes,1,opt,name=verdict,proto3" json:"verdict,omitempty"` // pass, flag, mask, shadow, hold or block; the stronger of this and the edge's own counts
@@ -212,7 +236,7 @@ var File_protocol_rpc_hook_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_hook_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/rpc/hook.proto\x12\x0fbarrage.hook.v1\"\xeb\x01\n" +
+	"\x17protocol/rpc/hook.proto\x12\x0fbarrage.hook.v1\"\xae\x02\n" +
 	"\fCheckRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -225,7 +249,10 @@ const file_protocol_rpc_hook_proto_rawDesc = "" +
 	"\x06region\x18\t \x01(\tR\x06region\x12\x1f\n" +
 	"\vdeadline_ms\x18\n" +
 	" \x01(\rR\n" +
-	"deadlineMs\"u\n" +
+	"deadlineMs\x12\x12\n" +
+	"\x04role\x18\v \x01(\tR\x04role\x12\x12\n" +
+	"\x04tags\x18\f \x03(\tR\x04tags\x12\x19\n" +
+	"\bback_end\x18\r \x01(\bR\abackEnd\"u\n" +
 	"\rCheckResponse\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\tR\averdict\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x16\n" +

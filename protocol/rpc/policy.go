@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Limits for policies. Control refuses higher values. They are also cut here, so that
@@ -29,6 +31,9 @@ const (
 	MaxModerators     = 100    // owners, and moderators, of one policy
 	MaxAllModerators  = 10_000 // of all policies together: every edge receives the table in one message, of 4 MiB at most
 )
+
+// MaxReservedKinds bounds the kinds that a policy reserves. Each message with a kind is compared with them.
+const MaxReservedKinds = 32
 
 const maxSeverity = 4 // of a filter entry
 
@@ -87,6 +92,10 @@ var policyRules = []policyRule{
 	{name: "reactions", level: LevelReactions, check: checkReactions},
 	{name: "deliver_rate", level: LevelSamples, check: checkDeliverRate},
 	{name: "flush_window", level: LevelFlushWindow, oneOf: []string{"auto", "short", "off"}}, // edges treat other values as auto
+	{name: "reserved_kinds", level: LevelSettings, check: checkReservedKinds},
+	{name: "retract_own", level: LevelSettings},
+	{name: "spam", level: LevelSettings, check: func(p *Policy) error { return checkSpam("spam", p.Spam) }},
+	{name: "raid", level: LevelSettings, check: func(p *Policy) error { return checkSpam("raid", p.Raid) }},
 }
 
 func (r policyRule) field(m protoreflect.Message) protoreflect.FieldDescriptor {
@@ -226,6 +235,25 @@ func checkUsers(field string, users []string) error {
 func checkDeliverRate(p *Policy) error {
 	if protocol.CheckDeliverRate(p.DeliverRate) != nil {
 		return fmt.Errorf("deliver_rate %d: use one of %v, or 0 for all messages", p.DeliverRate, protocol.DeliverRates())
+	}
+	return nil
+}
+
+func checkReservedKinds(p *Policy) error {
+	if len(p.ReservedKinds) > MaxReservedKinds {
+		return fmt.Errorf("%d reserved_kinds; the limit is %d", len(p.ReservedKinds), MaxReservedKinds)
+	}
+	for _, kind := range p.ReservedKinds {
+		if kind == "" || protocol.CheckKind(kind) != nil {
+			return fmt.Errorf(`reserved_kinds: %.80q: a kind has 1 to %d ASCII letters, digits and "-_.:/"`, kind, protocol.MaxKind)
+		}
+	}
+	return nil
+}
+
+func checkSpam(field string, rules []*wire.SpamRule) error {
+	if err := protocol.CheckSpamRules(field, rules); err != nil {
+		return errors.New(message(err))
 	}
 	return nil
 }

@@ -27,7 +27,16 @@ const (
 	EventSanctionEnded    = "sanction.ended"    // it was lifted, or its time is over
 	EventRegionChanged    = "region.changed"    // the state of a region has changed
 	EventLost             = "events.lost"       // some events will not be delivered
+
+	// From LevelSettings on.
+	EventRoomConfigured  = "room.configured"  // the room's settings have changed
+	EventMessageReported = "message.reported" // a member has reported a message, which now waits for a moderator
+	EventMessageApproved = "message.approved" // a moderator has approved a held or a reported message
+	EventMessageDenied   = "message.denied"   // a moderator has denied one
 )
+
+// eventsOfSettings are the types that need LevelSettings.
+var eventsOfSettings = []string{EventRoomConfigured, EventMessageReported, EventMessageApproved, EventMessageDenied}
 
 // The reasons of events.lost.
 const (
@@ -40,11 +49,11 @@ const (
 
 // EventTypes lists all types of events.
 func EventTypes() []string {
-	return []string{
+	return append([]string{
 		EventRoomOccupied, EventRoomVacated, EventMemberJoined, EventMemberLeft, EventMembersUnknown,
 		EventMessagePublished, EventMessageRetracted, EventMessagePurged, EventMessageHeld, EventSanctionGiven, EventSanctionEnded,
 		EventRegionChanged, EventLost,
-	}
+	}, eventsOfSettings...)
 }
 
 // EventQueues is the number of queues of a shard. A room's events are always in the same
@@ -88,6 +97,8 @@ func (w *Webhook) KeepsEvents() bool { return w.GetOff() == "" || w.GetPaused() 
 // Level returns the level that a log needs before it may contain the webhook.
 func (w *Webhook) Level() uint32 {
 	switch {
+	case slices.ContainsFunc(w.GetEvents(), func(kind string) bool { return slices.Contains(eventsOfSettings, kind) }):
+		return LevelSettings
 	case w.GetPaused():
 		return LevelWebhookPause
 	case len(w.GetHeaders()) > 0 || w.GetMaxBodyBytes() != 0:

@@ -50,6 +50,9 @@ type ClientFrame struct {
 	//	*ClientFrame_HeartbeatTrial
 	//	*ClientFrame_React
 	//	*ClientFrame_WatchReactions
+	//	*ClientFrame_Configure
+	//	*ClientFrame_Review
+	//	*ClientFrame_Sanctions
 	Command       isClientFrame_Command `protobuf_oneof:"command"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -225,6 +228,33 @@ func (x *ClientFrame) GetWatchReactions() *WatchReactions {
 	return nil
 }
 
+func (x *ClientFrame) GetConfigure() *Configure {
+	if x != nil {
+		if x, ok := x.Command.(*ClientFrame_Configure); ok {
+			return x.Configure
+		}
+	}
+	return nil
+}
+
+func (x *ClientFrame) GetReview() *Review {
+	if x != nil {
+		if x, ok := x.Command.(*ClientFrame_Review); ok {
+			return x.Review
+		}
+	}
+	return nil
+}
+
+func (x *ClientFrame) GetSanctions() *Sanctions {
+	if x != nil {
+		if x, ok := x.Command.(*ClientFrame_Sanctions); ok {
+			return x.Sanctions
+		}
+	}
+	return nil
+}
+
 type isClientFrame_Command interface {
 	isClientFrame_Command()
 }
@@ -285,6 +315,18 @@ type ClientFrame_WatchReactions struct {
 	WatchReactions *WatchReactions `protobuf:"bytes,15,opt,name=watch_reactions,json=watchReactions,proto3,oneof"`
 }
 
+type ClientFrame_Configure struct {
+	Configure *Configure `protobuf:"bytes,16,opt,name=configure,proto3,oneof"`
+}
+
+type ClientFrame_Review struct {
+	Review *Review `protobuf:"bytes,17,opt,name=review,proto3,oneof"`
+}
+
+type ClientFrame_Sanctions struct {
+	Sanctions *Sanctions `protobuf:"bytes,18,opt,name=sanctions,proto3,oneof"`
+}
+
 func (*ClientFrame_Connect) isClientFrame_Command() {}
 
 func (*ClientFrame_Refresh) isClientFrame_Command() {}
@@ -312,6 +354,12 @@ func (*ClientFrame_HeartbeatTrial) isClientFrame_Command() {}
 func (*ClientFrame_React) isClientFrame_Command() {}
 
 func (*ClientFrame_WatchReactions) isClientFrame_Command() {}
+
+func (*ClientFrame_Configure) isClientFrame_Command() {}
+
+func (*ClientFrame_Review) isClientFrame_Command() {}
+
+func (*ClientFrame_Sanctions) isClientFrame_Command() {}
 
 // ServerFrame is what the server sends: a reply, which carries the command's
 // id, or a push, whose id is 0.
@@ -341,6 +389,9 @@ type ServerFrame struct {
 	//	*ServerFrame_Reconnect
 	//	*ServerFrame_Close
 	//	*ServerFrame_Sanction
+	//	*ServerFrame_Configured
+	//	*ServerFrame_Review
+	//	*ServerFrame_Sanctions
 	Body          isServerFrame_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -579,6 +630,33 @@ func (x *ServerFrame) GetSanction() *Sanction {
 	return nil
 }
 
+func (x *ServerFrame) GetConfigured() *Configured {
+	if x != nil {
+		if x, ok := x.Body.(*ServerFrame_Configured); ok {
+			return x.Configured
+		}
+	}
+	return nil
+}
+
+func (x *ServerFrame) GetReview() *ReviewPage {
+	if x != nil {
+		if x, ok := x.Body.(*ServerFrame_Review); ok {
+			return x.Review
+		}
+	}
+	return nil
+}
+
+func (x *ServerFrame) GetSanctions() *SanctionsPage {
+	if x != nil {
+		if x, ok := x.Body.(*ServerFrame_Sanctions); ok {
+			return x.Sanctions
+		}
+	}
+	return nil
+}
+
 type isServerFrame_Body interface {
 	isServerFrame_Body()
 }
@@ -669,6 +747,19 @@ type ServerFrame_Sanction struct {
 	Sanction *Sanction `protobuf:"bytes,24,opt,name=sanction,proto3,oneof"`
 }
 
+type ServerFrame_Configured struct {
+	// More replies.
+	Configured *Configured `protobuf:"bytes,25,opt,name=configured,proto3,oneof"`
+}
+
+type ServerFrame_Review struct {
+	Review *ReviewPage `protobuf:"bytes,26,opt,name=review,proto3,oneof"`
+}
+
+type ServerFrame_Sanctions struct {
+	Sanctions *SanctionsPage `protobuf:"bytes,27,opt,name=sanctions,proto3,oneof"`
+}
+
 func (*ServerFrame_Error) isServerFrame_Body() {}
 
 func (*ServerFrame_Connected) isServerFrame_Body() {}
@@ -711,6 +802,12 @@ func (*ServerFrame_Close) isServerFrame_Body() {}
 
 func (*ServerFrame_Sanction) isServerFrame_Body() {}
 
+func (*ServerFrame_Configured) isServerFrame_Body() {}
+
+func (*ServerFrame_Review) isServerFrame_Body() {}
+
+func (*ServerFrame_Sanctions) isServerFrame_Body() {}
+
 // Error answers a command that was refused. code and name are one row of the
 // code table; temporary says whether the same command may succeed later.
 type Error struct {
@@ -725,6 +822,8 @@ type Error struct {
 	Head          uint64                 `protobuf:"varint,8,opt,name=head,proto3" json:"head,omitempty"`                                       // trimmed, future: the newest seq
 	Epoch         string                 `protobuf:"bytes,9,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // epoch_changed: the room's epoch now
 	Sanction      *Sanction              `protobuf:"bytes,10,opt,name=sanction,proto3" json:"sanction,omitempty"`                               // muted, banned: its end and its reason
+	Rule          string                 `protobuf:"bytes,11,opt,name=rule,proto3" json:"rule,omitempty"`                                       // blocked, held: the spam rule that the message broke; empty: a word list or the external check
+	Item          *ReviewItem            `protobuf:"bytes,12,opt,name=item,proto3" json:"item,omitempty"`                                       // decided: the item, with the decision that was made first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,6 +924,20 @@ func (x *Error) GetEpoch() string {
 func (x *Error) GetSanction() *Sanction {
 	if x != nil {
 		return x.Sanction
+	}
+	return nil
+}
+
+func (x *Error) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *Error) GetItem() *ReviewItem {
+	if x != nil {
+		return x.Item
 	}
 	return nil
 }
@@ -2016,6 +2129,7 @@ type Published struct {
 	Duplicate     bool                   `protobuf:"varint,6,opt,name=duplicate,proto3" json:"duplicate,omitempty"` // this key had been accepted before
 	Verdict       string                 `protobuf:"bytes,7,opt,name=verdict,proto3" json:"verdict,omitempty"`      // "mask": the filter replaced words by asterisks; empty: as you sent it
 	Text          string                 `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`            // the text as it was appended, where the filter changed it
+	Rule          string                 `protobuf:"bytes,9,opt,name=rule,proto3" json:"rule,omitempty"`            // with a verdict: the spam rule that changed the text, if one did
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2102,6 +2216,13 @@ func (x *Published) GetVerdict() string {
 func (x *Published) GetText() string {
 	if x != nil {
 		return x.Text
+	}
+	return ""
+}
+
+func (x *Published) GetRule() string {
+	if x != nil {
+		return x.Rule
 	}
 	return ""
 }
@@ -2434,6 +2555,7 @@ type Member struct {
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Sessions      uint32                 `protobuf:"varint,3,opt,name=sessions,proto3" json:"sessions,omitempty"`
+	Profile       *Profile               `protobuf:"bytes,4,opt,name=profile,proto3" json:"profile,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2489,6 +2611,74 @@ func (x *Member) GetSessions() uint32 {
 	return 0
 }
 
+func (x *Member) GetProfile() *Profile {
+	if x != nil {
+		return x.Profile
+	}
+	return nil
+}
+
+// Profile is what the token says about its user, for others to see. A client cannot set it.
+type Profile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Badges        []string               `protobuf:"bytes,1,rep,name=badges,proto3" json:"badges,omitempty"`
+	Color         string                 `protobuf:"bytes,2,opt,name=color,proto3" json:"color,omitempty"`   // "#rrggbb"
+	Avatar        string                 `protobuf:"bytes,3,opt,name=avatar,proto3" json:"avatar,omitempty"` // an https URL, or a path that begins with "/"
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Profile) Reset() {
+	*x = Profile{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Profile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Profile) ProtoMessage() {}
+
+func (x *Profile) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Profile.ProtoReflect.Descriptor instead.
+func (*Profile) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Profile) GetBadges() []string {
+	if x != nil {
+		return x.Badges
+	}
+	return nil
+}
+
+func (x *Profile) GetColor() string {
+	if x != nil {
+		return x.Color
+	}
+	return ""
+}
+
+func (x *Profile) GetAvatar() string {
+	if x != nil {
+		return x.Avatar
+	}
+	return ""
+}
+
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2497,7 +2687,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[24]
+	mi := &file_protocol_wire_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2509,7 +2699,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[24]
+	mi := &file_protocol_wire_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2522,7 +2712,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{24}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{25}
 }
 
 type Pong struct {
@@ -2534,7 +2724,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[25]
+	mi := &file_protocol_wire_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +2736,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[25]
+	mi := &file_protocol_wire_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +2749,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{25}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Pong) GetTimeMs() int64 {
@@ -2571,7 +2761,7 @@ func (x *Pong) GetTimeMs() int64 {
 
 // Message is one entry of a room's log. Its encoded form, field 15 of batch,
 // joined and messages, is made once, by core, and shared by everybody. Fields 8
-// to 13 come before 3 to 7 there.
+// to 15 come before 3 to 7 there.
 type Message struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Seq      uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -2586,15 +2776,17 @@ type Message struct {
 	Shadow   bool                   `protobuf:"varint,11,opt,name=shadow,proto3" json:"shadow,omitempty"`    // only its sender and moderators get it; the sender gets it without this
 	// This message takes back everything that this user has written before it: stop
 	// showing that. retracts is then one of these messages, or this message's own seq.
-	Purge         string `protobuf:"bytes,12,opt,name=purge,proto3" json:"purge,omitempty"`
-	Moderator     bool   `protobuf:"varint,13,opt,name=moderator,proto3" json:"moderator,omitempty"` // its sender was a moderator or an owner: every sample has it
+	Purge         string   `protobuf:"bytes,12,opt,name=purge,proto3" json:"purge,omitempty"`
+	Moderator     bool     `protobuf:"varint,13,opt,name=moderator,proto3" json:"moderator,omitempty"`            // its sender was a moderator or an owner: every sample has it
+	BackEnd       bool     `protobuf:"varint,14,opt,name=back_end,json=backEnd,proto3" json:"back_end,omitempty"` // the application's back end has published it, perhaps as another user
+	Profile       *Profile `protobuf:"bytes,15,opt,name=profile,proto3" json:"profile,omitempty"`                 // of the sender
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[26]
+	mi := &file_protocol_wire_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +2798,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[26]
+	mi := &file_protocol_wire_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +2811,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{26}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Message) GetSeq() uint64 {
@@ -2706,6 +2898,20 @@ func (x *Message) GetModerator() bool {
 	return false
 }
 
+func (x *Message) GetBackEnd() bool {
+	if x != nil {
+		return x.BackEnd
+	}
+	return false
+}
+
+func (x *Message) GetProfile() *Profile {
+	if x != nil {
+		return x.Profile
+	}
+	return nil
+}
+
 // Batch carries consecutive messages, or a sample of them.
 type Batch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2720,7 +2926,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[27]
+	mi := &file_protocol_wire_wire_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2938,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[27]
+	mi := &file_protocol_wire_wire_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2951,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{27}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Batch) GetRoom() string {
@@ -2797,7 +3003,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[28]
+	mi := &file_protocol_wire_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2809,7 +3015,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[28]
+	mi := &file_protocol_wire_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2822,7 +3028,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{28}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Gap) GetRoom() string {
@@ -2872,7 +3078,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[29]
+	mi := &file_protocol_wire_wire_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +3090,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[29]
+	mi := &file_protocol_wire_wire_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +3103,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{29}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Presence) GetRoom() string {
@@ -2936,15 +3142,17 @@ type RoomState struct {
 	MessageBytes uint32                 `protobuf:"varint,4,opt,name=message_bytes,json=messageBytes,proto3" json:"message_bytes,omitempty"`
 	// role and rights are as in Joined. Both are set when the client's rights have changed,
 	// and absent when they are as before.
-	Role          string  `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
-	Rights        *Rights `protobuf:"bytes,6,opt,name=rights,proto3" json:"rights,omitempty"`
+	Role          string       `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
+	Rights        *Rights      `protobuf:"bytes,6,opt,name=rights,proto3" json:"rights,omitempty"`
+	Settings      *Settings    `protobuf:"bytes,7,opt,name=settings,proto3" json:"settings,omitempty"` // the part that every member sees; absent: the room has none
+	Review        *ReviewState `protobuf:"bytes,8,opt,name=review,proto3" json:"review,omitempty"`     // for moderators; comes with rights
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RoomState) Reset() {
 	*x = RoomState{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[30]
+	mi := &file_protocol_wire_wire_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2956,7 +3164,7 @@ func (x *RoomState) String() string {
 func (*RoomState) ProtoMessage() {}
 
 func (x *RoomState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[30]
+	mi := &file_protocol_wire_wire_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2969,7 +3177,7 @@ func (x *RoomState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomState.ProtoReflect.Descriptor instead.
 func (*RoomState) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{30}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RoomState) GetRoom() string {
@@ -3014,11 +3222,26 @@ func (x *RoomState) GetRights() *Rights {
 	return nil
 }
 
+func (x *RoomState) GetSettings() *Settings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *RoomState) GetReview() *ReviewState {
+	if x != nil {
+		return x.Review
+	}
+	return nil
+}
+
 // Rights is what the client is, and may do, in a room.
 type Rights struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Role  string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // "owner", "moderator" or "member"; a mute does not change it
-	// What would be allowed now, of "publish", "react", "history", "members" and "moderate".
+	// What would be allowed now, of "publish", "react", "history", "members", "moderate",
+	// "report" and "retract_own".
 	Can           []string  `protobuf:"bytes,2,rep,name=can,proto3" json:"can,omitempty"`
 	Mute          *Sanction `protobuf:"bytes,3,opt,name=mute,proto3" json:"mute,omitempty"` // the mute in force; absent if there is none
 	unknownFields protoimpl.UnknownFields
@@ -3027,7 +3250,7 @@ type Rights struct {
 
 func (x *Rights) Reset() {
 	*x = Rights{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	mi := &file_protocol_wire_wire_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3039,7 +3262,7 @@ func (x *Rights) String() string {
 func (*Rights) ProtoMessage() {}
 
 func (x *Rights) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	mi := &file_protocol_wire_wire_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3052,7 +3275,7 @@ func (x *Rights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rights.ProtoReflect.Descriptor instead.
 func (*Rights) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{31}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Rights) GetRole() string {
@@ -3077,27 +3300,30 @@ func (x *Rights) GetMute() *Sanction {
 }
 
 // Moderate acts on a room or one of its users. It needs the role moderator or
-// owner, and reaches only users of a lower role.
+// owner, and reaches only users of a lower role. Members may report a message, and
+// retract their own where the policy allows it.
 type Moderate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Room  string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	// "retract" (seq), "mute", "unmute", "ban", "unban" (user), "slow"
 	// (duration_ms between two messages of a user; 0 goes back to the policy),
-	// "approve" (seq of a held message in the room's moderation feed), "purge" (user:
-	// takes back everything that the user has written so far).
+	// "approve" and "deny" (item, or the seq of a held message in the room's moderation
+	// feed), "purge" (user: takes back everything that the user has written so far),
+	// "report" (seq).
 	Action        string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	User          string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	Seq           uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
 	DurationMs    uint64 `protobuf:"varint,5,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // of a mute or ban; 0: until it is lifted
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Purge         bool   `protobuf:"varint,7,opt,name=purge,proto3" json:"purge,omitempty"` // of a ban: also do what the action purge does
+	Item          uint64 `protobuf:"varint,8,opt,name=item,proto3" json:"item,omitempty"`   // approve, deny: the id of an item of the review queue
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Moderate) Reset() {
 	*x = Moderate{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[32]
+	mi := &file_protocol_wire_wire_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3335,7 @@ func (x *Moderate) String() string {
 func (*Moderate) ProtoMessage() {}
 
 func (x *Moderate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[32]
+	mi := &file_protocol_wire_wire_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3348,7 @@ func (x *Moderate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderate.ProtoReflect.Descriptor instead.
 func (*Moderate) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{32}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Moderate) GetRoom() string {
@@ -3174,19 +3400,27 @@ func (x *Moderate) GetPurge() bool {
 	return false
 }
 
+func (x *Moderate) GetItem() uint64 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
 type Moderated struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
 	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`                        // retract, purge: of the message that says so. approve: of the message
 	UntilMs       int64                  `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // mute, ban: Unix milliseconds; 0: until it is lifted
+	Item          *ReviewItem            `protobuf:"bytes,5,opt,name=item,proto3" json:"item,omitempty"`                       // approve, deny
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Moderated) Reset() {
 	*x = Moderated{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[33]
+	mi := &file_protocol_wire_wire_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3198,7 +3432,7 @@ func (x *Moderated) String() string {
 func (*Moderated) ProtoMessage() {}
 
 func (x *Moderated) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[33]
+	mi := &file_protocol_wire_wire_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3211,7 +3445,7 @@ func (x *Moderated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderated.ProtoReflect.Descriptor instead.
 func (*Moderated) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{33}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Moderated) GetRoom() string {
@@ -3242,6 +3476,13 @@ func (x *Moderated) GetUntilMs() int64 {
 	return 0
 }
 
+func (x *Moderated) GetItem() *ReviewItem {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
 // Sanction tells a user that it may publish, or be here, no more, or again. A
 // banned user is no longer in the room.
 type Sanction struct {
@@ -3259,7 +3500,7 @@ type Sanction struct {
 
 func (x *Sanction) Reset() {
 	*x = Sanction{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[34]
+	mi := &file_protocol_wire_wire_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3271,7 +3512,7 @@ func (x *Sanction) String() string {
 func (*Sanction) ProtoMessage() {}
 
 func (x *Sanction) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[34]
+	mi := &file_protocol_wire_wire_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3284,7 +3525,7 @@ func (x *Sanction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sanction.ProtoReflect.Descriptor instead.
 func (*Sanction) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{34}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Sanction) GetRoom() string {
@@ -3334,7 +3575,7 @@ type HeartbeatTrial struct {
 
 func (x *HeartbeatTrial) Reset() {
 	*x = HeartbeatTrial{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[35]
+	mi := &file_protocol_wire_wire_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3587,7 @@ func (x *HeartbeatTrial) String() string {
 func (*HeartbeatTrial) ProtoMessage() {}
 
 func (x *HeartbeatTrial) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[35]
+	mi := &file_protocol_wire_wire_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3600,7 @@ func (x *HeartbeatTrial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatTrial.ProtoReflect.Descriptor instead.
 func (*HeartbeatTrial) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{35}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *HeartbeatTrial) GetSilenceMs() uint32 {
@@ -3389,7 +3630,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[36]
+	mi := &file_protocol_wire_wire_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3642,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[36]
+	mi := &file_protocol_wire_wire_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3655,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{36}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Heartbeat) GetIntervalMs() uint32 {
@@ -3464,7 +3705,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[37]
+	mi := &file_protocol_wire_wire_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3717,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[37]
+	mi := &file_protocol_wire_wire_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3730,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{37}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HeartbeatAck) GetSeq() uint32 {
@@ -3520,7 +3761,7 @@ type Reconnect struct {
 
 func (x *Reconnect) Reset() {
 	*x = Reconnect{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[38]
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3773,7 @@ func (x *Reconnect) String() string {
 func (*Reconnect) ProtoMessage() {}
 
 func (x *Reconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[38]
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3786,7 @@ func (x *Reconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconnect.ProtoReflect.Descriptor instead.
 func (*Reconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{38}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Reconnect) GetReason() string {
@@ -3590,7 +3831,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3602,7 +3843,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3615,7 +3856,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{39}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Close) GetCode() uint32 {
@@ -3659,7 +3900,7 @@ type React struct {
 
 func (x *React) Reset() {
 	*x = React{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +3912,7 @@ func (x *React) String() string {
 func (*React) ProtoMessage() {}
 
 func (x *React) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3925,7 @@ func (x *React) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use React.ProtoReflect.Descriptor instead.
 func (*React) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{40}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *React) GetRoom() string {
@@ -3717,7 +3958,7 @@ type Reacted struct {
 
 func (x *Reacted) Reset() {
 	*x = Reacted{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3729,7 +3970,7 @@ func (x *Reacted) String() string {
 func (*Reacted) ProtoMessage() {}
 
 func (x *Reacted) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3742,7 +3983,7 @@ func (x *Reacted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reacted.ProtoReflect.Descriptor instead.
 func (*Reacted) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{41}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{42}
 }
 
 // WatchReactions asks for the totals of a room that the connection has joined, and
@@ -3756,7 +3997,7 @@ type WatchReactions struct {
 
 func (x *WatchReactions) Reset() {
 	*x = WatchReactions{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +4009,7 @@ func (x *WatchReactions) String() string {
 func (*WatchReactions) ProtoMessage() {}
 
 func (x *WatchReactions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +4022,7 @@ func (x *WatchReactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchReactions.ProtoReflect.Descriptor instead.
 func (*WatchReactions) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{42}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WatchReactions) GetRoom() string {
@@ -3803,7 +4044,7 @@ type Reactions struct {
 
 func (x *Reactions) Reset() {
 	*x = Reactions{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	mi := &file_protocol_wire_wire_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3815,7 +4056,7 @@ func (x *Reactions) String() string {
 func (*Reactions) ProtoMessage() {}
 
 func (x *Reactions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	mi := &file_protocol_wire_wire_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3828,7 +4069,7 @@ func (x *Reactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reactions.ProtoReflect.Descriptor instead.
 func (*Reactions) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{43}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Reactions) GetRoom() string {
@@ -3862,7 +4103,7 @@ type ReactionTotal struct {
 
 func (x *ReactionTotal) Reset() {
 	*x = ReactionTotal{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[44]
+	mi := &file_protocol_wire_wire_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3874,7 +4115,7 @@ func (x *ReactionTotal) String() string {
 func (*ReactionTotal) ProtoMessage() {}
 
 func (x *ReactionTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[44]
+	mi := &file_protocol_wire_wire_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3887,7 +4128,7 @@ func (x *ReactionTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReactionTotal.ProtoReflect.Descriptor instead.
 func (*ReactionTotal) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{44}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReactionTotal) GetKind() string {
@@ -3904,12 +4145,876 @@ func (x *ReactionTotal) GetTotal() uint64 {
 	return 0
 }
 
+// Settings are what a room's owner, moderators or back end have set. They rank above its policy.
+type Settings struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Version    uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                           // grows with every change; the server sets it
+	Writers    string                 `protobuf:"bytes,2,opt,name=writers,proto3" json:"writers,omitempty"`                            // who may publish: "everybody" (also when empty), "tags" or "moderators"
+	Tags       []string               `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`                                  // with writers "tags": a token needs one of them
+	SlowModeMs uint32                 `protobuf:"varint,4,opt,name=slow_mode_ms,json=slowModeMs,proto3" json:"slow_mode_ms,omitempty"` // as the action slow sets it
+	Pinned     *Message               `protobuf:"bytes,5,opt,name=pinned,proto3" json:"pinned,omitempty"`                              // a copy; to pin a message, give only its seq
+	Data       []byte                 `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`                                  // the application's own
+	Raid       bool                   `protobuf:"varint,7,opt,name=raid,proto3" json:"raid,omitempty"`                                 // the raid rules apply as well
+	// Only moderators see the fields below.
+	Moderators    []string    `protobuf:"bytes,8,rep,name=moderators,proto3" json:"moderators,omitempty"` // users
+	Words         []string    `protobuf:"bytes,9,rep,name=words,proto3" json:"words,omitempty"`           // blocked in this room
+	Spam          []*SpamRule `protobuf:"bytes,10,rep,name=spam,proto3" json:"spam,omitempty"`            // each replaces the policy's rule of that name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Settings) Reset() {
+	*x = Settings{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Settings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Settings) ProtoMessage() {}
+
+func (x *Settings) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Settings.ProtoReflect.Descriptor instead.
+func (*Settings) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *Settings) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Settings) GetWriters() string {
+	if x != nil {
+		return x.Writers
+	}
+	return ""
+}
+
+func (x *Settings) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Settings) GetSlowModeMs() uint32 {
+	if x != nil {
+		return x.SlowModeMs
+	}
+	return 0
+}
+
+func (x *Settings) GetPinned() *Message {
+	if x != nil {
+		return x.Pinned
+	}
+	return nil
+}
+
+func (x *Settings) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *Settings) GetRaid() bool {
+	if x != nil {
+		return x.Raid
+	}
+	return false
+}
+
+func (x *Settings) GetModerators() []string {
+	if x != nil {
+		return x.Moderators
+	}
+	return nil
+}
+
+func (x *Settings) GetWords() []string {
+	if x != nil {
+		return x.Words
+	}
+	return nil
+}
+
+func (x *Settings) GetSpam() []*SpamRule {
+	if x != nil {
+		return x.Spam
+	}
+	return nil
+}
+
+// SpamRule is one rule against spam. A zero means the rule's default.
+type SpamRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "repeats", "crowd", "links", "capitals", "emoji", "marks", "lines", "mentions",
+	// "invisible" or "hits".
+	Rule          string   `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	Action        string   `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                      // "pass" (the rule is off), "flag", "mask", "shadow", "hold" or "block" (also when empty)
+	Limit         uint32   `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                       // how much is allowed
+	WindowMs      uint32   `protobuf:"varint,4,opt,name=window_ms,json=windowMs,proto3" json:"window_ms,omitempty"` // repeats, crowd, hits: for how long messages are counted
+	Allow         []string `protobuf:"bytes,5,rep,name=allow,proto3" json:"allow,omitempty"`                        // links: hosts, with their subdomains
+	MuteMs        uint64   `protobuf:"varint,6,opt,name=mute_ms,json=muteMs,proto3" json:"mute_ms,omitempty"`       // hits: for how long the user is muted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpamRule) Reset() {
+	*x = SpamRule{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpamRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpamRule) ProtoMessage() {}
+
+func (x *SpamRule) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpamRule.ProtoReflect.Descriptor instead.
+func (*SpamRule) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *SpamRule) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *SpamRule) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *SpamRule) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *SpamRule) GetWindowMs() uint32 {
+	if x != nil {
+		return x.WindowMs
+	}
+	return 0
+}
+
+func (x *SpamRule) GetAllow() []string {
+	if x != nil {
+		return x.Allow
+	}
+	return nil
+}
+
+func (x *SpamRule) GetMuteMs() uint64 {
+	if x != nil {
+		return x.MuteMs
+	}
+	return 0
+}
+
+// Configure changes a room's settings. Without set and clear it only reads them.
+type Configure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Set           *Settings              `protobuf:"bytes,2,opt,name=set,proto3" json:"set,omitempty"`                                     // each field that has a value replaces the room's
+	Clear         []string               `protobuf:"bytes,3,rep,name=clear,proto3" json:"clear,omitempty"`                                 // names of the fields that go back to their defaults
+	IfVersion     *uint64                `protobuf:"varint,4,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"` // refused with settings_conflict if the room has another version
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Configure) Reset() {
+	*x = Configure{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Configure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Configure) ProtoMessage() {}
+
+func (x *Configure) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Configure.ProtoReflect.Descriptor instead.
+func (*Configure) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *Configure) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *Configure) GetSet() *Settings {
+	if x != nil {
+		return x.Set
+	}
+	return nil
+}
+
+func (x *Configure) GetClear() []string {
+	if x != nil {
+		return x.Clear
+	}
+	return nil
+}
+
+func (x *Configure) GetIfVersion() uint64 {
+	if x != nil && x.IfVersion != nil {
+		return *x.IfVersion
+	}
+	return 0
+}
+
+type Configured struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Settings      *Settings              `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Configured) Reset() {
+	*x = Configured{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Configured) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Configured) ProtoMessage() {}
+
+func (x *Configured) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Configured.ProtoReflect.Descriptor instead.
+func (*Configured) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Configured) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *Configured) GetSettings() *Settings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// Review reads a room's review queue.
+type Review struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // "waiting" (also when empty): the oldest first; "decided": the latest decision first
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Review) Reset() {
+	*x = Review{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Review) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Review) ProtoMessage() {}
+
+func (x *Review) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Review.ProtoReflect.Descriptor instead.
+func (*Review) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Review) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *Review) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Review) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *Review) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ReviewPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Items         []*ReviewItem          `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`    // for the next page; empty at the end
+	Waiting       uint32                 `protobuf:"varint,4,opt,name=waiting,proto3" json:"waiting,omitempty"` // items of the whole queue
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewPage) Reset() {
+	*x = ReviewPage{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewPage) ProtoMessage() {}
+
+func (x *ReviewPage) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewPage.ProtoReflect.Descriptor instead.
+func (*ReviewPage) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *ReviewPage) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *ReviewPage) GetItems() []*ReviewItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *ReviewPage) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ReviewPage) GetWaiting() uint32 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+// ReviewState tells moderators when to read the review queue again.
+type ReviewState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Waiting       uint32                 `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // changes with every change of the queue
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReviewState) Reset() {
+	*x = ReviewState{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewState) ProtoMessage() {}
+
+func (x *ReviewState) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewState.ProtoReflect.Descriptor instead.
+func (*ReviewState) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *ReviewState) GetWaiting() uint32 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *ReviewState) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+// ReviewItem is a message that waits for a moderator, or was decided by one.
+type ReviewItem struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	State  string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                  // "waiting", "approved" or "denied"
+	Source string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`                // "held": the filter keeps it back. "report": it is in the room, and members have reported it
+	TimeMs int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // when it entered the queue
+	// Its seq is the place in the room, if it has one. After retention, a purge or an erasure
+	// only seq and sender are left, and gone says why: "expired" or "retracted".
+	Message        *Message `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
+	Rule           string   `protobuf:"bytes,6,opt,name=rule,proto3" json:"rule,omitempty"`   // held: the spam rule, or the set of word lists, or "words" for the room's own, or "hook"
+	Match          string   `protobuf:"bytes,7,opt,name=match,proto3" json:"match,omitempty"` // held: the part of the text that matched
+	Categories     []string `protobuf:"bytes,8,rep,name=categories,proto3" json:"categories,omitempty"`
+	Reason         string   `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`        // of the external check, or of the first report
+	Reporters      []string `protobuf:"bytes,10,rep,name=reporters,proto3" json:"reporters,omitempty"` // the first users who reported it
+	DecidedBy      string   `protobuf:"bytes,11,opt,name=decided_by,json=decidedBy,proto3" json:"decided_by,omitempty"`
+	DecidedMs      int64    `protobuf:"varint,12,opt,name=decided_ms,json=decidedMs,proto3" json:"decided_ms,omitempty"`
+	DecisionReason string   `protobuf:"bytes,13,opt,name=decision_reason,json=decisionReason,proto3" json:"decision_reason,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ReviewItem) Reset() {
+	*x = ReviewItem{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReviewItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReviewItem) ProtoMessage() {}
+
+func (x *ReviewItem) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReviewItem.ProtoReflect.Descriptor instead.
+func (*ReviewItem) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *ReviewItem) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ReviewItem) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ReviewItem) GetMessage() *Message {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *ReviewItem) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetMatch() string {
+	if x != nil {
+		return x.Match
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetCategories() []string {
+	if x != nil {
+		return x.Categories
+	}
+	return nil
+}
+
+func (x *ReviewItem) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetReporters() []string {
+	if x != nil {
+		return x.Reporters
+	}
+	return nil
+}
+
+func (x *ReviewItem) GetDecidedBy() string {
+	if x != nil {
+		return x.DecidedBy
+	}
+	return ""
+}
+
+func (x *ReviewItem) GetDecidedMs() int64 {
+	if x != nil {
+		return x.DecidedMs
+	}
+	return 0
+}
+
+func (x *ReviewItem) GetDecisionReason() string {
+	if x != nil {
+		return x.DecisionReason
+	}
+	return ""
+}
+
+// Sanctions reads the mutes and bans of a room.
+type Sanctions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Cursor        string                 `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sanctions) Reset() {
+	*x = Sanctions{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sanctions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sanctions) ProtoMessage() {}
+
+func (x *Sanctions) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sanctions.ProtoReflect.Descriptor instead.
+func (*Sanctions) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *Sanctions) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *Sanctions) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *Sanctions) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type SanctionsPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Sanctions     []*UserSanction        `protobuf:"bytes,2,rep,name=sanctions,proto3" json:"sanctions,omitempty"` // by user
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`       // for the next page; empty at the end
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SanctionsPage) Reset() {
+	*x = SanctionsPage{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SanctionsPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SanctionsPage) ProtoMessage() {}
+
+func (x *SanctionsPage) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SanctionsPage.ProtoReflect.Descriptor instead.
+func (*SanctionsPage) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *SanctionsPage) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *SanctionsPage) GetSanctions() []*UserSanction {
+	if x != nil {
+		return x.Sanctions
+	}
+	return nil
+}
+
+func (x *SanctionsPage) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+type UserSanction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                   // "mute" or "ban"
+	UntilMs       int64                  `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // 0: until it is lifted
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`     // who gave it; empty for an operator
+	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"` // of who gave it: "moderator", "owner", "back_end" or "operator"
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UserSanction) Reset() {
+	*x = UserSanction{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UserSanction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UserSanction) ProtoMessage() {}
+
+func (x *UserSanction) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UserSanction.ProtoReflect.Descriptor instead.
+func (*UserSanction) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *UserSanction) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *UserSanction) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *UserSanction) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *UserSanction) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *UserSanction) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *UserSanction) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
 var File_protocol_wire_wire_proto protoreflect.FileDescriptor
 
 const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\n" +
 	"\x18protocol/wire/wire.proto\x12\n" +
-	"barrage.v1\"\x8a\x06\n" +
+	"barrage.v1\"\xa6\a\n" +
 	"\vClientFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12/\n" +
 	"\aconnect\x18\x02 \x01(\v2\x13.barrage.v1.ConnectH\x00R\aconnect\x12/\n" +
@@ -3926,8 +5031,11 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x0eheartbeat_mode\x18\f \x01(\v2\x19.barrage.v1.HeartbeatModeH\x00R\rheartbeatMode\x12E\n" +
 	"\x0fheartbeat_trial\x18\r \x01(\v2\x1a.barrage.v1.HeartbeatTrialH\x00R\x0eheartbeatTrial\x12)\n" +
 	"\x05react\x18\x0e \x01(\v2\x11.barrage.v1.ReactH\x00R\x05react\x12E\n" +
-	"\x0fwatch_reactions\x18\x0f \x01(\v2\x1a.barrage.v1.WatchReactionsH\x00R\x0ewatchReactionsB\t\n" +
-	"\acommand\"\xc9\b\n" +
+	"\x0fwatch_reactions\x18\x0f \x01(\v2\x1a.barrage.v1.WatchReactionsH\x00R\x0ewatchReactions\x125\n" +
+	"\tconfigure\x18\x10 \x01(\v2\x15.barrage.v1.ConfigureH\x00R\tconfigure\x12,\n" +
+	"\x06review\x18\x11 \x01(\v2\x12.barrage.v1.ReviewH\x00R\x06review\x125\n" +
+	"\tsanctions\x18\x12 \x01(\v2\x15.barrage.v1.SanctionsH\x00R\tsanctionsB\t\n" +
+	"\acommand\"\xf0\t\n" +
 	"\vServerFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.barrage.v1.ErrorH\x00R\x05error\x125\n" +
@@ -3951,8 +5059,13 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\theartbeat\x18\x14 \x01(\v2\x15.barrage.v1.HeartbeatH\x00R\theartbeat\x125\n" +
 	"\treconnect\x18\x15 \x01(\v2\x15.barrage.v1.ReconnectH\x00R\treconnect\x12)\n" +
 	"\x05close\x18\x16 \x01(\v2\x11.barrage.v1.CloseH\x00R\x05close\x122\n" +
-	"\bsanction\x18\x18 \x01(\v2\x14.barrage.v1.SanctionH\x00R\bsanctionB\x06\n" +
-	"\x04bodyJ\x04\b\x17\x10\x18\"\x91\x02\n" +
+	"\bsanction\x18\x18 \x01(\v2\x14.barrage.v1.SanctionH\x00R\bsanction\x128\n" +
+	"\n" +
+	"configured\x18\x19 \x01(\v2\x16.barrage.v1.ConfiguredH\x00R\n" +
+	"configured\x120\n" +
+	"\x06review\x18\x1a \x01(\v2\x16.barrage.v1.ReviewPageH\x00R\x06review\x129\n" +
+	"\tsanctions\x18\x1b \x01(\v2\x19.barrage.v1.SanctionsPageH\x00R\tsanctionsB\x06\n" +
+	"\x04bodyJ\x04\b\x17\x10\x18\"\xd1\x02\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3964,7 +5077,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x04head\x18\b \x01(\x04R\x04head\x12\x14\n" +
 	"\x05epoch\x18\t \x01(\tR\x05epoch\x120\n" +
 	"\bsanction\x18\n" +
-	" \x01(\v2\x14.barrage.v1.SanctionR\bsanction\"\xbd\x01\n" +
+	" \x01(\v2\x14.barrage.v1.SanctionR\bsanction\x12\x12\n" +
+	"\x04rule\x18\v \x01(\tR\x04rule\x12*\n" +
+	"\x04item\x18\f \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\"\xbd\x01\n" +
 	"\aConnect\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x18\n" +
@@ -4072,7 +5187,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05order\x18\x06 \x01(\x04R\x05order\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\a \x01(\rR\ttimeoutMs\x12 \n" +
-	"\vtraceparent\x18\b \x01(\tR\vtraceparent\"\xc6\x01\n" +
+	"\vtraceparent\x18\b \x01(\tR\vtraceparent\"\xda\x01\n" +
 	"\tPublished\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -4081,7 +5196,8 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05epoch\x18\x05 \x01(\tR\x05epoch\x12\x1c\n" +
 	"\tduplicate\x18\x06 \x01(\bR\tduplicate\x12\x18\n" +
 	"\averdict\x18\a \x01(\tR\averdict\x12\x12\n" +
-	"\x04text\x18\b \x01(\tR\x04text\"\xaa\x01\n" +
+	"\x04text\x18\b \x01(\tR\x04text\x12\x12\n" +
+	"\x04rule\x18\t \x01(\tR\x04rule\"\xaa\x01\n" +
 	"\aHistory\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
@@ -4108,14 +5224,19 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05total\x18\x04 \x01(\x04R\x05total\x12\x1f\n" +
 	"\vcounts_only\x18\x05 \x01(\bR\n" +
-	"countsOnly\"L\n" +
+	"countsOnly\"{\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
-	"\bsessions\x18\x03 \x01(\rR\bsessions\"\x06\n" +
+	"\bsessions\x18\x03 \x01(\rR\bsessions\x12-\n" +
+	"\aprofile\x18\x04 \x01(\v2\x13.barrage.v1.ProfileR\aprofile\"O\n" +
+	"\aProfile\x12\x16\n" +
+	"\x06badges\x18\x01 \x03(\tR\x06badges\x12\x14\n" +
+	"\x05color\x18\x02 \x01(\tR\x05color\x12\x16\n" +
+	"\x06avatar\x18\x03 \x01(\tR\x06avatar\"\x06\n" +
 	"\x04Ping\"\x1f\n" +
 	"\x04Pong\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\x98\x02\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xe2\x02\n" +
 	"\aMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x16\n" +
@@ -4128,7 +5249,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x04gone\x18\t \x01(\tR\x04gone\x12\x16\n" +
 	"\x06shadow\x18\v \x01(\bR\x06shadow\x12\x14\n" +
 	"\x05purge\x18\f \x01(\tR\x05purge\x12\x1c\n" +
-	"\tmoderator\x18\r \x01(\bR\tmoderator\"\x94\x01\n" +
+	"\tmoderator\x18\r \x01(\bR\tmoderator\x12\x19\n" +
+	"\bback_end\x18\x0e \x01(\bR\abackEnd\x12-\n" +
+	"\aprofile\x18\x0f \x01(\v2\x13.barrage.v1.ProfileR\aprofile\"\x94\x01\n" +
 	"\x05Batch\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x16\n" +
@@ -4145,7 +5268,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x04R\amembers\x12*\n" +
 	"\x06joined\x18\x03 \x03(\v2\x12.barrage.v1.MemberR\x06joined\x12&\n" +
-	"\x04left\x18\x04 \x03(\v2\x12.barrage.v1.MemberR\x04left\"\xc0\x01\n" +
+	"\x04left\x18\x04 \x03(\v2\x12.barrage.v1.MemberR\x04left\"\xa3\x02\n" +
 	"\tRoomState\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x18\n" +
 	"\asurvive\x18\x02 \x01(\tR\asurvive\x12 \n" +
@@ -4153,11 +5276,13 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"slowModeMs\x12#\n" +
 	"\rmessage_bytes\x18\x04 \x01(\rR\fmessageBytes\x12\x12\n" +
 	"\x04role\x18\x05 \x01(\tR\x04role\x12*\n" +
-	"\x06rights\x18\x06 \x01(\v2\x12.barrage.v1.RightsR\x06rights\"X\n" +
+	"\x06rights\x18\x06 \x01(\v2\x12.barrage.v1.RightsR\x06rights\x120\n" +
+	"\bsettings\x18\a \x01(\v2\x14.barrage.v1.SettingsR\bsettings\x12/\n" +
+	"\x06review\x18\b \x01(\v2\x17.barrage.v1.ReviewStateR\x06review\"X\n" +
 	"\x06Rights\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x10\n" +
 	"\x03can\x18\x02 \x03(\tR\x03can\x12(\n" +
-	"\x04mute\x18\x03 \x01(\v2\x14.barrage.v1.SanctionR\x04mute\"\xab\x01\n" +
+	"\x04mute\x18\x03 \x01(\v2\x14.barrage.v1.SanctionR\x04mute\"\xbf\x01\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x12\n" +
@@ -4166,12 +5291,14 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\vduration_ms\x18\x05 \x01(\x04R\n" +
 	"durationMs\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05purge\x18\a \x01(\bR\x05purge\"d\n" +
+	"\x05purge\x18\a \x01(\bR\x05purge\x12\x12\n" +
+	"\x04item\x18\b \x01(\x04R\x04item\"\x90\x01\n" +
 	"\tModerated\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x19\n" +
-	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\"}\n" +
+	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\x12*\n" +
+	"\x04item\x18\x05 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\"}\n" +
 	"\bSanction\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
@@ -4216,7 +5343,89 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06totals\x18\x03 \x03(\v2\x19.barrage.v1.ReactionTotalR\x06totals\"9\n" +
 	"\rReactionTotal\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x04R\x05totalB-Z+github.com/barrage-im/barrage/protocol/wireb\x06proto3"
+	"\x05total\x18\x02 \x01(\x04R\x05total\"\xa9\x02\n" +
+	"\bSettings\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
+	"\awriters\x18\x02 \x01(\tR\awriters\x12\x12\n" +
+	"\x04tags\x18\x03 \x03(\tR\x04tags\x12 \n" +
+	"\fslow_mode_ms\x18\x04 \x01(\rR\n" +
+	"slowModeMs\x12+\n" +
+	"\x06pinned\x18\x05 \x01(\v2\x13.barrage.v1.MessageR\x06pinned\x12\x12\n" +
+	"\x04data\x18\x06 \x01(\fR\x04data\x12\x12\n" +
+	"\x04raid\x18\a \x01(\bR\x04raid\x12\x1e\n" +
+	"\n" +
+	"moderators\x18\b \x03(\tR\n" +
+	"moderators\x12\x14\n" +
+	"\x05words\x18\t \x03(\tR\x05words\x12(\n" +
+	"\x04spam\x18\n" +
+	" \x03(\v2\x14.barrage.v1.SpamRuleR\x04spam\"\x98\x01\n" +
+	"\bSpamRule\x12\x12\n" +
+	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1b\n" +
+	"\twindow_ms\x18\x04 \x01(\rR\bwindowMs\x12\x14\n" +
+	"\x05allow\x18\x05 \x03(\tR\x05allow\x12\x17\n" +
+	"\amute_ms\x18\x06 \x01(\x04R\x06muteMs\"\x90\x01\n" +
+	"\tConfigure\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12&\n" +
+	"\x03set\x18\x02 \x01(\v2\x14.barrage.v1.SettingsR\x03set\x12\x14\n" +
+	"\x05clear\x18\x03 \x03(\tR\x05clear\x12\"\n" +
+	"\n" +
+	"if_version\x18\x04 \x01(\x04H\x00R\tifVersion\x88\x01\x01B\r\n" +
+	"\v_if_version\"R\n" +
+	"\n" +
+	"Configured\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x120\n" +
+	"\bsettings\x18\x02 \x01(\v2\x14.barrage.v1.SettingsR\bsettings\"`\n" +
+	"\x06Review\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x80\x01\n" +
+	"\n" +
+	"ReviewPage\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12,\n" +
+	"\x05items\x18\x02 \x03(\v2\x16.barrage.v1.ReviewItemR\x05items\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x18\n" +
+	"\awaiting\x18\x04 \x01(\rR\awaiting\"A\n" +
+	"\vReviewState\x12\x18\n" +
+	"\awaiting\x18\x01 \x01(\rR\awaiting\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xf9\x02\n" +
+	"\n" +
+	"ReviewItem\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\x12\x17\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\x12-\n" +
+	"\amessage\x18\x05 \x01(\v2\x13.barrage.v1.MessageR\amessage\x12\x12\n" +
+	"\x04rule\x18\x06 \x01(\tR\x04rule\x12\x14\n" +
+	"\x05match\x18\a \x01(\tR\x05match\x12\x1e\n" +
+	"\n" +
+	"categories\x18\b \x03(\tR\n" +
+	"categories\x12\x16\n" +
+	"\x06reason\x18\t \x01(\tR\x06reason\x12\x1c\n" +
+	"\treporters\x18\n" +
+	" \x03(\tR\treporters\x12\x1d\n" +
+	"\n" +
+	"decided_by\x18\v \x01(\tR\tdecidedBy\x12\x1d\n" +
+	"\n" +
+	"decided_ms\x18\f \x01(\x03R\tdecidedMs\x12'\n" +
+	"\x0fdecision_reason\x18\r \x01(\tR\x0edecisionReason\"M\n" +
+	"\tSanctions\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"s\n" +
+	"\rSanctionsPage\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x126\n" +
+	"\tsanctions\x18\x02 \x03(\v2\x18.barrage.v1.UserSanctionR\tsanctions\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\x91\x01\n" +
+	"\fUserSanction\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
+	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x0e\n" +
+	"\x02by\x18\x05 \x01(\tR\x02by\x12\x12\n" +
+	"\x04role\x18\x06 \x01(\tR\x04roleB-Z+github.com/barrage-im/barrage/protocol/wireb\x06proto3"
 
 var (
 	file_protocol_wire_wire_proto_rawDescOnce sync.Once
@@ -4230,7 +5439,7 @@ func file_protocol_wire_wire_proto_rawDescGZIP() []byte {
 	return file_protocol_wire_wire_proto_rawDescData
 }
 
-var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_protocol_wire_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),     // 0: barrage.v1.ClientFrame
 	(*ServerFrame)(nil),     // 1: barrage.v1.ServerFrame
@@ -4256,27 +5465,39 @@ var file_protocol_wire_wire_proto_goTypes = []any{
 	(*Members)(nil),         // 21: barrage.v1.Members
 	(*MembersPage)(nil),     // 22: barrage.v1.MembersPage
 	(*Member)(nil),          // 23: barrage.v1.Member
-	(*Ping)(nil),            // 24: barrage.v1.Ping
-	(*Pong)(nil),            // 25: barrage.v1.Pong
-	(*Message)(nil),         // 26: barrage.v1.Message
-	(*Batch)(nil),           // 27: barrage.v1.Batch
-	(*Gap)(nil),             // 28: barrage.v1.Gap
-	(*Presence)(nil),        // 29: barrage.v1.Presence
-	(*RoomState)(nil),       // 30: barrage.v1.RoomState
-	(*Rights)(nil),          // 31: barrage.v1.Rights
-	(*Moderate)(nil),        // 32: barrage.v1.Moderate
-	(*Moderated)(nil),       // 33: barrage.v1.Moderated
-	(*Sanction)(nil),        // 34: barrage.v1.Sanction
-	(*HeartbeatTrial)(nil),  // 35: barrage.v1.HeartbeatTrial
-	(*Heartbeat)(nil),       // 36: barrage.v1.Heartbeat
-	(*HeartbeatAck)(nil),    // 37: barrage.v1.HeartbeatAck
-	(*Reconnect)(nil),       // 38: barrage.v1.Reconnect
-	(*Close)(nil),           // 39: barrage.v1.Close
-	(*React)(nil),           // 40: barrage.v1.React
-	(*Reacted)(nil),         // 41: barrage.v1.Reacted
-	(*WatchReactions)(nil),  // 42: barrage.v1.WatchReactions
-	(*Reactions)(nil),       // 43: barrage.v1.Reactions
-	(*ReactionTotal)(nil),   // 44: barrage.v1.ReactionTotal
+	(*Profile)(nil),         // 24: barrage.v1.Profile
+	(*Ping)(nil),            // 25: barrage.v1.Ping
+	(*Pong)(nil),            // 26: barrage.v1.Pong
+	(*Message)(nil),         // 27: barrage.v1.Message
+	(*Batch)(nil),           // 28: barrage.v1.Batch
+	(*Gap)(nil),             // 29: barrage.v1.Gap
+	(*Presence)(nil),        // 30: barrage.v1.Presence
+	(*RoomState)(nil),       // 31: barrage.v1.RoomState
+	(*Rights)(nil),          // 32: barrage.v1.Rights
+	(*Moderate)(nil),        // 33: barrage.v1.Moderate
+	(*Moderated)(nil),       // 34: barrage.v1.Moderated
+	(*Sanction)(nil),        // 35: barrage.v1.Sanction
+	(*HeartbeatTrial)(nil),  // 36: barrage.v1.HeartbeatTrial
+	(*Heartbeat)(nil),       // 37: barrage.v1.Heartbeat
+	(*HeartbeatAck)(nil),    // 38: barrage.v1.HeartbeatAck
+	(*Reconnect)(nil),       // 39: barrage.v1.Reconnect
+	(*Close)(nil),           // 40: barrage.v1.Close
+	(*React)(nil),           // 41: barrage.v1.React
+	(*Reacted)(nil),         // 42: barrage.v1.Reacted
+	(*WatchReactions)(nil),  // 43: barrage.v1.WatchReactions
+	(*Reactions)(nil),       // 44: barrage.v1.Reactions
+	(*ReactionTotal)(nil),   // 45: barrage.v1.ReactionTotal
+	(*Settings)(nil),        // 46: barrage.v1.Settings
+	(*SpamRule)(nil),        // 47: barrage.v1.SpamRule
+	(*Configure)(nil),       // 48: barrage.v1.Configure
+	(*Configured)(nil),      // 49: barrage.v1.Configured
+	(*Review)(nil),          // 50: barrage.v1.Review
+	(*ReviewPage)(nil),      // 51: barrage.v1.ReviewPage
+	(*ReviewState)(nil),     // 52: barrage.v1.ReviewState
+	(*ReviewItem)(nil),      // 53: barrage.v1.ReviewItem
+	(*Sanctions)(nil),       // 54: barrage.v1.Sanctions
+	(*SanctionsPage)(nil),   // 55: barrage.v1.SanctionsPage
+	(*UserSanction)(nil),    // 56: barrage.v1.UserSanction
 }
 var file_protocol_wire_wire_proto_depIdxs = []int32{
 	3,  // 0: barrage.v1.ClientFrame.connect:type_name -> barrage.v1.Connect
@@ -4286,60 +5507,79 @@ var file_protocol_wire_wire_proto_depIdxs = []int32{
 	17, // 4: barrage.v1.ClientFrame.publish:type_name -> barrage.v1.Publish
 	19, // 5: barrage.v1.ClientFrame.history:type_name -> barrage.v1.History
 	21, // 6: barrage.v1.ClientFrame.members:type_name -> barrage.v1.Members
-	24, // 7: barrage.v1.ClientFrame.ping:type_name -> barrage.v1.Ping
-	37, // 8: barrage.v1.ClientFrame.heartbeat_ack:type_name -> barrage.v1.HeartbeatAck
-	32, // 9: barrage.v1.ClientFrame.moderate:type_name -> barrage.v1.Moderate
+	25, // 7: barrage.v1.ClientFrame.ping:type_name -> barrage.v1.Ping
+	38, // 8: barrage.v1.ClientFrame.heartbeat_ack:type_name -> barrage.v1.HeartbeatAck
+	33, // 9: barrage.v1.ClientFrame.moderate:type_name -> barrage.v1.Moderate
 	10, // 10: barrage.v1.ClientFrame.heartbeat_mode:type_name -> barrage.v1.HeartbeatMode
-	35, // 11: barrage.v1.ClientFrame.heartbeat_trial:type_name -> barrage.v1.HeartbeatTrial
-	40, // 12: barrage.v1.ClientFrame.react:type_name -> barrage.v1.React
-	42, // 13: barrage.v1.ClientFrame.watch_reactions:type_name -> barrage.v1.WatchReactions
-	2,  // 14: barrage.v1.ServerFrame.error:type_name -> barrage.v1.Error
-	7,  // 15: barrage.v1.ServerFrame.connected:type_name -> barrage.v1.Connected
-	12, // 16: barrage.v1.ServerFrame.refreshed:type_name -> barrage.v1.Refreshed
-	14, // 17: barrage.v1.ServerFrame.joined:type_name -> barrage.v1.Joined
-	16, // 18: barrage.v1.ServerFrame.left:type_name -> barrage.v1.Left
-	18, // 19: barrage.v1.ServerFrame.published:type_name -> barrage.v1.Published
-	20, // 20: barrage.v1.ServerFrame.messages:type_name -> barrage.v1.Messages
-	22, // 21: barrage.v1.ServerFrame.members:type_name -> barrage.v1.MembersPage
-	25, // 22: barrage.v1.ServerFrame.pong:type_name -> barrage.v1.Pong
-	33, // 23: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
-	9,  // 24: barrage.v1.ServerFrame.heartbeat_policy:type_name -> barrage.v1.HeartbeatPolicy
-	41, // 25: barrage.v1.ServerFrame.reacted:type_name -> barrage.v1.Reacted
-	43, // 26: barrage.v1.ServerFrame.reactions:type_name -> barrage.v1.Reactions
-	27, // 27: barrage.v1.ServerFrame.batch:type_name -> barrage.v1.Batch
-	28, // 28: barrage.v1.ServerFrame.gap:type_name -> barrage.v1.Gap
-	29, // 29: barrage.v1.ServerFrame.presence:type_name -> barrage.v1.Presence
-	30, // 30: barrage.v1.ServerFrame.room:type_name -> barrage.v1.RoomState
-	36, // 31: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
-	38, // 32: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
-	39, // 33: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
-	34, // 34: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
-	34, // 35: barrage.v1.Error.sanction:type_name -> barrage.v1.Sanction
-	4,  // 36: barrage.v1.Connect.heartbeat:type_name -> barrage.v1.HeartbeatHello
-	5,  // 37: barrage.v1.HeartbeatHello.memory:type_name -> barrage.v1.HeartbeatMemory
-	6,  // 38: barrage.v1.HeartbeatHello.lost:type_name -> barrage.v1.HeartbeatLoss
-	8,  // 39: barrage.v1.Connected.limits:type_name -> barrage.v1.Limits
-	9,  // 40: barrage.v1.Connected.heartbeat:type_name -> barrage.v1.HeartbeatPolicy
-	5,  // 41: barrage.v1.HeartbeatPolicy.memory:type_name -> barrage.v1.HeartbeatMemory
-	28, // 42: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
-	30, // 43: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
-	31, // 44: barrage.v1.Joined.rights:type_name -> barrage.v1.Rights
-	26, // 45: barrage.v1.Joined.messages:type_name -> barrage.v1.Message
-	26, // 46: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
-	23, // 47: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
-	26, // 48: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
-	23, // 49: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
-	23, // 50: barrage.v1.Presence.left:type_name -> barrage.v1.Member
-	31, // 51: barrage.v1.RoomState.rights:type_name -> barrage.v1.Rights
-	34, // 52: barrage.v1.Rights.mute:type_name -> barrage.v1.Sanction
-	5,  // 53: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
-	38, // 54: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
-	44, // 55: barrage.v1.Reactions.totals:type_name -> barrage.v1.ReactionTotal
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	36, // 11: barrage.v1.ClientFrame.heartbeat_trial:type_name -> barrage.v1.HeartbeatTrial
+	41, // 12: barrage.v1.ClientFrame.react:type_name -> barrage.v1.React
+	43, // 13: barrage.v1.ClientFrame.watch_reactions:type_name -> barrage.v1.WatchReactions
+	48, // 14: barrage.v1.ClientFrame.configure:type_name -> barrage.v1.Configure
+	50, // 15: barrage.v1.ClientFrame.review:type_name -> barrage.v1.Review
+	54, // 16: barrage.v1.ClientFrame.sanctions:type_name -> barrage.v1.Sanctions
+	2,  // 17: barrage.v1.ServerFrame.error:type_name -> barrage.v1.Error
+	7,  // 18: barrage.v1.ServerFrame.connected:type_name -> barrage.v1.Connected
+	12, // 19: barrage.v1.ServerFrame.refreshed:type_name -> barrage.v1.Refreshed
+	14, // 20: barrage.v1.ServerFrame.joined:type_name -> barrage.v1.Joined
+	16, // 21: barrage.v1.ServerFrame.left:type_name -> barrage.v1.Left
+	18, // 22: barrage.v1.ServerFrame.published:type_name -> barrage.v1.Published
+	20, // 23: barrage.v1.ServerFrame.messages:type_name -> barrage.v1.Messages
+	22, // 24: barrage.v1.ServerFrame.members:type_name -> barrage.v1.MembersPage
+	26, // 25: barrage.v1.ServerFrame.pong:type_name -> barrage.v1.Pong
+	34, // 26: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
+	9,  // 27: barrage.v1.ServerFrame.heartbeat_policy:type_name -> barrage.v1.HeartbeatPolicy
+	42, // 28: barrage.v1.ServerFrame.reacted:type_name -> barrage.v1.Reacted
+	44, // 29: barrage.v1.ServerFrame.reactions:type_name -> barrage.v1.Reactions
+	28, // 30: barrage.v1.ServerFrame.batch:type_name -> barrage.v1.Batch
+	29, // 31: barrage.v1.ServerFrame.gap:type_name -> barrage.v1.Gap
+	30, // 32: barrage.v1.ServerFrame.presence:type_name -> barrage.v1.Presence
+	31, // 33: barrage.v1.ServerFrame.room:type_name -> barrage.v1.RoomState
+	37, // 34: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
+	39, // 35: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
+	40, // 36: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
+	35, // 37: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
+	49, // 38: barrage.v1.ServerFrame.configured:type_name -> barrage.v1.Configured
+	51, // 39: barrage.v1.ServerFrame.review:type_name -> barrage.v1.ReviewPage
+	55, // 40: barrage.v1.ServerFrame.sanctions:type_name -> barrage.v1.SanctionsPage
+	35, // 41: barrage.v1.Error.sanction:type_name -> barrage.v1.Sanction
+	53, // 42: barrage.v1.Error.item:type_name -> barrage.v1.ReviewItem
+	4,  // 43: barrage.v1.Connect.heartbeat:type_name -> barrage.v1.HeartbeatHello
+	5,  // 44: barrage.v1.HeartbeatHello.memory:type_name -> barrage.v1.HeartbeatMemory
+	6,  // 45: barrage.v1.HeartbeatHello.lost:type_name -> barrage.v1.HeartbeatLoss
+	8,  // 46: barrage.v1.Connected.limits:type_name -> barrage.v1.Limits
+	9,  // 47: barrage.v1.Connected.heartbeat:type_name -> barrage.v1.HeartbeatPolicy
+	5,  // 48: barrage.v1.HeartbeatPolicy.memory:type_name -> barrage.v1.HeartbeatMemory
+	29, // 49: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
+	31, // 50: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
+	32, // 51: barrage.v1.Joined.rights:type_name -> barrage.v1.Rights
+	27, // 52: barrage.v1.Joined.messages:type_name -> barrage.v1.Message
+	27, // 53: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
+	23, // 54: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
+	24, // 55: barrage.v1.Member.profile:type_name -> barrage.v1.Profile
+	24, // 56: barrage.v1.Message.profile:type_name -> barrage.v1.Profile
+	27, // 57: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
+	23, // 58: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
+	23, // 59: barrage.v1.Presence.left:type_name -> barrage.v1.Member
+	32, // 60: barrage.v1.RoomState.rights:type_name -> barrage.v1.Rights
+	46, // 61: barrage.v1.RoomState.settings:type_name -> barrage.v1.Settings
+	52, // 62: barrage.v1.RoomState.review:type_name -> barrage.v1.ReviewState
+	35, // 63: barrage.v1.Rights.mute:type_name -> barrage.v1.Sanction
+	53, // 64: barrage.v1.Moderated.item:type_name -> barrage.v1.ReviewItem
+	5,  // 65: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
+	39, // 66: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
+	45, // 67: barrage.v1.Reactions.totals:type_name -> barrage.v1.ReactionTotal
+	27, // 68: barrage.v1.Settings.pinned:type_name -> barrage.v1.Message
+	47, // 69: barrage.v1.Settings.spam:type_name -> barrage.v1.SpamRule
+	46, // 70: barrage.v1.Configure.set:type_name -> barrage.v1.Settings
+	46, // 71: barrage.v1.Configured.settings:type_name -> barrage.v1.Settings
+	53, // 72: barrage.v1.ReviewPage.items:type_name -> barrage.v1.ReviewItem
+	27, // 73: barrage.v1.ReviewItem.message:type_name -> barrage.v1.Message
+	56, // 74: barrage.v1.SanctionsPage.sanctions:type_name -> barrage.v1.UserSanction
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_protocol_wire_wire_proto_init() }
@@ -4362,6 +5602,9 @@ func file_protocol_wire_wire_proto_init() {
 		(*ClientFrame_HeartbeatTrial)(nil),
 		(*ClientFrame_React)(nil),
 		(*ClientFrame_WatchReactions)(nil),
+		(*ClientFrame_Configure)(nil),
+		(*ClientFrame_Review)(nil),
+		(*ClientFrame_Sanctions)(nil),
 	}
 	file_protocol_wire_wire_proto_msgTypes[1].OneofWrappers = []any{
 		(*ServerFrame_Error)(nil),
@@ -4385,15 +5628,19 @@ func file_protocol_wire_wire_proto_init() {
 		(*ServerFrame_Reconnect)(nil),
 		(*ServerFrame_Close)(nil),
 		(*ServerFrame_Sanction)(nil),
+		(*ServerFrame_Configured)(nil),
+		(*ServerFrame_Review)(nil),
+		(*ServerFrame_Sanctions)(nil),
 	}
 	file_protocol_wire_wire_proto_msgTypes[13].OneofWrappers = []any{}
+	file_protocol_wire_wire_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_wire_wire_proto_rawDesc), len(file_protocol_wire_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   45,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,44 @@
+package rpc
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Actions of Moderate that clients do not know by these names. They need LevelSettings, and so do approve, deny and report.
+const (
+	ActionConfigure  = "configure"   // changes a room's settings
+	ActionHold       = "hold"        // an edge adds a message to the review queue
+	ActionRetractOwn = "retract_own" // a member retracts a message, if it is the author
+	ActionNote       = "note"        // a core node tells a moderation feed of a report or a decision
+)
+
+// NeedsLeader reports whether an action is sent with the call ModerateRoom, and not on a lane. The leader reads the message
+// that it names, or tells the moderation feed afterwards.
+func NeedsLeader(action string) bool {
+	switch action {
+	case ActionConfigure, ActionRetractOwn, protocol.Approve, protocol.Deny, protocol.Report:
+		return true
+	}
+	return false
+}
+
+// Err returns a refusal as an error, or nil if there is none.
+func (r *Refusal) Err() *protocol.Error {
+	if r == nil {
+		return nil
+	}
+	return &protocol.Error{Code: protocol.Code(r.GetCode()), Message: r.GetMessage()}
+}
+
+// Whole returns a copy of the settings with the room's slow mode. s may be nil.
+func (s *RoomSettings) Whole(slowModeMS uint32) *wire.Settings {
+	whole := &wire.Settings{SlowModeMs: slowModeMS}
+	proto.Merge(whole, s.GetSettings())
+	return whole
+}
+
+// Version returns the version of the settings; 0 if s is nil.
+func (s *RoomSettings) Version() uint64 { return s.GetSettings().GetVersion() }

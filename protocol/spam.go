@@ -1,0 +1,86 @@
+package protocol
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// The spam rules: SpamRule.rule of the schema.
+const (
+	RuleRepeats   = "repeats" // one user sends the same text again
+	RuleCrowd     = "crowd"   // many users send the same text
+	RuleLinks     = "links"
+	RuleCapitals  = "capitals"
+	RuleEmoji     = "emoji"
+	RuleMarks     = "marks" // combining marks
+	RuleLines     = "lines"
+	RuleMentions  = "mentions"
+	RuleInvisible = "invisible"
+	RuleHits      = "hits" // a user whose messages are stopped again and again is muted
+)
+
+// RuleWords names a room's own words where a rule is named.
+const RuleWords = "words"
+
+// Limits of a spam rule.
+const (
+	MaxSpamLimit  = 10_000
+	MaxSpamWindow = 10 * time.Minute // edges remember texts for this long
+	MaxSpamHosts  = 50
+	maxHost       = 100 // bytes
+)
+
+// SpamRuleNames lists the spam rules.
+func SpamRuleNames() []string {
+	return []string{RuleRepeats, RuleCrowd, RuleLinks, RuleCapitals, RuleEmoji, RuleMarks, RuleLines, RuleMentions, RuleInvisible, RuleHits}
+}
+
+// CheckSpamRules checks the rules in a field of a policy or of settings. An error is BadArgument.
+func CheckSpamRules(field string, rules []*wire.SpamRule) error {
+	for i, r := range rules {
+		name := r.GetRule()
+		if !slices.Contains(SpamRuleNames(), name) {
+			return Errorf(BadArgument, "%s: there is no rule %.40q; use one of %s", field, name, strings.Join(SpamRuleNames(), ", "))
+		}
+		if slices.ContainsFunc(rules[:i], func(o *wire.SpamRule) bool { return o.GetRule() == name }) {
+			return Errorf(BadArgument, "%s: the rule %s is listed twice", field, name)
+		}
+		if err := checkSpamRule(field+": rule "+name, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkSpamRule(at string, r *wire.SpamRule) error {
+	name, action := r.GetRule(), r.GetAction()
+	switch counts := name == RuleRepeats || name == RuleCrowd || name == RuleHits; {
+	case name == RuleHits && action != "" && action != "pass":
+		return Errorf(BadArgument, "%s mutes the user, and takes no action but pass, which switches it off", at)
+	case !slices.Contains([]string{"", "pass", "flag", "mask", "shadow", "hold", "block"}, action):
+		return Errorf(BadArgument, "%s: action %.40q: use pass, flag, mask, shadow, hold or block", at, action)
+	case r.GetLimit() > MaxSpamLimit:
+		return Errorf(BadArgument, "%s: limit must be at most %d", at, MaxSpamLimit)
+	case r.GetWindowMs() != 0 && !counts:
+		return Errorf(BadArgument, "%s looks at one message, and takes no window_ms", at)
+	case int64(r.GetWindowMs()) > MaxSpamWindow.Milliseconds():
+		return Errorf(BadArgument, "%s: window_ms must be at most %d", at, MaxSpamWindow.Milliseconds())
+	case r.GetMuteMs() != 0 && name != RuleHits:
+		return Errorf(BadArgument, "%s takes no mute_ms; the rule hits mutes users", at)
+	case r.GetMuteMs() > uint64(MaxSanction.Milliseconds()):
+		return Errorf(BadArgument, "%s: mute_ms must be at most %d", at, MaxSanction.Milliseconds())
+	case len(r.GetAllow()) > 0 && name != RuleLinks:
+		return Errorf(BadArgument, "%s takes no allow; that is for the rule links", at)
+	}
+	return checkList(at+": allow", r.GetAllow(), MaxSpamHosts, checkHost)
+}
+
+func checkHost(host string) error {
+	if checkName(host, maxHost, "-.", "") != "" || !strings.Contains(strings.TrimRight(host, "."), ".") {
+		return Errorf(BadArgument, "give only a host, such as example.com, without https://, a path or *; its subdomains are allowed too")
+	}
+	return nil
+}
