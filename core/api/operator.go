@@ -170,6 +170,9 @@ func (o operatorService) GetPolicies(context.Context, *rpc.StatusRequest) (*rpc.
 
 // SetPolicies replaces the policy table.
 func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) (*rpc.ControlResult, error) {
+	if err := rpc.PoliciesAllowed(o.s.shards.Control().Level(), req.GetPolicies()); err != nil {
+		return call.Refusal(err.Code, err.Message), nil
+	}
 	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: proto.CloneOf(req)}})
 }
 

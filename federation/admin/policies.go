@@ -31,7 +31,7 @@ func (a *API) setPolicies(ctx context.Context, in *policyTable) (*policyTable, e
 	for i := range in.Policies {
 		put.Policies = append(put.Policies, in.Policies[i].Wire())
 	}
-	res, err := a.core.SetPolicies(ctx, put)
+	res, err := view.SetPolicies(ctx, a.core, put)
 	if err := failure(res, err); err != nil {
 		return nil, err
 	}

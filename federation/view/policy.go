@@ -1,6 +1,7 @@
 package view
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 //go:generate go run ./gen
@@ -33,6 +35,31 @@ func (s *Size) UnmarshalText(text []byte) error {
 // UnmarshalJSON reads a number.
 func (s *Size) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, (*uint64)(s)) }
 
+// SpamRule is a rule of a policy against spam. Zero means the rule's default.
+type SpamRule struct {
+	Rule     string   `json:"rule" yaml:"rule"`
+	Action   string   `json:"action,omitempty" yaml:"action"`
+	Limit    uint32   `json:"limit,omitempty" yaml:"limit"`
+	WindowMS uint32   `json:"window_ms,omitempty" yaml:"window_ms"`
+	Allow    []string `json:"allow,omitempty" yaml:"allow"`
+	MuteMS   uint64   `json:"mute_ms,omitempty" yaml:"mute_ms"`
+}
+
+// SetPolicies replaces the table of policies. It checks the cluster's level itself, because older
+// core nodes would store the fields that they do not know, and ignore them.
+func SetPolicies(ctx context.Context, core rpc.OperatorClient, put *rpc.PutPolicies) (*rpc.ControlResult, error) {
+	if rpc.PoliciesAllowed(0, put.GetPolicies()) != nil {
+		status, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
+		if err != nil {
+			return nil, err
+		}
+		if err := rpc.PoliciesAllowed(rpc.AsLevel(status.GetState().GetLevel()), put.GetPolicies()); err != nil {
+			return nil, err
+		}
+	}
+	return core.SetPolicies(ctx, put)
+}
+
 // OfPolicy returns a policy as it is shown.
 func OfPolicy(p *rpc.Policy) *Policy {
 	v, m := &Policy{}, p.ProtoReflect()
@@ -43,6 +70,13 @@ func OfPolicy(p *rpc.Policy) *Policy {
 		case reflect.Bool:
 			to.SetBool(from.Bool())
 		case reflect.Slice:
+			if rules, ok := to.Addr().Interface().(*[]SpamRule); ok {
+				for i := range from.List().Len() {
+					r, _ := from.List().Get(i).Message().Interface().(*wire.SpamRule)
+					*rules = append(*rules, SpamRule{r.GetRule(), r.GetAction(), r.GetLimit(), r.GetWindowMs(), r.GetAllow(), r.GetMuteMs()})
+				}
+				return
+			}
 			texts := make([]string, from.List().Len())
 			for i := range texts {
 				texts[i] = from.List().Get(i).String()
@@ -61,7 +95,12 @@ func (p *Policy) Wire() *rpc.Policy {
 	m := out.ProtoReflect()
 	p.Each(func(name string, from reflect.Value) {
 		f := field(m, name)
-		switch {
+		switch rules, spam := from.Interface().([]SpamRule); {
+		case spam:
+			for _, r := range rules {
+				rule := &wire.SpamRule{Rule: r.Rule, Action: r.Action, Limit: r.Limit, WindowMs: r.WindowMS, Allow: r.Allow, MuteMs: r.MuteMS}
+				m.Mutable(f).List().Append(protoreflect.ValueOfMessage(rule.ProtoReflect()))
+			}
 		case from.Kind() == reflect.Slice:
 			for i := range from.Len() {
 				m.Mutable(f).List().Append(protoreflect.ValueOfString(from.Index(i).String()))

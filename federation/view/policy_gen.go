@@ -5,29 +5,33 @@ package view
 // Policy has the settings of the rooms whose names match Pattern. In a table of
 // policies, zero means the built-in default.
 type Policy struct {
-	Pattern        string   `json:"pattern" yaml:"pattern" doc:"pattern of room names; * matches any characters"`
-	Placement      string   `json:"placement,omitempty" yaml:"placement"`
-	RetainMessages uint32   `json:"retain_messages" yaml:"retain_messages"`
-	RetainBytes    Size     `json:"retain_bytes" yaml:"retain_bytes"`
-	RetainAgeMS    uint64   `json:"retain_age_ms" yaml:"retain_age_ms"`
-	RosterLimit    uint32   `json:"roster_limit" yaml:"roster_limit"`
-	MessageBytes   uint32   `json:"message_bytes" yaml:"message_bytes"`
-	PublishRate    uint32   `json:"publish_rate" yaml:"publish_rate"`
-	PublishBurst   uint32   `json:"publish_burst" yaml:"publish_burst"`
-	UserRate       uint32   `json:"user_rate" yaml:"user_rate"`
-	UserBurst      uint32   `json:"user_burst" yaml:"user_burst"`
-	SlowModeMS     uint32   `json:"slow_mode_ms" yaml:"slow_mode_ms"`
-	IdleMS         uint64   `json:"idle_ms" yaml:"idle_ms"`
-	PresenceEvents bool     `json:"presence_events" yaml:"presence_events"`
-	Verbs          []string `json:"verbs" yaml:"verbs" doc:"what every user with a token may do: join, publish, history, members"`
-	Owners         []string `json:"owners,omitempty" yaml:"owners"`
-	Moderators     []string `json:"moderators,omitempty" yaml:"moderators"`
-	Role           string   `json:"role,omitempty" yaml:"role"`
-	Filter         string   `json:"filter,omitempty" yaml:"filter"`
-	FilterSeverity uint32   `json:"filter_severity,omitempty" yaml:"filter_severity"`
-	Hook           string   `json:"hook,omitempty" yaml:"hook"`
-	Admission      string   `json:"admission,omitempty" yaml:"admission"`
-	Reactions      []string `json:"reactions,omitempty" yaml:"reactions"`
-	DeliverRate    uint32   `json:"deliver_rate,omitempty" yaml:"deliver_rate"`
-	FlushWindow    string   `json:"flush_window,omitempty" yaml:"flush_window"`
+	Pattern        string     `json:"pattern" yaml:"pattern" doc:"pattern of room names; * matches any characters"`
+	Placement      string     `json:"placement,omitempty" yaml:"placement"`
+	RetainMessages uint32     `json:"retain_messages" yaml:"retain_messages"`
+	RetainBytes    Size       `json:"retain_bytes" yaml:"retain_bytes"`
+	RetainAgeMS    uint64     `json:"retain_age_ms" yaml:"retain_age_ms"`
+	RosterLimit    uint32     `json:"roster_limit" yaml:"roster_limit"`
+	MessageBytes   uint32     `json:"message_bytes" yaml:"message_bytes"`
+	PublishRate    uint32     `json:"publish_rate" yaml:"publish_rate"`
+	PublishBurst   uint32     `json:"publish_burst" yaml:"publish_burst"`
+	UserRate       uint32     `json:"user_rate" yaml:"user_rate"`
+	UserBurst      uint32     `json:"user_burst" yaml:"user_burst"`
+	SlowModeMS     uint32     `json:"slow_mode_ms" yaml:"slow_mode_ms"`
+	IdleMS         uint64     `json:"idle_ms" yaml:"idle_ms"`
+	PresenceEvents bool       `json:"presence_events" yaml:"presence_events"`
+	Verbs          []string   `json:"verbs" yaml:"verbs" doc:"what every user with a token may do: join, publish, history, members"`
+	Owners         []string   `json:"owners,omitempty" yaml:"owners"`
+	Moderators     []string   `json:"moderators,omitempty" yaml:"moderators"`
+	Role           string     `json:"role,omitempty" yaml:"role"`
+	Filter         string     `json:"filter,omitempty" yaml:"filter"`
+	FilterSeverity uint32     `json:"filter_severity,omitempty" yaml:"filter_severity"`
+	Hook           string     `json:"hook,omitempty" yaml:"hook"`
+	Admission      string     `json:"admission,omitempty" yaml:"admission"`
+	Reactions      []string   `json:"reactions,omitempty" yaml:"reactions"`
+	DeliverRate    uint32     `json:"deliver_rate,omitempty" yaml:"deliver_rate"`
+	FlushWindow    string     `json:"flush_window,omitempty" yaml:"flush_window"`
+	ReservedKinds  []string   `json:"reserved_kinds,omitempty" yaml:"reserved_kinds" doc:"kinds of messages that only back ends may publish"`
+	RetractOwn     bool       `json:"retract_own,omitempty" yaml:"retract_own" doc:"authors may retract their own messages"`
+	Spam           []SpamRule `json:"spam,omitempty" yaml:"spam"`
+	Raid           []SpamRule `json:"raid,omitempty" yaml:"raid" doc:"the rules that raid mode adds; empty: the built-in ones"`
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Every field of a policy survives the conversion to view.Policy and back.
@@ -18,6 +19,9 @@ func TestEveryFieldOfAPolicyIsShown(t *testing.T) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		switch f := fields.Get(i); {
+		case f.Message() != nil:
+			rule := &wire.SpamRule{Rule: "links", Action: "hold", Limit: 1, WindowMs: 2, Allow: []string{"example.com"}, MuteMs: 3}
+			m.Mutable(f).List().Append(protoreflect.ValueOfMessage(rule.ProtoReflect()))
 		case f.IsList():
 			m.Mutable(f).List().Append(protoreflect.ValueOfString("some"))
 		case f.Kind() == protoreflect.StringKind:

@@ -173,6 +173,24 @@ func CheckPoliciesAt(level uint32, policies []*Policy, placements []*Placement) 
 	return nil
 }
 
+// PoliciesAllowed returns the error for a cluster whose level would ignore reserved kinds, spam
+// rules or retract_own, or nil. It is checked before the policies are written into the log.
+func PoliciesAllowed(level uint32, policies []*Policy) *protocol.Error {
+	if level >= LevelSettings {
+		return nil
+	}
+	for _, p := range policies {
+		m := p.ProtoReflect()
+		for _, name := range []protoreflect.Name{"reserved_kinds", "retract_own", "spam", "raid"} {
+			if m.Has(m.Descriptor().Fields().ByName(name)) {
+				return protocol.Errorf(protocol.Forbidden, "policy of pattern %.80q: %s needs level %d of the cluster, which uses level %d: upgrade all core nodes and edges, then see barrage core level",
+					p.Pattern, name, LevelSettings, level)
+			}
+		}
+	}
+	return nil
+}
+
 // checkUsersOfLevel1 refuses the user ids that the first release refuses. Otherwise replicas
 // would disagree about the policies.
 func checkUsersOfLevel1(policies []*Policy) error {

@@ -64,7 +64,7 @@ func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) erro
 		}
 		put.Expect = now.GetVersion()
 	}
-	res, err := c.Core.SetPolicies(ctx, put)
+	res, err := view.SetPolicies(ctx, c.Core, put)
 	if err != nil {
 		return err
 	}
@@ -98,23 +98,41 @@ func writePolicies(w io.Writer, table *rpc.Policies) error {
 			if !isSet(v) && name != "pattern" {
 				return
 			}
-			text := fmt.Sprint(v.Interface())
-			switch v.Kind() { //nolint:exhaustive // others are numbers and true
-			case reflect.String:
-				text = quoted(text)
-			case reflect.Slice:
-				var values []string
-				for i := range v.Len() {
-					values = append(values, quoted(v.Index(i).String()))
+			if rules, ok := v.Interface().([]view.SpamRule); ok {
+				fmt.Fprintf(&b, "    %s:\n", name)
+				for _, r := range rules {
+					fmt.Fprintf(&b, "      - %s\n", inline(reflect.ValueOf(r)))
 				}
-				text = "[" + strings.Join(values, ", ") + "]"
+				return
 			}
-			fmt.Fprintf(&b, "  %s %s: %s\n", bullet, name, text)
+			fmt.Fprintf(&b, "  %s %s: %s\n", bullet, name, inline(v))
 			bullet = " "
 		})
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// inline returns a value as YAML on one line.
+func inline(v reflect.Value) string {
+	var parts []string
+	switch v.Kind() { //nolint:exhaustive // others are numbers and true
+	case reflect.String:
+		return quoted(v.String())
+	case reflect.Slice:
+		for i := range v.Len() {
+			parts = append(parts, inline(v.Index(i)))
+		}
+		return "[" + strings.Join(parts, ", ") + "]"
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ","); isSet(v.Field(i)) {
+				parts = append(parts, name+": "+inline(v.Field(i)))
+			}
+		}
+		return "{" + strings.Join(parts, ", ") + "}"
+	}
+	return fmt.Sprint(v.Interface())
 }
 
 // isSet reports whether a field of a policy is neither zero nor an empty list.

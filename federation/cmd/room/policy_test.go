@@ -14,12 +14,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // keeper is a core node that stores policies as control does.
 type keeper struct {
 	rpc.UnimplementedOperatorServer
 	table *rpc.Policies
+	level uint32
+}
+
+func (k *keeper) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
+	return &rpc.ClusterStatusResponse{State: &rpc.ControlState{Level: k.level}}, nil
 }
 
 func (k *keeper) GetPolicies(context.Context, *rpc.StatusRequest) (*rpc.Policies, error) {
@@ -47,7 +53,7 @@ func file(t *testing.T, text string) string {
 }
 
 func TestPoliciesAreSetAndShownAsTheSameFile(t *testing.T) {
-	k := &keeper{table: &rpc.Policies{Version: 4}}
+	k := &keeper{table: &rpc.Policies{Version: 4}, level: rpc.LevelSettings}
 	flags := operatortest.Serve(t, k)
 	out, err := run(t, flags, "policy", "set", file(t, `
 policies:
@@ -71,6 +77,12 @@ policies:
     filter: report
     filter_severity: 2
     hook: closed
+    reserved_kinds: [paid]
+    retract_own: true
+    spam:
+      - {rule: links, allow: [example.com], action: hold}
+      - {rule: hits, limit: 3, window_ms: 60000, mute_ms: 5000}
+    raid: [{rule: crowd}]
   - pattern: "it's"
 `))
 	if err != nil || !strings.Contains(out, "2 policies") || !strings.Contains(out, "version 5") {
@@ -81,6 +93,8 @@ policies:
 		PublishRate: 50, PublishBurst: 60, UserRate: 1, UserBurst: 2, SlowModeMs: 3000, IdleMs: 60000,
 		PresenceEvents: true, Verbs: []string{"join", "history"}, Owners: []string{"ann"}, Moderators: []string{"bob", "c:d"},
 		Role: "muted", Filter: "report", FilterSeverity: 2, Hook: "closed",
+		ReservedKinds: []string{"paid"}, RetractOwn: true, Raid: []*wire.SpamRule{{Rule: "crowd"}},
+		Spam: []*wire.SpamRule{{Rule: "links", Allow: []string{"example.com"}, Action: "hold"}, {Rule: "hits", Limit: 3, WindowMs: 60000, MuteMs: 5000}},
 	}
 	set := k.table
 	if !proto.Equal(set.GetPolicies()[0], want) || set.GetPolicies()[1].GetPattern() != "it's" {
@@ -96,6 +110,18 @@ policies:
 	set = &rpc.Policies{Version: 6, Policies: set.GetPolicies()}
 	if !proto.Equal(k.table, set) {
 		t.Errorf("through show and set: %v, want %v", k.table, set)
+	}
+}
+
+func TestPoliciesThatTheLevelWouldIgnoreAreRefused(t *testing.T) {
+	k := &keeper{table: &rpc.Policies{}, level: 2}
+	flags := operatortest.Serve(t, k)
+	for _, field := range []string{"reserved_kinds: [paid]", "retract_own: true", "spam: [{rule: links}]", "raid: [{rule: links}]"} {
+		name, _, _ := strings.Cut(field, ":")
+		_, err := run(t, flags, "policy", "set", file(t, "policies:\n  - pattern: x\n    "+field))
+		if err == nil || !strings.Contains(err.Error(), name+" needs level 3 of the cluster, which uses level 2") || k.table.GetVersion() != 0 {
+			t.Errorf("%s: got %v, version %d", field, err, k.table.GetVersion())
+		}
 	}
 }
 
@@ -144,11 +170,12 @@ func TestBadPolicyFiles(t *testing.T) {
 		"policies:\n  - patern: x\n":                     ":2: policies[0].patern: unknown key; did you mean pattern?",
 		"policies:\n  - pattern: x\n    user_rate: many": ":3: policies[0].user_rate",
 		"policies:\n  - pattern: x\n    verbs: [fly]":    `verb "fly"`,
-		"":                              "To remove all of them, write: policies: []",
-		"# nothing\n":                   "To remove all of them, write: policies: []",
-		"version: 1\n":                  "To remove all of them, write: policies: []",
-		"policies:\n  - user_rate: 5\n": "pattern must not be empty",
-		"policies:\n  - pattern: x\n    role: king": "role \"king\": use one of [member muted]",
+		"":             "To remove all of them, write: policies: []",
+		"# nothing\n":  "To remove all of them, write: policies: []",
+		"version: 1\n": "To remove all of them, write: policies: []",
+		"policies:\n  - spam: [{rule: links, alow: [a.b]}]": "spam[0].alow: unknown key; did you mean allow?",
+		"policies:\n  - user_rate: 5\n":                     "pattern must not be empty",
+		"policies:\n  - pattern: x\n    role: king":         "role \"king\": use one of [member muted]",
 	} {
 		_, err := run(t, flags, "policy", "set", file(t, text))
 		if _, ok := errors.AsType[*ops.UsageError](err); !ok || !strings.Contains(err.Error(), want) {

@@ -79,7 +79,11 @@ func writeRoom(w io.Writer, r view.Room) error {
 		row("  filter", "%s, from severity %d; moderation hook %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
 		later := false // the rows above cover the fields up to hook
 		p.Each(func(name string, v reflect.Value) {
-			if later && isSet(v) {
+			if rules, ok := v.Interface().([]view.SpamRule); ok {
+				for _, r := range rules {
+					row("  "+name, "%s", operator.Printable(inline(reflect.ValueOf(r))))
+				}
+			} else if later && isSet(v) {
 				row("  "+name, "%s", operator.Printable(policyValue(name, v)))
 			}
 			later = later || name == "hook"

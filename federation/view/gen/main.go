@@ -26,6 +26,10 @@ type Policy struct {
 var descriptions = map[string]string{
 	"pattern": "pattern of room names; * matches any characters",
 	"verbs":   "what every user with a token may do: join, publish, history, members",
+
+	"reserved_kinds": "kinds of messages that only back ends may publish",
+	"retract_own":    "authors may retract their own messages",
+	"raid":           "the rules that raid mode adds; empty: the built-in ones",
 }
 
 func main() {
@@ -42,6 +46,9 @@ func main() {
 		}
 		if kind == "uint64" && strings.HasSuffix(key, "_bytes") {
 			kind = "Size"
+		}
+		if kind == "[]*wire.SpamRule" {
+			kind = "[]SpamRule"
 		}
 		if optional || key == "placement" {
 			inJSON += ",omitempty"
