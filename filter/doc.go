@@ -29,6 +29,7 @@
 //
 //	fold     which characters count as the same; generated from Unicode data
 //	bundle   signed, versioned word lists: the form in which rules are distributed
+//	spam     rules about the form of a message and its repetition, and a room's own words
 //	corpus   texts, lists and evasions for tests and measurements
 //	cmd      the command "barrage filter"
 package filter

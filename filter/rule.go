@@ -86,6 +86,13 @@ type Entry struct {
 	Line   int // line in the source of its list, from 1; 0: unknown
 }
 
+// NewEntry returns the entry for a word in which no character has a special meaning. Its ends have the
+// boundaries that a list gives them by default.
+func NewEntry(word string, action Action) Entry {
+	left, right := boundaries(word)
+	return Entry{Word: word, Severity: MaxSeverity, Action: action, Left: left, Right: right}
+}
+
 // List holds the entries of one source, in their order.
 type List struct {
 	Name     string

@@ -1,0 +1,91 @@
+package spam
+
+import (
+	"sync"
+	"unicode"
+
+	"github.com/barrage-im/barrage/filter/fold"
+)
+
+// class is what a character is for the rules.
+type class uint8
+
+const (
+	classSymbol    class = iota
+	classLetter          // of an alphabet, and no capital
+	classCapital         //
+	classIdeograph       // of a script without spaces between words
+	classDigit
+	classVowel // a combining mark that takes space of its own, and so does not pile up
+	classMark
+	classSpace
+	classBreak
+	classHidden
+	classEmoji
+)
+
+func (c class) inWord() bool { return c >= classLetter && c <= classDigit }
+
+// A classTable has the classes of the basic plane.
+type classTable [1 << 16]class
+
+// classes is built at first use, because most processes never need it.
+var classes = sync.OnceValue(func() *classTable {
+	var t classTable
+	for r := range t {
+		t[r] = classify(rune(r))
+	}
+	return &t
+})
+
+func (t *classTable) of(r rune) class {
+	if uint32(r) < uint32(len(t)) {
+		return t[r]
+	}
+	return classify(r)
+}
+
+func classify(r rune) class {
+	switch {
+	case r >= 0x1f000 && r <= 0x1faff && (r < 0x1f100 || r >= firstFlagLetter), r >= 0x2600 && r <= 0x27bf,
+		r == 0x231a, r == 0x231b, r >= 0x23e9 && r <= 0x23fa, r >= 0x2b05 && r <= 0x2b07, r == 0x2b1b, r == 0x2b1c, r == 0x2b50, r == 0x2b55:
+		return classEmoji
+	case r >= 0x3400 && r <= 0x9fff, r >= 0xac00 && r <= 0xd7a3:
+		return classIdeograph
+	case r >= '\n' && r <= '\r', r == 0x85, r == 0x2028, r == 0x2029:
+		return classBreak
+	case unicode.IsSpace(r):
+		return classSpace
+	case r == 0x2800, // the empty Braille pattern
+		unicode.In(r, unicode.Cc, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point):
+		return classHidden
+	case unicode.In(r, unicode.Mn, unicode.Me):
+		return classMark
+	case unicode.Is(unicode.Mc, r):
+		return classVowel
+	case unicode.IsUpper(r):
+		return classCapital
+	}
+	switch fold.KindOf(r) {
+	case fold.Letter:
+		return classLetter
+	case fold.Ideograph:
+		return classIdeograph
+	case fold.Digit:
+		return classDigit
+	default:
+		return classSymbol
+	}
+}
+
+const (
+	joiner          = 0x200d
+	blackFlag       = 0x1f3f4 // followed by invisible tags, it is the flag of England, Scotland or Wales
+	firstFlagLetter = 0x1f1e6 // two of these letters are a country's flag
+)
+
+func isFlagLetter(r rune) bool { return r >= firstFlagLetter && r <= 0x1f1ff }
+func isSkinTone(r rune) bool   { return r >= 0x1f3fb && r <= 0x1f3ff }
+func isTag(r rune) bool        { return r >= 0xe0020 && r <= 0xe007f }
+func isDot(r rune) bool        { return r == '.' || r == '。' || r == '．' || r == '｡' }
+func isSelector(r rune) bool   { return r >= 0xfe00 && r <= 0xfe0f || r >= 0xe0100 && r <= 0xe01ef }

@@ -1,0 +1,136 @@
+package spam
+
+import (
+	"hash/maphash"
+	"time"
+)
+
+// A Message is a publish of a user. Key is its idempotency key.
+type Message struct {
+	Room, User string
+	Key, Text  []byte
+}
+
+const (
+	countBuckets = 1 << 16 // 4 MiB for 262,144 counts; a message needs two
+	keyBuckets   = 1 << 14 // 1 MiB for 65,536 keys
+
+	// keyMS is how long a key marks a retry. Core remembers keys for longer, so a message that passes as a retry
+	// is never published twice.
+	keyMS = 90_000
+)
+
+// A Guard counts the texts and the stopped messages of all rooms of an edge. It is safe for concurrent use.
+// Its memory is fixed: when it is full it forgets the lowest counts, and so lets more pass.
+type Guard struct {
+	seed   maphash.Seed // so that nobody can choose which counts are pushed out
+	keys   table        // its locks are taken before those of counts
+	counts table
+}
+
+// NewGuard returns a Guard that has seen nothing.
+func NewGuard() *Guard {
+	g := &Guard{seed: maphash.MakeSeed()}
+	g.keys.buckets, g.counts.buckets = make([]bucket, keyBuckets), make([]bucket, countBuckets)
+	return g
+}
+
+// Check counts a message and returns the verdict of the spam rules. A retry, which has the same user, key and text,
+// is not counted and gets the same verdict. A message without text passes.
+func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
+	if r == nil || len(r.list) == 0 || len(m.Text) == 0 {
+		return Hit{}
+	}
+	var s shape
+	s.measure(m.Text)
+	if !r.CountsRepeats() {
+		return r.judge(m.Text, &s, 0)
+	}
+	ms := now.UnixMilli()
+	text, own := g.identify(m.Room, m.User, s.fingerprint)
+	first, lock := g.keys.lock(mix(own, maphash.Bytes(g.seed, m.Key)), ms, keyMS)
+	if first.count[checked] == 0 || len(m.Key) == 0 {
+		first.count[checked], first.count[verdict] = 1, g.count(r, text, own, checked, ms)
+	}
+	repeated := first.count[verdict]
+	lock.Unlock()
+	return r.judge(m.Text, &s, repeated)
+}
+
+// Saw counts a message that was committed, through any edge. Check uses the larger of this count and its own.
+func (g *Guard) Saw(r *Rules, room, user string, text []byte, now time.Time) {
+	if !r.CountsRepeats() || len(text) == 0 {
+		return
+	}
+	var s shape
+	s.measure(text)
+	id, own := g.identify(room, user, s.fingerprint)
+	g.count(r, id, own, seen, now.UnixMilli())
+}
+
+// identify returns hashes for a text in a room, and for that text from one user.
+func (g *Guard) identify(room, user string, fingerprint uint64) (text, own uint64) {
+	text = mix(maphash.String(g.seed, room), fingerprint)
+	return text, mix(text, maphash.String(g.seed, user))
+}
+
+// count adds a message to one side of its counts, and returns the bits of the rules whose limits it passes.
+func (g *Guard) count(r *Rules, text, own uint64, side int, ms int64) (repeated uint16) {
+	// Rules with the same window share their counts, which must grow only once.
+	type window struct {
+		ms          int64
+		own, others counts
+		hasOthers   bool
+	}
+	var windows [4]window
+	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
+		u := &r.list[i]
+		n := 0
+		for windows[n].ms != 0 && windows[n].ms != u.windowMS {
+			n++
+		}
+		w := &windows[n]
+		if w.ms == 0 {
+			w.ms, w.own = u.windowMS, g.counts.add(own, ms, u.windowMS, side, 1)
+		}
+		before := w.own.larger()
+		if u.kind == crowd {
+			if !w.hasOthers {
+				w.hasOthers, w.others = true, g.counts.add(text, ms, u.windowMS, side, 1-min(w.own[side], 1))
+			}
+			before = w.others.larger() - min(before, 1) // without this user
+		}
+		if before >= u.limit {
+			repeated |= u.bit
+		}
+	}
+	return repeated
+}
+
+// Strike counts a message that was stopped, for the rule hits. A retry is not counted. It returns for how long to
+// mute the user if this message passes the limit, and otherwise 0.
+func (g *Guard) Strike(r *Rules, m Message, now time.Time) (mute time.Duration) {
+	if r == nil || len(r.list) == 0 || r.list[len(r.list)-1].kind != hits {
+		return 0
+	}
+	ms := now.UnixMilli()
+	_, user := g.identify(m.Room, m.User, uint64(hits))
+	key := mix(mix(user, maphash.Bytes(g.seed, m.Text)), maphash.Bytes(g.seed, m.Key))
+	if len(m.Key) > 0 && g.keys.add(key, ms, keyMS, checked, 1)[checked] > 0 {
+		return 0
+	}
+	for i := range r.list {
+		u := &r.list[i]
+		if u.kind != hits {
+			continue
+		}
+		e, lock := g.counts.lock(mix(mix(user, uint64(u.limit)), uint64(u.bit)), ms, u.windowMS)
+		if int(e.count[checked]) == u.limit {
+			mute = max(mute, time.Duration(u.muteMS)*time.Millisecond)
+			e.until = min(e.until, ms+u.muteMS) // after the mute, counting begins again
+		}
+		e.count[checked] = min(e.count[checked]+1, maxCount)
+		lock.Unlock()
+	}
+	return mute
+}

@@ -1,0 +1,224 @@
+package spam
+
+import (
+	"bytes"
+	"strings"
+	"unicode/utf8"
+)
+
+// topLevels are the top-level domains that make a link without a scheme, "www." or a path. Those that often
+// follow a missing space or end a file's name are left out: so, to, it, is, in, no, md, py, sh, zip.
+var topLevels = func() map[string]bool {
+	set := map[string]bool{}
+	for name := range strings.FieldsSeq(`com net org edu gov info biz io gg tv co me ly xyz app dev ai cc ws fm
+		top site online shop store club live link vip pro fun icu cfd sbs buzz click cloud tech space website bet casino xxx mobi asia
+		ru su ua kz cn hk tw jp kr vn th ph sg ir tr uk eu fr nl ch cz se dk fi hu ro pt gr br mx ar cl ca au nz za ng de pl tk ml ga cf gq pw`) {
+		set[name] = true
+	}
+	return set
+}()
+
+// A link is the bytes from start to end of a text.
+type link struct {
+	start, end int
+	allowed    bool
+}
+
+func (l link) found() bool { return l.end > 0 }
+
+// excessLink returns the first link that is above the rule's limit, or nil.
+func (u *rule) excessLink(text []byte) []byte {
+	n := 0
+	for l := nextLink(text, 0, u.allow); l.found(); l = nextLink(text, l.end, u.allow) {
+		if !l.allowed {
+			if n++; n > u.limit {
+				return text[l.start:l.end]
+			}
+		}
+	}
+	return nil
+}
+
+// What plain returns for characters beyond ASCII.
+const (
+	ignored   = 0    // invisible: browsers drop it from a host
+	foreign   = 0x80 // a letter that can be in a host, but in no allowed one
+	ideograph = 0x81 // ends a host, because such scripts put no space after it
+)
+
+// plain returns the character at an offset as a browser reads it in a host, and its size. The end of the text is a space.
+func plain(text []byte, at int) (byte, int) {
+	if at >= len(text) {
+		return ' ', 0
+	}
+	r, size := rune(text[at]), 1
+	if r >= utf8.RuneSelf {
+		switch r, size = utf8.DecodeRune(text[at:]); {
+		case isDot(r):
+			return '.', size
+		case r >= '！' && r <= '～' && r != '，':
+			r -= '！' - '!'
+		default:
+			switch c := classes().of(r); {
+			case c == classHidden:
+				return ignored, size
+			case c == classIdeograph:
+				return ideograph, size
+			case c.inWord() || c == classMark:
+				return foreign, size
+			}
+			return ' ', size
+		}
+	}
+	if r >= 'A' && r <= 'Z' {
+		r += 'a' - 'A'
+	}
+	return byte(r), size
+}
+
+func inLabel(c byte) bool {
+	return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c == foreign
+}
+
+// nextLink returns the first link from an offset on.
+func nextLink(text []byte, at int, allow []string) link {
+	var room [128]byte
+	for at < len(text) {
+		start := at
+		if c, size := plain(text, at); !inLabel(c) {
+			at += size
+			continue
+		}
+		host, end := readHost(room[:0], text, at)
+		after, scheme := skipSlashes(text, end)
+		if scheme {
+			host, end = readHost(room[:0], text, after)
+		}
+		next, _ := plain(text, end)
+		if scheme && (len(host) > 0 || next == ideograph || next == '[' || next == '%') || !scheme && isHost(host, next == '/') {
+			end, honest := readRest(text, end, scheme)
+			return link{start, end, honest && allows(allow, host)}
+		}
+		at = end
+	}
+	return link{}
+}
+
+// readHost appends the labels at an offset with the dots between them, and returns where they end.
+func readHost(host, text []byte, at int) ([]byte, int) {
+	end, dot := at, false
+	for {
+		c, size := plain(text, at)
+		at += size
+		switch {
+		case c == ignored:
+		case c == '.' && !dot && len(host) > 0:
+			dot = true
+		case !inLabel(c):
+			return bytes.TrimRight(host, "-_"), end
+		case dot:
+			host, end, dot = append(host, '.', c), at, false
+		default:
+			host, end = append(host, c), at
+		}
+	}
+}
+
+// skipSlashes returns the offset after "://", if that is at the given one.
+func skipSlashes(text []byte, at int) (int, bool) {
+	for n := 0; ; {
+		c, size := plain(text, at)
+		switch {
+		case c == ignored:
+		case n == 0 && c == ':', n > 0 && c == '/':
+			n++
+		default:
+			return at, n >= len("://")
+		}
+		at += size
+	}
+}
+
+// readRest returns the end of the link whose host ends at an offset. honest is false if a browser would go to
+// another host, as for example.com@evil.io.
+func readRest(text []byte, at int, scheme bool) (end int, honest bool) {
+	end, honest = at, true
+	word, path := at, false // word: where the last run of letters begins
+	for {
+		c, size := plain(text, at)
+		switch {
+		case c == ignored:
+		case c <= ' ' || c == '"' || c == '<' || c == '>':
+			return end, honest
+		case c == ideograph:
+			return end, honest && (path || !scheme || !hostGoesOn(text, at))
+		case c == ':' && word < at:
+			if _, another := skipSlashes(text, at); another {
+				return min(end, word), honest
+			}
+		case !path && (c == '@' || c == '%'):
+			honest = false
+		case c == '/' || c == '?' || c == '#':
+			path = true
+		case !path && !scheme && honest && c != ':' && (c < '0' || c > '9'):
+			return end, honest
+		}
+		if at += size; path || !honest || inLabel(c) {
+			end = at
+		}
+		if c < 'a' || c > 'z' {
+			word = at
+		}
+		if !path && honest && c == ',' { // a list of links
+			return end, !hostGoesOn(text, at)
+		}
+	}
+}
+
+// hostGoesOn reports whether an @ or a dot, and then a label, follow before the next space or slash.
+func hostGoesOn(text []byte, at int) bool {
+	for last := byte(0); ; {
+		c, size := plain(text, at)
+		switch {
+		case c == ' ' || c == '/':
+			return false
+		case inLabel(c) && (last == '@' || last == '.'):
+			return true
+		case text[at] != c: // a full stop of Chinese ends a sentence
+			c = 0
+		}
+		last, at = c, at+size
+	}
+}
+
+// isHost reports whether labels without a scheme are the host of a link.
+func isHost(host []byte, hasPath bool) bool {
+	first, rest, dotted := bytes.Cut(host, []byte("."))
+	if !dotted {
+		return false
+	}
+	labels, numbers, label := 1, 0, first
+	for more := true; more; labels++ {
+		if isOctet(label) {
+			numbers++
+		}
+		if label, rest, more = bytes.Cut(rest, []byte(".")); topLevels[string(label)] {
+			return true
+		}
+	}
+	country := len(label) == 2 && label[0] >= 'a' && label[0] <= 'z' && label[1] >= 'a' && label[1] <= 'z'
+	return hasPath && country || labels > 2 && string(first) == "www" || labels == 4 && numbers == 3 && isOctet(label)
+}
+
+func isOctet(label []byte) bool {
+	return len(bytes.Trim(label, "0123456789")) == 0 && (len(label) < 3 || len(label) == 3 && string(label) <= "255")
+}
+
+func allows(allow []string, host []byte) bool {
+	for _, name := range allow {
+		if n := len(host) - len(name); n >= 0 && string(host[n:]) == name && (n == 0 || host[n-1] == '.') {
+			return true
+		}
+	}
+	return false
+}

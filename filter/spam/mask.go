@@ -1,0 +1,96 @@
+package spam
+
+import (
+	"bytes"
+	"math"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// Mask returns the text as the rules with the action mask leave it. hit is what Guard.Check returned. The result
+// is not longer than the text, and empty only if the text is. It may be the text itself.
+func (r *Rules) Mask(text []byte, hit Hit) []byte {
+	if r == nil || len(text) == 0 {
+		return text
+	}
+	if hit.Action == filter.Mask && (hit.Rule == protocol.RuleRepeats || hit.Rule == protocol.RuleCrowd) {
+		return appendStars(nil, text)
+	}
+	var s shape
+	s.measure(text)
+	var limits [len(kinds)]int
+	for k := range limits {
+		limits[k] = math.MaxInt
+	}
+	for i := range r.list {
+		switch u := &r.list[i]; {
+		case u.action != filter.Mask:
+		case u.kind == links && u.excessLink(text) != nil:
+			text = starLinks(text, u.allow)
+		case s.breaks(u):
+			limits[u.kind] = min(limits[u.kind], u.limit)
+		}
+	}
+	if text = cutExcess(text, &limits); len(bytes.TrimSpace(text)) == 0 {
+		return []byte("*")
+	}
+	return text
+}
+
+func appendStars(dst, text []byte) []byte {
+	return append(dst, bytes.Repeat([]byte("*"), utf8.RuneCount(text))...)
+}
+
+func starLinks(text []byte, allow []string) []byte {
+	var out []byte
+	at := 0
+	for l := nextLink(text, 0, allow); l.found(); l = nextLink(text, l.end, allow) {
+		if !l.allowed {
+			out, at = appendStars(append(out, text[at:l.start]...), text[l.start:l.end]), l.end
+		}
+	}
+	return append(out, text[at:]...)
+}
+
+// cutExcess leaves out what is above the limits. A rule that the text does not break has the limit math.MaxInt.
+func cutExcess(text []byte, limits *[len(kinds)]int) []byte {
+	t := classes()
+	out := make([]byte, 0, len(text))
+	var s shape
+	cut := false // the last character that takes space was left out
+	sign := 0    // where that character begins in out
+	for len(text) > 0 {
+		r, size := utf8.DecodeRune(text)
+		char, c, before := text[:size], t.of(r), s
+		text = text[size:]
+		s.add(r, c)
+		switch {
+		case c == classHidden || c == classMark:
+			if !cut && s.piled <= limits[marks] && (s.hidden == before.hidden || limits[invisible] == math.MaxInt) {
+				out = append(out, char...)
+			}
+			continue
+		case c == classEmoji && s.emoji > limits[emoji]:
+			cut = true
+			continue
+		case s.mention && s.mentions > limits[mentions]:
+			if cut = true; s.mentions > before.mentions {
+				out = out[:sign] // the @
+			}
+			continue
+		case c == classBreak && s.lineBreaks >= limits[lines]:
+			char, c = []byte(" "), classSpace
+			cut = true
+		case c == classCapital && limits[capitals] != math.MaxInt && utf8.RuneLen(unicode.ToLower(r)) <= size:
+			char = utf8.AppendRune(nil, unicode.ToLower(r))
+		}
+		if cut && c == classSpace && bytes.HasSuffix(out, []byte(" ")) {
+			continue
+		}
+		cut, sign, out = false, len(out), append(out, char...)
+	}
+	return out
+}

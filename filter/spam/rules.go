@@ -1,0 +1,176 @@
+// Package spam judges messages by their form and by how often they are sent: the spam rules of a policy or a room,
+// raid mode, and a room's own blocked words. It has no clock, no I/O and no goroutines.
+//
+// Rules are compiled for each room and never change. A Guard has the counts of all rooms of an edge, in tables of
+// a fixed size. The package does not know who is exempt, and does not carry out a verdict.
+package spam
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A Hit is the verdict for a message. The zero Hit lets it pass.
+type Hit struct {
+	Action filter.Action
+	Rule   string // one of protocol.SpamRuleNames, or protocol.RuleWords
+	Match  string // the link or the word as it is in the text; empty for other rules
+}
+
+// maxMatch bounds Hit.Match, in bytes.
+const maxMatch = 200
+
+func newHit(action filter.Action, rule string, match []byte) Hit {
+	return Hit{action, rule, strings.ToValidUTF8(string(match[:min(len(match), maxMatch)]), "")}
+}
+
+// kind is a rule's place in the table kinds. Of two rules with the same action, the earlier one is named.
+type kind uint8
+
+const (
+	repeats kind = iota
+	crowd
+	links
+	invisible
+	marks
+	lines
+	mentions
+	emoji
+	capitals
+	hits
+)
+
+// kinds has the name and the defaults of each rule.
+var kinds = [...]struct {
+	name     string
+	limit    int
+	windowMS int64
+}{
+	repeats:   {protocol.RuleRepeats, 2, 30_000}, // copies by one user
+	crowd:     {protocol.RuleCrowd, 5, 30_000},   // users with the same text
+	links:     {protocol.RuleLinks, 0, 0},        // links to hosts that are not allowed
+	invisible: {protocol.RuleInvisible, 4, 0},    // pasted text often has a few direction marks
+	marks:     {protocol.RuleMarks, 4, 0},        // on one letter; Tibetan and Hebrew need up to four
+	lines:     {protocol.RuleLines, 5, 0},
+	mentions:  {protocol.RuleMentions, 5, 0},
+	emoji:     {protocol.RuleEmoji, 10, 0},
+	capitals:  {protocol.RuleCapitals, 20, 0},
+	hits:      {protocol.RuleHits, 5, 60_000}, // stopped messages
+}
+
+const defaultMuteMS = 600_000
+
+// builtInRaid is raid mode where the policy does not define it. It leaves room for a crowd that greets with a
+// row of emotes.
+var builtInRaid = []*wire.SpamRule{
+	{Rule: protocol.RuleRepeats},
+	{Rule: protocol.RuleCrowd, Limit: 3},
+	{Rule: protocol.RuleLinks},
+	{Rule: protocol.RuleInvisible},
+	{Rule: protocol.RuleMarks},
+	{Rule: protocol.RuleLines, Limit: 3},
+	{Rule: protocol.RuleMentions, Limit: 3},
+	{Rule: protocol.RuleEmoji, Limit: 20},
+	{Rule: protocol.RuleCapitals, Limit: 40},
+	{Rule: protocol.RuleHits, Limit: 3},
+}
+
+type rule struct {
+	kind     kind
+	action   filter.Action
+	bit      uint16 // tells apart the four rules repeats and crowd, and the two rules hits
+	limit    int
+	windowMS int64
+	muteMS   int64
+	allow    []string // in lower case
+}
+
+// Rules are the rules in force in a room. They are safe for concurrent use. A nil *Rules lets everything pass.
+type Rules struct {
+	list  []rule // by kind; in raid mode a kind may be there twice
+	words *wordList
+}
+
+// Compile returns the rules of a room, or nil if none is on. A rule in own replaces the policy's rule of the same
+// name. With raidOn the rules in raid, or else the built-in ones, apply as well. The arguments must have passed
+// protocol.CheckSpamRules and protocol.CheckConfigure.
+func Compile(policy, own, raid []*wire.SpamRule, raidOn bool, words []string) *Rules {
+	if len(raid) == 0 {
+		raid = builtInRaid
+	}
+	r := Rules{words: compileWords(words)}
+	for k := range kind(len(kinds)) {
+		usual := cmp.Or(named(own, k), named(policy, k))
+		r.add(k, usual, 1, nil)
+		if raidOn {
+			r.add(k, named(raid, k), 2, usual.GetAllow())
+		}
+	}
+	if len(r.list) == 0 && r.words == nil {
+		return nil
+	}
+	return &r
+}
+
+func named(rules []*wire.SpamRule, k kind) *wire.SpamRule {
+	for _, r := range rules {
+		if r.GetRule() == kinds[k].name {
+			return r
+		}
+	}
+	return nil
+}
+
+func (r *Rules) add(k kind, from *wire.SpamRule, bit uint16, alsoAllow []string) {
+	action, err := filter.ParseAction(cmp.Or(from.GetAction(), "block"))
+	if from == nil || err != nil || action == filter.Pass {
+		return
+	}
+	allow := slices.Concat(from.GetAllow(), alsoAllow)
+	for i, host := range allow {
+		allow[i] = strings.ToLower(strings.TrimRight(host, "."))
+	}
+	r.list = append(r.list, rule{
+		kind: k, action: action, bit: bit << (2 * (k % 2)), allow: allow,
+		limit:    cmp.Or(int(from.GetLimit()), kinds[k].limit),
+		windowMS: cmp.Or(int64(from.GetWindowMs()), kinds[k].windowMS),
+		muteMS:   cmp.Or(int64(from.GetMuteMs()), defaultMuteMS),
+	})
+}
+
+// CountsRepeats reports whether the rule repeats or crowd is on, so that Guard.Saw has work to do.
+func (r *Rules) CountsRepeats() bool { return r != nil && len(r.list) > 0 && r.list[0].kind <= crowd }
+
+// judge returns the strongest verdict. repeated has the bits of the rules whose counts are above their limits.
+func (r *Rules) judge(text []byte, s *shape, repeated uint16) (hit Hit) {
+	for i := range r.list {
+		u := &r.list[i]
+		if u.action <= hit.Action {
+			continue
+		}
+		var match []byte
+		var broken bool
+		switch u.kind {
+		case repeats:
+			broken = repeated&u.bit != 0
+		case crowd:
+			broken = repeated&u.bit != 0 && !isCheer(text, s)
+		case links:
+			if s.mayLink {
+				match = u.excessLink(text)
+			}
+			broken = match != nil
+		default:
+			broken = s.breaks(u)
+		}
+		if broken {
+			hit = newHit(u.action, kinds[u.kind].name, match)
+		}
+	}
+	return hit
+}

@@ -1,0 +1,179 @@
+package spam
+
+import (
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/filter/fold"
+)
+
+// A shape is what the rules need to know about a text. One pass over the text finds all of it.
+type shape struct {
+	letters, capitals int
+	emoji, mentions   int
+	lineBreaks        int
+	hidden            int // invisible characters that no script or emoji needs
+	tallest           int // the most combining marks on one character
+	visible           bool
+	mayLink           bool
+
+	// fingerprint is equal for texts that differ only in case, look-alikes, spacing, symbols and a number at the end.
+	fingerprint uint64
+
+	// The state between two characters.
+	base     rune   // the last character that takes space
+	piled    int    // marks on base
+	trailing int    // invisible characters since base, or since its last mark
+	parts    int    // of the emoji that ends with base
+	joined   bool   // a joiner has followed base
+	mention  bool   // base is in a mention
+	pending  bool   // base is a dot, or an @ that may begin a mention
+	symbols  uint64 // a hash of the symbols and emoji
+}
+
+// maxEmojiParts is the length of the longest emoji: a kiss of two people with skin tones.
+const maxEmojiParts = 6
+
+func mix(h, v uint64) uint64 { return ((h<<5 | h>>59) ^ v) * 0x9e3779b97f4a7c15 }
+
+// measure reads a text into a zero shape.
+func (s *shape) measure(text []byte) {
+	t := classes()
+	var all, toLastLetter uint64
+	for i := 0; i < len(text); {
+		r, size := rune(text[i]), 1
+		if r >= utf8.RuneSelf {
+			r, size = utf8.DecodeRune(text[i:])
+		}
+		i += size
+		c := t.of(r)
+		switch {
+		case c >= classLetter && c <= classIdeograph:
+			all = mix(all, uint64(fold.Coarse(r)))
+			toLastLetter = all
+			s.letters++
+			if c == classCapital {
+				s.capitals++
+			}
+			s.addToWord(r, c)
+			continue
+		case c == classDigit:
+			all = mix(all, uint64(fold.Fine(r))<<16)
+		case c == classVowel || c == classMark && r >= 0x900: // not accents, but the vowels of Indic scripts and Thai
+			all = mix(all, uint64(fold.Coarse(r)))
+			toLastLetter = all
+		}
+		s.add(r, c)
+	}
+	switch {
+	case s.letters > 0:
+		s.fingerprint = toLastLetter
+	case all != 0:
+		s.fingerprint = all
+	default:
+		s.fingerprint = s.symbols
+	}
+}
+
+// addToWord is add for a letter or a digit.
+func (s *shape) addToWord(r rune, c class) {
+	if s.pending {
+		s.afterSign(c)
+	}
+	s.base, s.piled, s.trailing, s.visible = r, 0, 0, true
+}
+
+// afterSign looks at the first letter or digit after an @ or a dot.
+func (s *shape) afterSign(c class) {
+	switch {
+	case isDot(s.base):
+		s.mayLink = s.mayLink || c != classIdeograph
+	case s.base == '@' || s.base == '＠':
+		s.mentions++
+		s.mention = true
+	}
+	s.pending = false
+}
+
+// add counts one character, except as a letter or a capital.
+func (s *shape) add(r rune, c class) {
+	switch c {
+	case classLetter, classCapital, classIdeograph, classDigit, classVowel:
+		s.addToWord(r, c)
+		return
+	case classMark:
+		s.piled++
+		s.tallest, s.trailing = max(s.tallest, s.piled), 0
+		return
+	case classHidden:
+		s.trailing++
+		s.joined = r == joiner
+		if !s.needs(r) {
+			s.hidden++
+		}
+		return
+	case classBreak:
+		if r != '\n' || s.base != '\r' {
+			s.lineBreaks++
+		}
+	case classEmoji:
+		if s.continuesEmoji(r) {
+			s.parts++
+		} else {
+			s.emoji, s.parts = s.emoji+1, 1
+		}
+		s.symbols, s.visible = mix(s.symbols, uint64(r)), true
+	case classSymbol:
+		s.symbols, s.visible = mix(s.symbols, uint64(r)), true
+		s.mayLink = s.mayLink || (r == '/' || r == '／') && s.base == r
+	case classSpace:
+	}
+	// The @ of an e-mail address begins no mention.
+	s.pending = c == classSymbol && (isDot(r) || (r == '@' || r == '＠') && (s.mention || !isAlphanumeric(s.base)))
+	s.mention = s.mention && r == '_'
+	s.base, s.piled, s.trailing, s.joined = r, 0, 0, false
+}
+
+func isAlphanumeric(r rune) bool { return r >= '0' && r <= '9' || r|0x20 >= 'a' && r|0x20 <= 'z' }
+
+func (s *shape) continuesEmoji(r rune) bool {
+	if isFlagLetter(r) {
+		return isFlagLetter(s.base) && s.parts == 1
+	}
+	return (s.joined || isSkinTone(r) && !isSkinTone(s.base)) && s.parts < maxEmojiParts && classes().of(s.base) == classEmoji
+}
+
+// needs reports whether the invisible character r is a usual part of writing at this place.
+func (s *shape) needs(r rune) bool {
+	switch c := classes().of(s.base); {
+	case isTag(r):
+		return s.base == blackFlag && s.trailing <= 7
+	case isSelector(r):
+		return s.trailing == 1 && s.visible && c != classSpace && (s.base >= utf8.RuneSelf || c == classDigit || c == classSymbol)
+	case c == classEmoji:
+		return r == joiner && s.trailing <= 2
+	case r >= 0x200b && r <= 0x200f, r == 0x61c, r >= 0x180b && r <= 0x180f:
+		// Joiners, word breaks and direction marks, in the scripts from Hebrew to Mongolian.
+		return s.trailing == 1 && s.base >= 0x590 && s.base < 0x1b00
+	}
+	return false
+}
+
+// breaks reports whether the text breaks a rule that only counts characters.
+func (s *shape) breaks(u *rule) bool {
+	switch u.kind {
+	case invisible:
+		return s.hidden > u.limit || !s.visible
+	case marks:
+		return s.tallest > u.limit
+	case lines:
+		return s.lineBreaks >= u.limit
+	case mentions:
+		return s.mentions > u.limit
+	case emoji:
+		return s.emoji > u.limit
+	case capitals: // a long text may have many names in it
+		return s.capitals > u.limit && s.capitals*10 >= s.letters*7
+	default:
+		return false
+	}
+}

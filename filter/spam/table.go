@@ -1,0 +1,66 @@
+package spam
+
+import (
+	"math"
+	"sync"
+)
+
+// A table keeps counts for a while, by hash. A hash has its place in one bucket, which is one cache line.
+type table struct {
+	buckets []bucket // a power of two
+	locks   [256]sync.Mutex
+}
+
+type bucket [4]entry
+
+type entry struct {
+	until int64 // Unix milliseconds; after that the entry is free
+	tag   uint32
+	count counts
+}
+
+type counts [2]uint16
+
+// The places in counts.
+const (
+	checked = 0 // by Check, on this edge
+	seen    = 1 // by Saw, from all edges
+	verdict = 1 // of a key: the bits of the rules that its first attempt broke
+)
+
+const maxCount = math.MaxUint16 - 1
+
+func (c counts) larger() int { return int(max(c[checked], c[seen])) }
+
+// lock returns the entry of a hash, which the caller may use until it unlocks. A new entry lasts for windowMS,
+// and replaces a free one, or else the oldest of those with the lowest count.
+func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
+	hash = mix(hash^hash>>32, uint64(windowMS))
+	at, tag := int(hash>>40)&(len(t.buckets)-1), uint32(hash>>8)
+	b, lock := &t.buckets[at], &t.locks[at%len(t.locks)]
+	lock.Lock()
+	weakest, least := 0, int64(math.MaxInt64)
+	for i := range b {
+		e, worth := &b[i], int64(0)
+		if e.until > ms {
+			if e.tag == tag {
+				return e, lock
+			}
+			worth = int64(e.count.larger())<<32 + e.until - ms
+		}
+		if worth < least {
+			weakest, least = i, worth
+		}
+	}
+	b[weakest] = entry{until: ms + windowMS, tag: tag}
+	return &b[weakest], lock
+}
+
+// add adds n, which is 0 or 1, to one count of a hash. It returns the counts as they were before.
+func (t *table) add(hash uint64, ms, windowMS int64, side int, n uint16) counts {
+	e, lock := t.lock(hash, ms, windowMS)
+	before := e.count
+	e.count[side] = min(e.count[side]+n, maxCount)
+	lock.Unlock()
+	return before
+}
