@@ -115,6 +115,7 @@ func unmarshalSlowly(text []byte, in any) error {
 // fit checks a JSON value against a type, and returns it with whole numbers written as such.
 // path is its place in the body, such as messages[3].text.
 func fit(value any, t reflect.Type, path string) (_ any, err error) {
+	t, _ = patched(t)
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}

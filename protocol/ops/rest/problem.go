@@ -45,7 +45,7 @@ func CheckMilliseconds(name string, ms int64) error {
 // under which mux has the handler that calls it.
 func Unknown(w http.ResponseWriter, r *http.Request, mux *http.ServeMux, catchAll string) *Problem {
 	var methods []string
-	for _, m := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
+	for _, m := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 		probe := r.Clone(r.Context())
 		probe.Method = m
 		if _, pattern := mux.Handler(probe); pattern != catchAll {

@@ -34,6 +34,11 @@ const (
 )
 
 func (s *schemas) of(t reflect.Type, as use) object {
+	if value, ok := patched(t); ok {
+		described := s.of(value, as)
+		described["nullable"] = true
+		return described
+	}
 	switch {
 	case t == reflect.TypeFor[time.Time]():
 		return object{"type": "string", "format": "date-time"}

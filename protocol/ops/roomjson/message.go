@@ -1,0 +1,72 @@
+// Package roomjson has the JSON of messages, settings and review items that the server API and the admin API
+// share. Members have the names of the fields in wire.proto. Its struct tags are those of package rest.
+package roomjson
+
+import (
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// WithEnums adds the enums that the types of this package name to those of a rest.API, and returns them.
+func WithEnums(enums map[string][]string) map[string][]string {
+	enums["gone"] = []string{protocol.GoneRetracted, protocol.GoneWithheld, "expired"}
+	enums["writers"] = []string{protocol.WritersEverybody, protocol.WritersTags, protocol.WritersModerators}
+	enums["spam_rule"] = protocol.SpamRuleNames()
+	enums["spam_action"] = []string{"pass", "flag", "mask", "shadow", "hold", "block"}
+	enums["review_state"] = []string{protocol.StateWaiting, protocol.StateApproved, protocol.StateDenied}
+	enums["review_source"] = []string{protocol.SourceHeld, protocol.SourceReport}
+	return enums
+}
+
+// Message is a wire.Message.
+type Message struct {
+	Seq       uint64   `json:"seq"`
+	TimeMS    int64    `json:"time_ms"`
+	Sender    string   `json:"sender,omitempty"`
+	Name      string   `json:"name,omitempty"`
+	Kind      string   `json:"kind,omitempty"`
+	Text      string   `json:"text,omitempty"`
+	Data      []byte   `json:"data,omitempty"`
+	Retracts  uint64   `json:"retracts,omitempty" doc:"retracts the message with this seq"`
+	Purge     string   `json:"purge,omitempty" doc:"retracts all earlier messages of this user"`
+	Gone      string   `json:"gone,omitempty" enum:"gone" doc:"why there is no content: retracted or withheld; in a review item also expired"`
+	Shadow    bool     `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
+	Moderator bool     `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
+	BackEnd   bool     `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`
+	Profile   *Profile `json:"profile,omitempty"`
+}
+
+// MessageOf converts a message; nil gives nil.
+func MessageOf(m *wire.Message) *Message {
+	if m == nil {
+		return nil
+	}
+	return &Message{
+		Seq: m.GetSeq(), TimeMS: m.GetTimeMs(), Sender: m.GetSender(), Name: m.GetName(), Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(),
+		Retracts: m.GetRetracts(), Purge: m.GetPurge(), Gone: m.GetGone(), Shadow: m.GetShadow(), Moderator: m.GetModerator(),
+		BackEnd: m.GetBackEnd(), Profile: ProfileOf(m.GetProfile()),
+	}
+}
+
+// Profile is a wire.Profile.
+type Profile struct {
+	Badges []string `json:"badges,omitempty" doc:"up to 8 names, which your clients show as they like"`
+	Color  string   `json:"color,omitempty" doc:"#rrggbb"`
+	Avatar string   `json:"avatar,omitempty" doc:"an https URL, or a path that begins with /"`
+}
+
+// ProfileOf converts a profile; nil gives nil.
+func ProfileOf(p *wire.Profile) *Profile {
+	if p == nil {
+		return nil
+	}
+	return &Profile{p.GetBadges(), p.GetColor(), p.GetAvatar()}
+}
+
+// Wire converts a profile back. One that is nil or empty gives nil.
+func (p *Profile) Wire() *wire.Profile {
+	if p == nil || len(p.Badges) == 0 && p.Color == "" && p.Avatar == "" {
+		return nil
+	}
+	return &wire.Profile{Badges: p.Badges, Color: p.Color, Avatar: p.Avatar}
+}
