@@ -30,16 +30,20 @@ type Question struct {
 	User string
 	Name string // display name
 	Room string
+	Role string   // in the room: owner, moderator or member
+	Tags []string // of the user's token
 }
 
 // question is a Question as JSON.
 type question struct {
-	Type       string `json:"type"` // connect or join
-	User       string `json:"user"`
-	Name       string `json:"name"`
-	Room       string `json:"room"`
-	Region     string `json:"region"`
-	DeadlineMS int64  `json:"deadline_ms"`
+	Type       string   `json:"type"` // connect or join
+	User       string   `json:"user"`
+	Name       string   `json:"name"`
+	Room       string   `json:"room"`
+	Role       string   `json:"role"`
+	Tags       []string `json:"tags"`
+	Region     string   `json:"region"`
+	DeadlineMS int64    `json:"deadline_ms"`
 }
 
 // A Check is the client of the back end. A nil Check has no back end to ask.
@@ -134,7 +138,11 @@ func (c *Check) needless(policy string) (refusal *protocol.Error, known bool) {
 
 // ask asks the back end, and remembers its decision.
 func (c *Check) ask(ctx context.Context, policy string, about Question, then func(*protocol.Error)) {
-	q := question{Type: "join", User: about.User, Name: about.Name, Room: about.Room, Region: c.region, DeadlineMS: c.cfg.Deadline.Milliseconds()}
+	q := question{
+		Type: "join", User: about.User, Name: about.Name, Room: about.Room, Role: about.Role,
+		Tags:   append([]string{}, about.Tags...), // nil would become null
+		Region: c.region, DeadlineMS: c.cfg.Deadline.Milliseconds(),
+	}
 	if about.Room == "" {
 		q.Type = "connect"
 	}

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"hash/maphash"
 	"sync"
 	"time"
 
@@ -90,12 +91,30 @@ type decisions struct {
 	mu      sync.Mutex // guards the fields below
 	latest  map[subject]decision
 	peak    shrink.Peak // of latest
-	pending map[subject]*request
+	pending map[asked]*request
 }
 
 type subject struct{ user, room string }
 
+// asked is all of a question that the answer may depend on.
+type asked struct {
+	subject
+	facts uint64
+}
+
+var factsSeed = maphash.MakeSeed()
+
+// facts returns a hash of the role and the tags.
+func (q *Question) facts() uint64 {
+	sum := maphash.Comparable(factsSeed, q.Role)
+	for _, tag := range q.Tags {
+		sum = maphash.Comparable(factsSeed, [2]uint64{sum, maphash.String(factsSeed, tag)})
+	}
+	return sum
+}
+
 type decision struct {
+	facts  uint64 // it holds only for the role and tags that the back end was told
 	reason string // why the user is refused; empty: admitted
 	until  time.Time
 }
@@ -109,7 +128,7 @@ func (d *decisions) find(q Question, now time.Time) (refusal *protocol.Error, kn
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch x := d.latest[subject{q.User, q.Room}]; {
-	case !now.Before(x.until):
+	case !now.Before(x.until), x.facts != q.facts():
 		return nil, false
 	case x.reason != "":
 		return &protocol.Error{Code: protocol.Forbidden, Message: x.reason}, true
@@ -133,7 +152,7 @@ func (d *decisions) remember(q Question, reason string, until time.Time) {
 			break
 		}
 	}
-	d.latest[subject{q.User, q.Room}] = decision{reason, until}
+	d.latest[subject{q.User, q.Room}] = decision{q.facts(), reason, until}
 }
 
 // Sweep forgets the decisions and the rate limits that have ended.
@@ -154,12 +173,12 @@ func (c *Check) Sweep(now time.Time) {
 func (d *decisions) await(q Question) (r *request, first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := subject{q.User, q.Room}
+	key := asked{subject{q.User, q.Room}, q.facts()}
 	if r = d.pending[key]; r != nil {
 		return r, false
 	}
 	if d.pending == nil {
-		d.pending = make(map[subject]*request)
+		d.pending = make(map[asked]*request)
 	}
 	r = &request{done: make(chan struct{})}
 	d.pending[key] = r
@@ -169,7 +188,7 @@ func (d *decisions) await(q Question) (r *request, first bool) {
 func (d *decisions) answer(q Question, refusal *protocol.Error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := subject{q.User, q.Room}
+	key := asked{subject{q.User, q.Room}, q.facts()}
 	d.pending[key].refusal = refusal
 	close(d.pending[key].done)
 	delete(d.pending, key)

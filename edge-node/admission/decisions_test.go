@@ -24,3 +24,25 @@ func TestDecisionsEndAndAreBounded(t *testing.T) {
 		t.Error("known after its end")
 	}
 }
+
+func TestADecisionHoldsOnlyForTheSameRoleAndTags(t *testing.T) {
+	var d decisions
+	now := time.Now()
+	paid := Question{User: "eve", Room: "vip", Role: "member", Tags: []string{"ticket"}}
+	d.remember(paid, "", now.Add(time.Minute))
+	if _, known := d.find(paid, now); !known {
+		t.Error("the same question is not known")
+	}
+	d.await(paid)
+	for _, other := range []Question{
+		{User: "eve", Room: "vip", Role: "member"},
+		{User: "eve", Room: "vip", Role: "moderator", Tags: paid.Tags},
+	} {
+		if _, known := d.find(other, now); known {
+			t.Errorf("%+v is admitted without a question", other)
+		}
+		if _, first := d.await(other); !first {
+			t.Errorf("%+v shares the request of another token", other)
+		}
+	}
+}

@@ -13,16 +13,19 @@ type httpService struct{ *backend.Client }
 // A question is a CheckRequest as JSON. All fields are always there, because many
 // languages complain about those that are missing.
 type question struct {
-	Room       string `json:"room"`
-	User       string `json:"user"`
-	Name       string `json:"name"`
-	Key        string `json:"key"`
-	Kind       string `json:"kind"`
-	Text       string `json:"text"`
-	Data       []byte `json:"data"` // base64
-	Verdict    string `json:"verdict"`
-	Region     string `json:"region"`
-	DeadlineMS uint32 `json:"deadline_ms"`
+	Room       string   `json:"room"`
+	User       string   `json:"user"`
+	Name       string   `json:"name"`
+	Role       string   `json:"role"`
+	Tags       []string `json:"tags"`
+	BackEnd    bool     `json:"back_end"`
+	Key        string   `json:"key"`
+	Kind       string   `json:"kind"`
+	Text       string   `json:"text"`
+	Data       []byte   `json:"data"` // base64
+	Verdict    string   `json:"verdict"`
+	Region     string   `json:"region"`
+	DeadlineMS uint32   `json:"deadline_ms"`
 }
 
 func (s *httpService) check(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
@@ -34,7 +37,8 @@ func (s *httpService) check(ctx context.Context, req *rpc.CheckRequest) (*rpc.Ch
 	}
 	err := s.Post(ctx, question{
 		Room: req.GetRoom(), User: req.GetUser(), Name: req.GetName(), Key: req.GetKey(), Kind: req.GetKind(), Text: req.GetText(),
-		Data:    append([]byte{}, req.GetData()...), // nil would become null
+		Data: append([]byte{}, req.GetData()...), // nil would become null
+		Role: req.GetRole(), Tags: append([]string{}, req.GetTags()...), BackEnd: req.GetBackEnd(),
 		Verdict: req.GetVerdict(), Region: req.GetRegion(), DeadlineMS: req.GetDeadlineMs(),
 	}, &a)
 	return &rpc.CheckResponse{Verdict: a.Verdict, Text: a.Text, Reason: a.Reason, Categories: a.Categories}, err
