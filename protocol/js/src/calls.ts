@@ -31,7 +31,7 @@ const tooMany: readonly string[] = ["overloaded", "rate_limited"];
 
 const nameOf = ({ command }: Call) => `${Object.keys(command)[0]} call`;
 
-const isPage = ({ command }: Call) => !!(command.history ?? command.members);
+const isPage = ({ command }: Call) => !!(command.history ?? command.members ?? command.review ?? command.sanctions);
 
 export class Calls {
   private readonly pending = new Set<Call>(); // oldest first

@@ -1,7 +1,7 @@
 // Checks of what applications pass in. Many pages have no types, and JSON would turn their mistakes into other values: a ban for
 // NaN milliseconds would last forever.
 import { BarrageError, warn } from "./errors.js";
-import type { CallOptions, Draft, HistoryOptions, Moderation, RoomOptions } from "./types.js";
+import type { CallOptions, Draft, HistoryOptions, Moderation, RoomOptions, SettingsChange } from "./types.js";
 
 const kindOf = (value: unknown) => Object.prototype.toString.call(value).slice(8, -1);
 
@@ -59,9 +59,37 @@ export function checkHistoryOptions(options: HistoryOptions): void {
 }
 
 export function checkModeration(action: Moderation): void {
-  checkFields("the moderation action", action, ["action", "user", "seq", "for", "reason", "purge"]);
+  checkFields("the moderation action", action, ["action", "user", "seq", "for", "reason", "purge", "item"]);
+  if ("item" in action) checkCount("item", action.item);
   if ("seq" in action) checkCount("seq", action.seq);
   if ("for" in action) checkCount("for", action.for);
+}
+
+/** A seq that must be given. A pending or a failed entry has none. */
+export function checkSeq(name: string, value: unknown): void {
+  if (Number.isSafeInteger(value) && (value as number) > 0) return;
+  throw badArgument(`"${name}" must be the seq of a message that was sent, but is ${describe(value)}`);
+}
+
+/** Without these checks, a wrong value such as NaN would reset its setting. */
+export function checkSettingsChange(change: SettingsChange): void {
+  const lists = ["tags", "moderators", "words", "spam"] as const;
+  checkFields("the settings", change, ["writers", "slowMode", "pinned", "data", "raid", ...lists]);
+  const isGiven = (value: unknown) => value !== undefined && value !== null;
+  const expect = (name: keyof SettingsChange, what: string, fits: (value: unknown) => boolean) => {
+    if (isGiven(change[name]) && !fits(change[name]))
+      throw badArgument(`"${name}" must be ${what} or null, but is ${describe(change[name])}`);
+  };
+  expect("writers", '"everybody", "tags", "moderators"', (value) => typeof value === "string" && value !== "");
+  expect("raid", "true, false", (value) => typeof value === "boolean");
+  expect("data", "a Uint8Array", isBytes);
+  for (const name of lists) expect(name, "an array", Array.isArray);
+  checkCount("slowMode", change.slowMode ?? undefined);
+  if (isGiven(change.pinned)) checkSeq("pinned", change.pinned);
+  for (const rule of change.spam ?? []) {
+    checkFields("a spam rule", rule, ["rule", "action", "limit", "window", "allow", "mute"]);
+    for (const name of ["limit", "window", "mute"] as const) checkCount(name, rule[name]);
+  }
 }
 
 export function checkString(name: string, value: unknown): void {

@@ -2,6 +2,7 @@
 import { type Code, codes } from "./codes.js";
 import type * as wire from "./frames.js";
 import type { Read } from "./read.js";
+import { itemOf, type ReviewItem } from "./review.js";
 
 /** Error codes that come from the SDK rather than the server. */
 export type LocalCode =
@@ -22,7 +23,7 @@ export interface Sanction {
   /** When the sanction ends, in Unix milliseconds. Undefined if it lasts until lifted. */
   readonly until?: number;
   readonly reason: string;
-  /** Caused by the user's token or role, the room's policy or the back end, rather than by a moderator. */
+  /** Caused by the user's token or role, the room's policy or settings, or the back end, rather than by a moderator. */
   readonly byRights: boolean;
 }
 
@@ -55,13 +56,17 @@ const hints: { [code in Code | LocalCode]?: string } = {
   trimmed: "History no longer holds these messages. Read from the error's first, or raise the retention in the room's policy.",
   muted: "Show the end and the reason from room.state.sanction, and disable the input while room.state.can.publish is false.",
   banned: "Show the end and the reason from room.state.sanction. The room is joined again when the ban ends.",
-  blocked: "The room's filter refused the message. Tell the user, and do not send it again.",
+  blocked:
+    "The room's filter refused the message. Tell the user, and do not send it again. The error's rule names the spam rule, if one did it.",
   too_large: "Send at most room.state.messageBytes bytes, or raise message_bytes in the room's policy.",
   key_conflict: "Use a new key for each new message.",
   forbidden: "The user's token or the room's policy must allow this. room.state.can says what is allowed.",
   slow_mode: "Wait for retryAfter milliseconds.",
   rate_limited: "Wait for retryAfter milliseconds.",
   held: "The message is held for review by a moderator. Do not send it again.",
+  decided: "Another moderator was faster. The error's item has the decision, which stays.",
+  settings_conflict: "The settings have changed since you read them. Read them with room.settings(), and try again.",
+  queue_full: "Too many messages wait for a moderator. Tell the user to try again later.",
 };
 
 /** An error from the SDK or the server. Check `code` to handle it. */
@@ -85,6 +90,10 @@ export class BarrageError extends Error {
   declare readonly first?: number;
   /** For `muted` and `banned`: the end and the reason. Edges of release 0.2.0 and earlier do not send it. */
   declare readonly sanction?: Sanction;
+  /** For `blocked` and `held`: the spam rule that the message broke, or `words` for the room's own words. */
+  declare readonly rule?: string;
+  /** For `decided`: the item of the review queue, with the decision that was made first. */
+  declare readonly item?: ReviewItem;
   /** The server's numeric value for `code`. */
   declare readonly status?: number;
 
@@ -121,6 +130,7 @@ interface Refusal {
   message?: string;
   retryAfter?: number;
   sanction?: Read<wire.Sanction>;
+  item?: Read<wire.ReviewItem>;
 }
 
 /** A code's range tells the client how to react, even to codes added later (docs/reference/protocol.md, section 10). */
@@ -133,10 +143,11 @@ const firstFinalClose = 4300;
 export const numberOf = (name: Code) => Number(Object.entries(codes).find(([, code]) => code === name)?.[0]);
 
 /** Converts a server error to a BarrageError. A WebSocket close frame carries only the numeric code. */
-export function refusal({ code: status = 0, name, message, sanction, ...more }: Refusal): BarrageError {
+export function refusal({ code: status = 0, name, message, sanction, item, ...more }: Refusal): BarrageError {
   const code = name ?? (codes as Record<number, Code>)[status] ?? `closed_${status}`;
   const temporary = status >= firstTemporary && status < firstFinalClose;
-  return new BarrageError(code, message, { ...more, ...(sanction && { sanction: sanctionOf(sanction) }), status, temporary });
+  const details = { ...(sanction && { sanction: sanctionOf(sanction) }), ...(item && { item: itemOf(item) }) };
+  return new BarrageError(code, message, { ...more, ...details, status, temporary });
 }
 
 /** A `reconnect` push is handled like the close code `draining`, which is the first one. */

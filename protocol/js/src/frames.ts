@@ -17,6 +17,9 @@ export interface ClientFrame {
   heartbeat_trial?: HeartbeatTrial;
   react?: React;
   watch_reactions?: WatchReactions;
+  configure?: Configure;
+  review?: Review;
+  sanctions?: Sanctions;
 }
 
 export interface ServerFrame {
@@ -42,6 +45,9 @@ export interface ServerFrame {
   reconnect?: Reconnect;
   close?: Close;
   sanction?: Sanction;
+  configured?: Configured;
+  review?: ReviewPage;
+  sanctions?: SanctionsPage;
 }
 
 export interface Error {
@@ -55,6 +61,8 @@ export interface Error {
   head?: number;
   epoch?: string;
   sanction?: Sanction;
+  rule?: string;
+  item?: ReviewItem;
 }
 
 export interface Connect {
@@ -187,6 +195,7 @@ export interface Published {
   duplicate?: boolean;
   verdict?: string;
   text?: string;
+  rule?: string;
 }
 
 export interface History {
@@ -227,6 +236,13 @@ export interface Member {
   user?: string;
   name?: string;
   sessions?: number;
+  profile?: Profile;
+}
+
+export interface Profile {
+  badges?: string[];
+  color?: string;
+  avatar?: string;
 }
 
 export type Ping = Record<string, never>;
@@ -248,6 +264,8 @@ export interface Message {
   shadow?: boolean;
   purge?: string;
   moderator?: boolean;
+  back_end?: boolean;
+  profile?: Profile;
 }
 
 export interface Batch {
@@ -280,6 +298,8 @@ export interface RoomState {
   message_bytes?: number;
   role?: string;
   rights?: Rights;
+  settings?: Settings;
+  review?: ReviewState;
 }
 
 export interface Rights {
@@ -296,6 +316,7 @@ export interface Moderate {
   duration_ms?: number;
   reason?: string;
   purge?: boolean;
+  item?: number;
 }
 
 export interface Moderated {
@@ -303,6 +324,7 @@ export interface Moderated {
   action?: string;
   seq?: number;
   until_ms?: number;
+  item?: ReviewItem;
 }
 
 export interface Sanction {
@@ -366,4 +388,94 @@ export interface Reactions {
 export interface ReactionTotal {
   kind?: string;
   total?: number;
+}
+
+export interface Settings {
+  version?: number;
+  writers?: string;
+  tags?: string[];
+  slow_mode_ms?: number;
+  pinned?: Message;
+  data?: string;
+  raid?: boolean;
+  moderators?: string[];
+  words?: string[];
+  spam?: SpamRule[];
+}
+
+export interface SpamRule {
+  rule?: string;
+  action?: string;
+  limit?: number;
+  window_ms?: number;
+  allow?: string[];
+  mute_ms?: number;
+}
+
+export interface Configure {
+  room?: string;
+  set?: Settings;
+  clear?: string[];
+  if_version?: number;
+}
+
+export interface Configured {
+  room?: string;
+  settings?: Settings;
+}
+
+export interface Review {
+  room?: string;
+  state?: string;
+  cursor?: string;
+  limit?: number;
+}
+
+export interface ReviewPage {
+  room?: string;
+  items?: ReviewItem[];
+  cursor?: string;
+  waiting?: number;
+}
+
+export interface ReviewState {
+  waiting?: number;
+  version?: number;
+}
+
+export interface ReviewItem {
+  id?: number;
+  state?: string;
+  source?: string;
+  time_ms?: number;
+  message?: Message;
+  rule?: string;
+  match?: string;
+  categories?: string[];
+  reason?: string;
+  reporters?: string[];
+  decided_by?: string;
+  decided_ms?: number;
+  decision_reason?: string;
+}
+
+export interface Sanctions {
+  room?: string;
+  cursor?: string;
+  limit?: number;
+}
+
+export interface SanctionsPage {
+  room?: string;
+  sanctions?: UserSanction[];
+  cursor?: string;
+}
+
+export interface UserSanction {
+  user?: string;
+  action?: string;
+  until_ms?: number;
+  reason?: string;
+  by?: string;
+  role?: string;
 }

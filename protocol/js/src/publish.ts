@@ -207,7 +207,9 @@ export class Outbox {
       pauseSequence(sequence, order, 0);
       return publish.fail(error, "refused");
     }
-    pauseSequence(sequence, order, error?.retryAfter);
+    // The edge has the room's new settings by now. If it refuses again, back off as usual.
+    const atOnce = error?.code === "settings_changed" && sequence.refusals === 0;
+    pauseSequence(sequence, order, atOnce ? 0 : error?.retryAfter);
     if (!error || error.code === "out_of_order") return; // the cause is the error of an earlier publish
     for (const waiting of this.pending) {
       if (waiting.room === publish.room) waiting.lastError = `The last error was: ${error.message}`;

@@ -1,13 +1,27 @@
 "use client";
 // React hooks for rooms and the connection state.
-import { useCallback, useMemo, useSyncExternalStore } from "react";
+import { useCallback, useEffect, useMemo, useState, useSyncExternalStore } from "react";
 import { BarrageError } from "./errors.js";
 import { initialState } from "./room/state.js";
-import type { Client, ConnectionState, Entry, Room, RoomOptions, RoomState } from "./types.js";
+import type { Client, ConnectionState, Entry, ReviewQueue, Room, RoomOptions, RoomState } from "./types.js";
 
 /** The result of {@link useRoom}. Its functions keep their identity until the client, the room name or the options change. */
 export interface RoomView<T = undefined>
-  extends Pick<Room<T>, "publish" | "retry" | "discard" | "older" | "pause" | "resume" | "join"> {
+  extends Pick<
+    Room<T>,
+    | "publish"
+    | "retry"
+    | "discard"
+    | "older"
+    | "pause"
+    | "resume"
+    | "join"
+    | "retract"
+    | "report"
+    | "moderate"
+    | "configure"
+    | "pin"
+  > {
   readonly messages: readonly Entry<T>[];
   readonly state: RoomState;
   /** The room itself, for use in effects: events, `follow`, `members`. Undefined until the component has mounted. */
@@ -48,6 +62,11 @@ function roomStore<T>(client: Client, name: string | undefined, options: RoomOpt
     retry: (...args) => withRoom((room) => room.retry(...args)),
     older: (...args) => withRoom((room) => room.older(...args)),
     join: (...args) => withRoom((room) => room.join(...args)),
+    retract: (...args) => withRoom((room) => room.retract(...args)),
+    report: (...args) => withRoom((room) => room.report(...args)),
+    moderate: (...args) => withRoom((room) => room.moderate(...args)),
+    configure: (...args) => withRoom((room) => room.configure(...args)),
+    pin: (...args) => withRoom((room) => room.pin(...args)),
     discard: (entry) => view.room?.discard(entry),
     pause: () => view.room?.pause(),
     resume: () => view.room?.resume(),
@@ -80,6 +99,15 @@ function unnamed(): Promise<never> {
   const refused = Promise.reject(new BarrageError("not_joined", "useRoom has no room name yet", { hint, outcome: "not_sent" }));
   refused.catch(() => {}); // callers may ignore the promise
   return refused;
+}
+
+const emptyQueue: ReviewQueue = { items: [], waiting: 0 };
+
+/** Returns the review queue, and re-renders when it changes. `room` is that of {@link useRoom}. Empty unless the user moderates. */
+export function useReview<T>(room: Room<T> | undefined): ReviewQueue {
+  const [last, setLast] = useState<{ room: Room<T>; queue: ReviewQueue }>();
+  useEffect(() => room?.watchReview((queue) => setLast({ room, queue })), [room]);
+  return last && last.room === room ? last.queue : emptyQueue;
 }
 
 const idle: ConnectionState = { phase: "idle" };

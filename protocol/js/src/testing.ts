@@ -1,16 +1,19 @@
 // A fake Barrage server for application tests. It runs in the same process and uses no network.
 import type { Code } from "./codes.js";
 import type { Message as Stored, ServerFrame } from "./frames.js";
+import { encodeChange } from "./room/settings.js";
 import type { Claims } from "./testing/claims.js";
-import { retract, type SanctionOf, sanction, slow } from "./testing/moderate.js";
+import { type SanctionOf, sanction, slow } from "./testing/moderate.js";
 import { addReactions } from "./testing/reactions.js";
 import type { Command } from "./testing/read.js";
 import { closing, numberOf, refusal } from "./testing/refusal.js";
-import type { Role, Room, User } from "./testing/room.js";
+import { retract } from "./testing/retract.js";
+import { type Role, type Room, signed, type User } from "./testing/room.js";
 import { type Sent, Service, type Verdict } from "./testing/service.js";
 import { edges } from "./testing/session.js";
+import { change } from "./testing/settings.js";
 import { socketClass } from "./testing/socket.js";
-import type { Draft, WebSocketLike } from "./types.js";
+import type { Draft, SettingsChange, WebSocketLike } from "./types.js";
 
 export type { Claims, Command, Role, Sent, Stored, User, Verdict };
 
@@ -86,6 +89,12 @@ export interface FakeRoom {
   readonly members: readonly string[];
   /** Publishes a message as another user, and returns its seq. */
   publish(message: string | Draft, by?: string | User): number;
+  /** Like `publish`, for a message of the application's back end: it has `backEnd`. */
+  publishAsBackEnd(message: string | Draft, as?: string | User): number;
+  /** Changes the room's settings, as a back end would. Spam rules and raid mode are stored but not applied: use `filter`. */
+  configure(change: SettingsChange): void;
+  /** Sets the policy's `retract_own` and `reserved_kinds`. */
+  policy(fields: { retractOwn?: boolean; reservedKinds?: readonly string[] }): void;
   /** Retracts a message, as a moderator would. */
   retract(seq: number, reason?: string): number;
   /** Applies or lifts a sanction. `for` is its duration in milliseconds; without it, the sanction lasts until lifted. */
@@ -185,6 +194,15 @@ export function createServer(options: ServerOptions = {}): FakeServer {
 }
 
 function fakeRoom(service: Service, room: Room): FakeRoom {
+  function publish(message: string | Draft, by: string | User, marks: Stored): number {
+    const { text = "", kind = "", data } = typeof message === "string" ? { text: message } : message;
+    const stored: Stored = { ...signed(typeof by === "string" ? { id: by } : by), ...marks, kind, text };
+    if (data) stored.data = btoa(String.fromCharCode(...data));
+    const full = room.append(stored);
+    service.deliver(room, [full]);
+    return full.seq ?? 0;
+  }
+
   return {
     get messages() {
       return [...room.log];
@@ -195,17 +213,19 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
     get members() {
       return [...new Set(service.members(room).map((s) => s.user?.id ?? ""))];
     },
-    publish(message, by = somebody) {
-      const { text = "", kind = "", data } = typeof message === "string" ? { text: message } : message;
-      const { id, name = "" } = typeof by === "string" ? { id: by } : by;
-      const stored: Stored = { sender: id, name, kind, text };
-      if (data) stored.data = btoa(String.fromCharCode(...data));
-      const full = room.append(stored);
-      service.deliver(room, [full]);
-      return full.seq ?? 0;
+    publish: (message, by = somebody) => publish(message, by, {}),
+    publishAsBackEnd: (message, as = somebody) => publish(message, as, { back_end: true }),
+    configure(settings) {
+      const refused = change(service, room, encodeChange(settings));
+      if (refused) throw new Error(refused.error.message);
+    },
+    policy({ retractOwn = room.retractOwn, reservedKinds = room.reservedKinds }) {
+      Object.assign(room, { retractOwn, reservedKinds });
+      service.tellState(room);
     },
     retract: (seq, reason = "") => retract(service, room, seq, { id: somebody }, reason),
-    sanction: (action, user, { for: ms = 0, reason = "" } = {}) => void sanction(service, room, action, user, ms, reason),
+    sanction: (action, user, { for: ms = 0, reason = "" } = {}) =>
+      void sanction(service, room, action, user, ms, reason, somebody),
     slow: (ms) => slow(service, room, ms),
     deliverRate(rate) {
       room.deliverRate = rate;
@@ -218,7 +238,7 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
       const action = role === "muted" ? "mute" : was === "muted" ? "unmute" : "";
       const because = action === "mute" ? { reason: "your role does not allow it", code: 121 } : {};
       if (action) service.broadcast(room, { sanction: { room: room.name, action, ...because } }, user);
-      service.tellRights(user, room);
+      service.tellState(room, user);
     },
     revoke(user) {
       room.revoked.add(user);

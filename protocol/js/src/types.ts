@@ -1,7 +1,9 @@
 // The SDK's public types.
+import type { MessageCopy, Profile } from "./copy.js";
 import type { BarrageError, LocalCode, Sanction } from "./errors.js";
+import type { ReviewItem } from "./review.js";
 
-export type { BarrageError, LocalCode, Sanction };
+export type { BarrageError, LocalCode, MessageCopy, Profile, ReviewItem, Sanction };
 
 /** Options for {@link createClient}. Either `endpoints` or `discover` is required. */
 export interface ClientOptions {
@@ -161,6 +163,22 @@ export interface Room<T = undefined> {
   members(options?: CallOptions): AsyncIterable<Member>;
   /** Performs a moderation action. Requires the moderator or owner role. */
   moderate(action: Moderation, options?: CallOptions): Promise<Moderated>;
+  /** Retracts a message: the user's own if `state.can.retractOwn`, or anybody's if `state.can.moderate`. */
+  retract(seq: number, options?: CallOptions): Promise<void>;
+  /** Puts a message into the moderators' review queue. */
+  report(seq: number, reason?: string, options?: CallOptions): Promise<void>;
+  /** Reads the room's settings. Only moderators get `moderators`, `words` and `spam`. `state` has the rest without a call. */
+  settings(options?: CallOptions): Promise<Settings>;
+  /** Changes the settings that `change` names, and resolves to all of them. For moderators. */
+  configure(change: SettingsChange, options?: ConfigureOptions): Promise<Settings>;
+  /** Pins a message, or with `null` removes the pin. For moderators. */
+  pin(seq: number | null, options?: ConfigureOptions): Promise<Settings>;
+  /** Iterates over the review queue, fetching pages as needed. For moderators. */
+  review(options?: ReviewOptions): AsyncIterable<ReviewItem>;
+  /** Calls `call` with the waiting items while the user moderates, and again when they change: at most four times a second. */
+  watchReview(call: (queue: ReviewQueue) => void): Off;
+  /** Iterates over the mutes and bans in force, by user. For moderators. */
+  sanctions(options?: CallOptions): AsyncIterable<UserSanction>;
   leave(): void;
 }
 
@@ -205,6 +223,8 @@ export interface Permissions {
   readonly history: boolean;
   readonly members: boolean;
   readonly moderate: boolean;
+  readonly report: boolean;
+  readonly retractOwn: boolean;
 }
 
 export interface RoomState {
@@ -229,6 +249,92 @@ export interface RoomState {
   readonly slowMode: number;
   /** The maximum combined size of a message's text and data, in bytes. */
   readonly messageBytes: number;
+  readonly settings: PublicSettings;
+  /** Set while `can.moderate`. It is another object after each change of the review queue. */
+  readonly review?: { readonly waiting: number; readonly version: number };
+}
+
+/** The settings of a room that every member sees. */
+export interface PublicSettings {
+  /** Grows with every change, also of the settings that only moderators see. */
+  readonly version: number;
+  /** Who may publish. With `tags`, the user's token needs one of `tags`. Moderators always may. */
+  readonly writers: "everybody" | "tags" | "moderators";
+  readonly tags: readonly string[];
+  readonly pinned?: MessageCopy;
+  /** The application's own data, up to 4 KiB. */
+  readonly data?: Uint8Array;
+  /** The policy's raid rules apply too. */
+  readonly raid: boolean;
+}
+
+export interface Settings extends PublicSettings {
+  /** The room's own slow mode, in milliseconds. With 0, that of the policy applies. */
+  readonly slowMode: number;
+  /** User ids. Only an owner may change them. */
+  readonly moderators: readonly string[];
+  /** Blocked in this room. */
+  readonly words: readonly string[];
+  /** Each replaces the policy's rule of that name. */
+  readonly spam: readonly SpamRule[];
+}
+
+/** A field that is left out stays as it is. `null` resets it, and so do `false`, 0 and an empty list. */
+export interface SettingsChange {
+  writers?: Settings["writers"] | null;
+  tags?: readonly string[] | null;
+  slowMode?: number | null;
+  /** The seq of a message. */
+  pinned?: number | null;
+  data?: Uint8Array | null;
+  raid?: boolean | null;
+  moderators?: readonly string[] | null;
+  words?: readonly string[] | null;
+  spam?: readonly SpamRule[] | null;
+}
+
+/** A field that is left out has the rule's default. */
+export interface SpamRule {
+  readonly rule: "repeats" | "crowd" | "links" | "capitals" | "emoji" | "marks" | "lines" | "mentions" | "invisible" | "hits";
+  /** Default `block`. `pass` switches the rule off. */
+  readonly action?: "pass" | "flag" | "mask" | "shadow" | "hold" | "block";
+  /** How much is allowed. */
+  readonly limit?: number;
+  /** For `repeats`, `crowd` and `hits`: for how many milliseconds messages are counted. */
+  readonly window?: number;
+  /** For `links`: the allowed hosts, with their subdomains. */
+  readonly allow?: readonly string[];
+  /** For `hits`: for how many milliseconds the user is muted. */
+  readonly mute?: number;
+}
+
+export interface ConfigureOptions extends CallOptions {
+  /** Rejects with the code `settings_conflict` if the settings have another version. */
+  ifVersion?: number;
+}
+
+export interface ReviewOptions extends CallOptions {
+  /** `waiting` (the default) starts with the oldest item, and `decided` with the latest decision. */
+  state?: "waiting" | "decided";
+}
+
+export interface ReviewQueue {
+  /** The oldest 100 of the `waiting` items. */
+  readonly items: readonly ReviewItem[];
+  readonly waiting: number;
+  /** The last read has failed, so `items` may be out of date. It is repeated after a few seconds. */
+  readonly error?: BarrageError;
+}
+
+export interface UserSanction {
+  readonly user: string;
+  readonly action: "mute" | "ban";
+  /** When it ends, in Unix milliseconds. Undefined if it lasts until lifted. */
+  readonly until?: number;
+  readonly reason: string;
+  /** Who gave it, and in which role. `by` is empty for an operator. */
+  readonly by: string;
+  readonly role: "moderator" | "owner" | "back_end" | "operator";
 }
 
 export interface Message<T = undefined> {
@@ -256,6 +362,10 @@ export interface Message<T = undefined> {
   readonly shadow?: boolean;
   /** The author was a moderator or an owner. Samples always include such messages. */
   readonly moderator?: boolean;
+  /** The application's back end has published it, perhaps in a user's name. No client can set this. */
+  readonly backEnd?: boolean;
+  /** The author's badges, colour and avatar. The user's own entries get it when the room delivers the message. */
+  readonly profile?: Profile;
   /**
    * Set in `message` events only. False for messages from before the join, those missed while offline, and those that `follow`
    * shows after their time.
@@ -307,6 +417,8 @@ export interface Ack {
   /** The room's filter masked some words; `text` is the published version. */
   readonly masked: boolean;
   readonly text: string;
+  /** The spam rule that changed the text, if one did. */
+  readonly rule?: string;
 }
 
 export interface Gap {
@@ -331,6 +443,7 @@ export interface Member {
   readonly user: string;
   readonly name: string;
   readonly sessions: number;
+  readonly profile?: Profile;
 }
 
 export type Moderation =
@@ -341,11 +454,16 @@ export type Moderation =
   | { action: "purge"; user: string; seq?: number; reason?: string }
   | { action: "ban"; purge: true; user: string; seq?: number; for?: number; reason?: string }
   | { action: "slow"; for: number }
-  | { action: "approve"; seq: number };
+  /** Decides an item of the review queue. Denying a reported message retracts it. */
+  | { action: "approve" | "deny"; item: number; reason?: string }
+  /** `seq` is that of a held message in the room's moderation feed. */
+  | { action: "approve" | "deny"; seq: number };
 
 export interface Moderated {
   readonly seq?: number;
   readonly until?: number;
+  /** After `approve` and `deny`. */
+  readonly item?: ReviewItem;
 }
 
 export interface HistoryOptions extends CallOptions {

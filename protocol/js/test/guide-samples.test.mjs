@@ -297,6 +297,25 @@ for (const name of ["share.ts", "node.ts"]) {
   });
 }
 
+sample("settings.ts", "switches to subscribers only, and shows the pin", async (run) => {
+  lobby.role("ada", "moderator");
+  const seq = lobby.publish("read this");
+  await run();
+  await globalThis.room.pin(seq);
+  await says(/^tags read this/);
+  assert.deepEqual((await globalThis.room.settings()).words, ["spoiler"]);
+});
+
+sample("review.ts", "shows the queue, and tells of another moderator's decision", async (run) => {
+  lobby.role("ada", "moderator");
+  const { decide } = await run();
+  await globalThis.room.report(lobby.publish("hm"));
+  await says(/^1 hm/);
+  await decide("approve", 1);
+  await decide("deny", 1);
+  await says(/^ada has approved it/);
+});
+
 sample("native.ts", "checks the connection when the app becomes active", async (run) => {
   await run();
   await joined();

@@ -10,7 +10,7 @@ import { timeInSteps } from "./steps.mjs";
 
 timeInSteps();
 
-const { useConnection, useRoom } = await source("react");
+const { useConnection, useReview, useRoom } = await source("react");
 const { act, createElement: h, StrictMode, useEffect, useState } = tool("react");
 const { renderToString } = tool("react-dom/server");
 
@@ -220,4 +220,20 @@ test("a lost room comes back, and changed options are obeyed", async (t) => {
   await until(() => text() === "joined true 1");
   await act(() => root.render(h(Page, { recent: 2 })));
   await until(() => text() === "joined true 2");
+});
+
+test("useReview follows the queue, and useRoom's calls decide an item", async (t) => {
+  const { server, client } = setup(t);
+  server.room("lobby").role("ada", "moderator");
+  const seq = server.room("lobby").publish("rude");
+  const seen = {};
+  function Queue() {
+    Object.assign(seen, useRoom(client, "lobby"));
+    return `waiting: ${useReview(seen.room).items.map(({ message }) => message.text)}.`;
+  }
+  await mount(t, h(StrictMode, null, h(Queue)));
+  await act(() => seen.report(seq));
+  await until(() => text().endsWith("waiting: rude."));
+  await act(() => seen.moderate({ action: "deny", item: 1 }));
+  await until(() => text().endsWith("waiting: ."));
 });

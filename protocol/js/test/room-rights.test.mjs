@@ -37,13 +37,13 @@ test("a mute is the same on an open page and on a new one, and so is its end", a
   const open = client().room("lobby");
   assert.deepEqual(allowed(open), []);
   await settle();
-  assert.deepEqual([open.state.user, allowed(open)], ["ada", ["publish", "react", "history", "members"]]);
+  assert.deepEqual([open.state.user, allowed(open)], ["ada", ["publish", "react", "history", "members", "report"]]);
   server.room("lobby").sanction("mute", "ada", { for: 5000, reason: "spam" });
   const fresh = client().room("lobby");
   await settle();
   assert.deepEqual(open.state, fresh.state);
   assert.deepEqual(open.state.sanction, { action: "mute", until: Date.now() + 5000, reason: "spam", byRights: false });
-  assert.deepEqual([open.state.role, allowed(open)], ["muted", ["history", "members"]]);
+  assert.deepEqual([open.state.role, allowed(open)], ["muted", ["history", "members", "report"]]);
   assert.equal((await outcome(open.publish("hi"))).sanction.reason, "spam");
   await pass(5100);
   assert.deepEqual(open.state, fresh.state);

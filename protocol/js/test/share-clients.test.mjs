@@ -156,3 +156,19 @@ test("all tabs come back after a ban", async () => {
   await until(() => pages.every(({ got }) => `${got}` === "meanwhile"));
   assert.equal(server.connections.length, 1);
 });
+
+test("a tab that opens later has the settings and the state of the review queue", async () => {
+  const server = createServer();
+  const lobby = server.room("lobby");
+  lobby.role("ada", "moderator");
+  const one = browser(server);
+  const first = open(one.tab()).room;
+  const seq = lobby.publish("hello");
+  await first.pin(seq);
+  await first.report(seq);
+  lobby.slow(1000); // a push without rights
+  await until(() => first.state.slowMode === 1000, "the slow mode");
+  const later = open(one.tab()).room;
+  await later.join();
+  assert.deepEqual([later.state.settings.pinned.text, later.state.review.waiting], ["hello", 1]);
+});

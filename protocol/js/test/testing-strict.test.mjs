@@ -14,13 +14,15 @@ test("the fake server knows the commands of the schema", () => {
   for (const [, name, body] of proto.matchAll(/^message (\w+) \{(\}|.*?^\})/gms)) {
     messages.set(
       name,
-      [...body.matchAll(/(?:optional )?(\w+) (\w+) = \d+;/g)].map(([, type, field]) => [field, type]),
+      [...body.matchAll(/(repeated )?(\w+) (\w+) = \d+;/g)].map(([, repeated, type, field]) => [field, type, repeated]),
     );
   }
   const kinds = { string: "text", bytes: "bytes", bool: "flag", uint32: "number", uint64: "number", int64: "number" };
-  const fields = (name) => Object.fromEntries(messages.get(name).map(([field, type]) => [field, kinds[type] ?? fields(type)]));
+  const kindOf = (type, repeated) => (repeated ? [kindOf(type)] : (kinds[type] ?? fields(type)));
+  const fields = (name) => Object.fromEntries(messages.get(name).map(([field, ...type]) => [field, kindOf(...type)]));
   const { id, ...known } = fields("ClientFrame");
   assert.equal(id, "number");
+  known.configure.set.pinned = { seq: "number" }; // a client gives nothing else of the message
   assert.deepEqual(commands, known);
 });
 

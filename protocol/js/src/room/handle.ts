@@ -1,13 +1,5 @@
 // The object that `client.room()` returns. It checks the application's arguments, and shares one room with other handles.
-import {
-  checkCallOptions,
-  checkCount,
-  checkHistoryOptions,
-  checkModeration,
-  checkEvent,
-  checkRoom,
-  unknownField,
-} from "../check.js";
+import { checkCallOptions, checkCount, checkHistoryOptions, checkEvent, checkRoom, unknownField } from "../check.js";
 import type { Connection } from "../connection.js";
 import { deadlineOf, onAbort } from "../deadline.js";
 import { type Delayable, type Delayer, delay, type Screen } from "../delay.js";
@@ -17,9 +9,11 @@ import { maxHistory } from "../limits.js";
 import { linger } from "../times.js";
 import type { Off, Room, RoomOptions, RoomState, StreamOptions } from "../types.js";
 import { membersOf } from "./message.js";
+import { moderationCalls } from "./moderation.js";
 import { noPermissions } from "./rights.js";
 import { SharedRoom } from "./room.js";
 import { type Received, stream } from "./stream.js";
+import { watchReview } from "./watch-review.js";
 
 const optionNames = ["recent", "keep", "deliverRate", "decode"] as const;
 
@@ -131,16 +125,8 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
       checkHistoryOptions(options);
       return room.history.read(options, deadlineOf(options));
     },
-    async moderate(moderation, options = {}) {
-      checkModeration(moderation);
-      checkCallOptions(options);
-      const { for: duration, ...action } = moderation as { action: string; for?: number };
-      const reply = await connection.calls.add(
-        { moderate: { ...action, room: name, duration_ms: duration } },
-        deadlineOf(options),
-      );
-      return reply.moderated ?? {};
-    },
+    ...moderationCalls(connection.calls, name),
+    watchReview: (call) => watchReview(handle, call),
     async *members(options = {}) {
       checkCallOptions(options);
       let cursor: string | undefined;
@@ -153,7 +139,7 @@ function newHandle<T>(room: SharedRoom<T>): Room<T> {
     stream: (options = {}) => streamOf(room, options, () => !!left),
     leave() {
       if (left) return;
-      left = { ...room.state, phase: "left", can: noPermissions };
+      left = { ...room.state, phase: "left", can: noPermissions, review: undefined };
       for (const off of listeners) off();
       room.wakeStreams();
       if (--room.handles > 0) return;

@@ -190,8 +190,9 @@ export class MessageList<T> {
       if (message.gone && differs) this.replace(line, tombstone({ ...message, name }));
       return;
     }
-    const fields = ["gone", "name", "text", "shadow", "moderator"] as const;
-    if (fields.some((field) => known[field] !== message[field])) this.replace(line, message);
+    const fields = ["gone", "name", "text", "shadow", "moderator", "backEnd"] as const;
+    if (fields.some((field) => known[field] !== message[field]) || (message.profile && !known.profile))
+      this.replace(line, message);
   }
 
   private put(message: Message<T>, key?: string): void {

@@ -1,5 +1,6 @@
 // Converts wire messages to the form that applications see.
 import { fromBase64 } from "../bytes.js";
+import { profileOf } from "../copy.js";
 import type * as wire from "../frames.js";
 import type { Read } from "../read.js";
 import type { Member, Message } from "../types.js";
@@ -22,7 +23,8 @@ export function safely<T>(decode?: (message: Message) => T): Decode<T> {
 }
 
 export function messageOf<T>(received: Read<wire.Message>, epoch: string, decode: Decode<T>): Message<T> {
-  const { seq = 0, time = 0, sender = "", name, kind = "", text = "", data, ...marks } = received;
+  const { seq = 0, time = 0, sender = "", name, kind = "", text = "", data, profile, ...rest } = received;
+  const marks = { ...rest, ...(profile && { profile: profileOf(profile) }) };
   const bytes = data === undefined ? undefined : fromBase64(data);
   const message = { ...marks, epoch, seq, time, sender, name: name ?? sender, kind, text, data: bytes, value: undefined };
   return message.gone ? tombstone(message, message.gone) : { ...message, value: decode(message) };
@@ -50,5 +52,10 @@ export function afterRetraction<T>(message: Message<T>, { seq, retracts, purge }
 export const hasContent = (message: Message<unknown>) => !message.gone && !message.retracts;
 
 export function membersOf(list: readonly Read<wire.Member>[] = []): Member[] {
-  return list.map(({ user = "", name = user, sessions = 0 }) => ({ user, name, sessions }));
+  return list.map(({ user = "", name = user, sessions = 0, profile }) => ({
+    user,
+    name,
+    sessions,
+    ...(profile && { profile: profileOf(profile) }),
+  }));
 }

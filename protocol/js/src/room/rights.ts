@@ -14,7 +14,15 @@ export interface Rights {
   readonly inferred: boolean;
 }
 
-export const noPermissions: Permissions = { publish: false, react: false, history: false, members: false, moderate: false };
+export const noPermissions: Permissions = {
+  publish: false,
+  react: false,
+  history: false,
+  members: false,
+  moderate: false,
+  report: false,
+  retractOwn: false,
+};
 
 const unexplainedMute = { action: "mute", until: undefined, reason: "", byRights: false } as const;
 
@@ -27,6 +35,8 @@ export function rightsOf({ role = "member", can = [], mute }: Read<wire.Rights>)
       history: can.includes("history"),
       members: can.includes("members"),
       moderate: can.includes("moderate"),
+      report: can.includes("report"),
+      retractOwn: can.includes("retract_own"),
     },
     mute: mute && { ...sanctionOf(mute), action: "mute" },
     inferred: false,
@@ -34,7 +44,7 @@ export function rightsOf({ role = "member", can = [], mute }: Read<wire.Rights>)
 }
 
 function infer(role: Rights["role"], mute: Rights["mute"]): Rights {
-  const can = { publish: !mute, react: !mute, history: true, members: true, moderate: role !== "member" };
+  const can = { ...noPermissions, publish: !mute, react: !mute, history: true, members: true, moderate: role !== "member" };
   return { role, can, mute, inferred: true };
 }
 

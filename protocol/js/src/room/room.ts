@@ -148,7 +148,12 @@ export class SharedRoom<T> implements OpenRoom, Member {
   joined(reply: Read<wire.Joined>, rewound: boolean): void {
     const since = rewound ? undefined : this.receiver?.position;
     const isFirst = !this.receiver;
-    const state = { phase: "joined", error: undefined, members: reply.members ?? 0, ...rulesOf(reply.state) } as const;
+    const state = {
+      phase: "joined",
+      error: undefined,
+      members: reply.members ?? 0,
+      ...rulesOf(reply.state, reply.rights),
+    } as const;
     this.setRights(rightsAtJoin(reply, this.rights), state);
     this.events.emit("push", { joined: reply });
 

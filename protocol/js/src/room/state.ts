@@ -5,6 +5,7 @@ import { maxMessage } from "../limits.js";
 import type { Read } from "../read.js";
 import type { RoomState } from "../types.js";
 import { noPermissions } from "./rights.js";
+import { publicSettingsOf } from "./settings.js";
 
 /** What is known about a room that the user is not in. */
 export const outside = {
@@ -15,12 +16,17 @@ export const outside = {
   survive: undefined,
   slowMode: 0,
   messageBytes: maxMessage,
+  settings: publicSettingsOf(),
+  review: undefined,
 };
 
 export const initialState: RoomState = { phase: "joining", ...outside, paused: false, unseen: 0 };
 
-export function rulesOf({ survive, slowMode = 0, messageBytes = maxMessage }: Read<wire.RoomState> = {}): Partial<RoomState> {
-  return { slowMode, messageBytes, ...(survive && { survive }) };
+/** The part of the state that a join or a `room` push brings. The review queue's state comes only together with `rights`. */
+export function rulesOf(state: Read<wire.RoomState> = {}, rights = state.rights): Partial<RoomState> {
+  const { survive, slowMode = 0, messageBytes = maxMessage, settings } = state;
+  const review = rights?.can?.includes("moderate") ? { waiting: 0, version: 0, ...state.review } : undefined;
+  return { slowMode, messageBytes, settings: publicSettingsOf(settings), ...(survive && { survive }), ...(rights && { review }) };
 }
 
 /** The ban that an error stands for. `known` is the sanction so far, for edges that name none in their errors. */

@@ -66,7 +66,7 @@ export class JoinedRoom {
   private changeState({ role, rights, ...state }: wire.RoomState): void {
     const { joined } = this;
     const moderated = moderates(joined);
-    joined.state = state;
+    joined.state = { review: rights ? undefined : joined.state?.review, ...state }; // the review queue comes only with rights
     joined.role = role ?? joined.role;
     joined.rights = rights ?? joined.rights;
     // The log lacks the shadowed messages that a moderator sees, or has those that a member must not see.

@@ -1,4 +1,5 @@
 // Token claims.
+import type { Profile } from "../frames.js";
 import { badUser } from "./names.js";
 
 /** The claims in a user's token. */
@@ -6,6 +7,8 @@ export interface Claims {
   user: string;
   /** Display name. */
   name?: string | undefined;
+  profile?: Profile | undefined;
+  tags?: readonly string[] | undefined;
   /** When the token expires, in Unix milliseconds. */
   expires?: number | undefined;
 }
@@ -20,7 +23,8 @@ export function readToken(token: string): Claims {
   if (payload) {
     const raw = atob(payload.replace(/-/g, "+").replace(/_/g, "/"));
     const decoded = JSON.parse(new TextDecoder().decode(Uint8Array.from(raw, (c) => c.charCodeAt(0))));
-    claims = { user: String(decoded.sub ?? ""), name: decoded.name, expires: decoded.exp && decoded.exp * 1000 };
+    const { sub = "", name, profile, tags, exp } = decoded;
+    claims = { user: String(sub), name, profile, tags, expires: exp && exp * 1000 };
   }
   const invalid = badUser(claims.user);
   if (invalid) throw new Error(`the token's user id ${invalid}`);

@@ -18,7 +18,7 @@ export function readError({ service, user }: Session, name = ""): Refusal | unde
       : refusal(121, "this is the moderation feed of a room; it is for the room's moderators");
   }
   const room = service.room(name);
-  return room.revoked.has(id) ? refusal(121, "the token does not allow this in this room") : room.sanctioned(id, "ban");
+  return room.revoked.has(id) ? refusal(121, "the token does not allow this in this room") : room.sanctioned({ id }, "ban");
 }
 
 export function join(session: Session, request: Join): ServerFrame {
@@ -42,7 +42,7 @@ export function join(session: Session, request: Join): ServerFrame {
   if ((samples || rate) && !name.startsWith(feedPrefix)) session.samples.set(name, rate);
   room.exists = true;
   service.presence(room, "joined", user, session);
-  const role = service.role(user.id, room);
+  const role = service.role(user, room);
   const read = (from: number, to: number) => room.read(from, to, user.id, service.moderates(user.id, room));
   const all = {
     room: name,
@@ -51,9 +51,9 @@ export function join(session: Session, request: Join): ServerFrame {
     first,
     members: service.members(room).length,
     survive: "zone",
-    state: room.state,
+    state: service.state(user, room),
     role,
-    rights: service.rights(user.id, room),
+    rights: service.rights(user, room),
   };
   if (!resumes) {
     const messages = read(Math.max(first, head - recent + 1), head);

@@ -3,6 +3,7 @@ import type { Message, Publish, ServerFrame } from "../frames.js";
 import { maxPublishTimeout } from "../limits.js";
 import { badKey, badKind, badRoom, bytes, feedPrefix } from "./names.js";
 import { type Refusal, refusal } from "./refusal.js";
+import { hold } from "./review.js";
 import type { Room } from "./room.js";
 import type { Session } from "./service.js";
 
@@ -35,16 +36,13 @@ export function publish(session: Session, p: Publish, invalid?: string): ServerF
   const denied = publishError(session, room, p);
   if (denied) return refuse(denied);
 
+  const hasWord = room.settings.words?.some((word) => p.text?.toLowerCase().includes(word.toLowerCase()));
+  if (hasWord && !service.moderates(user.id, room))
+    return refuse(refusal(140, "this room does not allow a word of the message", { rule: "words" }));
   const verdict = service.settings.filter?.(p.text ?? "", name, user.id);
   if (verdict === "block") return refuse(refusal(140, "the room's filter does not let this message through"));
   if (verdict === "hold") {
-    const { key, kind, data } = p;
-    const about = btoa(
-      String.fromCharCode(...new TextEncoder().encode(JSON.stringify({ room: name, key, kind, data, action: "hold" }))),
-    );
-    const feed = service.room(feedPrefix + name);
-    const held = feed.append({ sender: user.id, name: user.name ?? "", kind: "held", text: p.text ?? "", data: about });
-    service.deliver(feed, [held]);
+    hold(service, room, user, p);
     return refuse(refusal(141, "the message waits for a moderator; do not send it again"));
   }
   const mask = typeof verdict === "object" ? verdict.mask : undefined;
@@ -67,8 +65,9 @@ function publishError({ service, user = { id: "" } }: Session, room: Room, p: Pu
   if (room.name.startsWith(feedPrefix))
     return refusal(121, "clients cannot publish to a moderation feed; publish to the room instead");
   if (room.revoked.has(id)) return refusal(121, "the token does not allow publish in this room");
-  const sanction = room.sanctioned(id, "ban", "mute");
+  const sanction = room.sanctioned(user, "ban", "mute");
   if (sanction) return sanction;
+  if (room.reservedKinds.includes(p.kind ?? "")) return refusal(121, `only a back end may publish the kind ${p.kind}`);
   const size = bytes(p.text ?? "") + (p.data ? atob(p.data).length : 0);
   if (size > room.messageBytes)
     return refusal(103, `the message has ${size} bytes, but this room accepts at most ${room.messageBytes}`);

@@ -44,7 +44,7 @@ export function members(session: Session, { room: name = "", cursor = "", limit 
   const byUser = new Map<string, Member>();
   for (const { user } of session.service.members(room)) {
     if (!user) continue;
-    const member = byUser.get(user.id) ?? { user: user.id, name: user.name ?? "", sessions: 0 };
+    const member = byUser.get(user.id) ?? { user: user.id, name: user.name ?? "", profile: user.profile, sessions: 0 };
     byUser.set(user.id, { ...member, sessions: (member.sessions ?? 0) + 1 });
   }
   const rest = [...byUser.keys()].sort().filter((id) => id > cursor);

@@ -10,7 +10,7 @@ const notJoined = () => refusal(106, "this connection is not in the room; join i
 export function react({ service, rooms, user }: Session, { room: name, kind = "", count = 0 }: React): ServerFrame {
   const room = [...rooms].find((r) => r.name === name);
   if (!room || !user) return notJoined();
-  const sanctioned = room.sanctioned(user.id, "ban", "mute");
+  const sanctioned = room.sanctioned(user, "ban", "mute");
   if (sanctioned) return sanctioned;
   if (!room.reactions.has(kind)) {
     return refusal(108, `this room does not allow that kind of reaction; use one of: ${[...room.reactions.keys()].join(", ")}`);

@@ -1,7 +1,7 @@
 // Parses client frames as strictly as docs/reference/protocol.md, section 1.2, requires.
 import { maxClientFrame } from "../limits.js";
 
-type Field = "text" | "bytes" | "number" | "flag" | Fields;
+type Field = "text" | "bytes" | "number" | "flag" | Fields | readonly [Field];
 interface Fields {
   readonly [name: string]: Field;
 }
@@ -9,6 +9,27 @@ interface Fields {
 const memory: Fields = { proven_ms: "number", dead_ms: "number", state: "number" };
 const lost: Fields = { how: "text", interval_ms: "number", away_ms: "number", moved: "flag", server: "text" };
 const hello: Fields = { background: "flag", memory, lost, trials: "flag", trial_ms: "number" };
+
+const spamRule: Fields = {
+  rule: "text",
+  action: "text",
+  limit: "number",
+  window_ms: "number",
+  allow: ["text"],
+  mute_ms: "number",
+};
+const settings: Fields = {
+  version: "number",
+  writers: "text",
+  tags: ["text"],
+  slow_mode_ms: "number",
+  pinned: { seq: "number" },
+  data: "bytes",
+  raid: "flag",
+  moderators: ["text"],
+  words: ["text"],
+  spam: [spamRule],
+};
 
 /** The commands and their fields, as defined in wire.proto. */
 export const commands = {
@@ -40,7 +61,19 @@ export const commands = {
   watch_reactions: { room: "text" },
   ping: {},
   heartbeat_ack: { seq: "number", late_ms: "number" },
-  moderate: { room: "text", action: "text", user: "text", seq: "number", duration_ms: "number", reason: "text", purge: "flag" },
+  moderate: {
+    room: "text",
+    action: "text",
+    user: "text",
+    seq: "number",
+    duration_ms: "number",
+    reason: "text",
+    purge: "flag",
+    item: "number",
+  },
+  configure: { room: "text", set: settings, clear: ["text"], if_version: "number" },
+  review: { room: "text", state: "text", cursor: "text", limit: "number" },
+  sanctions: { room: "text", cursor: "text", limit: "number" },
   heartbeat_mode: { background: "flag" },
   heartbeat_trial: { silence_ms: "number", outlived: "flag" },
 } as const satisfies Fields;
@@ -137,6 +170,10 @@ function inspect(line: string): string | undefined {
 
 /** Describes the first schema violation, if any. */
 function schemaError(value: unknown, field: Field, path: string): string | undefined {
+  if (Array.isArray(field)) {
+    if (!Array.isArray(value)) return `${path} must be an array`;
+    return value.map((element, i) => schemaError(element, field[0], `${path}[${i}]`)).find(Boolean);
+  }
   if (typeof field === "object") {
     if (!value || typeof value !== "object" || Array.isArray(value)) return `${path} must be an object`;
     for (const [name, inner] of Object.entries(field)) {

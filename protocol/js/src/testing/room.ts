@@ -1,16 +1,33 @@
 // A room on the fake server: its log, idempotency keys and permissions. It knows nothing about connections.
-import type { Message, Publish, RoomState, Sanction } from "../frames.js";
+import type { Message, Profile, Publish, ReviewItem, ReviewState, RoomState, Sanction, Settings } from "../frames.js";
 import { keyWindow } from "../limits.js";
 import { numberOf, type Refusal, refusal } from "./refusal.js";
 
 export interface User {
   id: string;
   name?: string | undefined;
+  profile?: Profile | undefined;
+  tags?: readonly string[] | undefined;
+}
+
+/** The fields of a message that say who wrote it. */
+export const signed = ({ id, name = "", profile }: User): Message => ({ sender: id, name, ...(profile && { profile }) });
+
+/** An item of the review queue. */
+export interface Queued {
+  item: ReviewItem;
+  /** What an approval publishes, and where the moderation feed tells of it. */
+  held?: { author: User; publish: Publish; feedSeq?: number };
+  /** Orders the decisions. */
+  decision?: number;
 }
 
 export type Role = "owner" | "moderator" | "member" | "muted";
 
 export interface Sanctioned {
+  user: string;
+  action: string;
+  by: string;
   /** Unix milliseconds; 0 means until lifted. */
   until: number;
   reason: string;
@@ -36,6 +53,12 @@ export class Room {
   slowMode = 0;
   deliverRate = 0;
   messageBytes = 4096;
+  retractOwn = false;
+  reservedKinds: readonly string[] = [];
+  /** Without the slow mode. */
+  settings: Settings = {};
+  readonly queue: Queued[] = [];
+  queueVersion = 0;
   /** The allowed reaction kinds and their totals. */
   readonly reactions = new Map(["heart", "like", "laugh", "wow"].map((kind) => [kind, 0]));
   readonly roles = new Map<string, Role>();
@@ -58,7 +81,36 @@ export class Room {
   }
 
   get state(): RoomState {
-    return { room: this.name, survive: "zone", slow_mode_ms: this.slowMode, message_bytes: this.messageBytes };
+    const settings = this.settings.version ? this.publicSettings : undefined;
+    return { room: this.name, survive: "zone", slow_mode_ms: this.slowMode, message_bytes: this.messageBytes, settings };
+  }
+
+  get wholeSettings(): Settings {
+    return { ...this.settings, slow_mode_ms: this.slowMode };
+  }
+
+  get publicSettings(): Settings {
+    const { moderators, words, spam, ...rest } = this.wholeSettings;
+    return rest;
+  }
+
+  get review(): ReviewState {
+    return { waiting: this.queue.filter(({ item }) => item.state === "waiting").length, version: this.queueVersion };
+  }
+
+  roleOf(user: string): Role {
+    const role = this.roles.get(user) ?? "member";
+    return role !== "owner" && this.settings.moderators?.includes(user) ? "moderator" : role;
+  }
+
+  moderatedBy(user: string): boolean {
+    return ["owner", "moderator"].includes(this.roleOf(user));
+  }
+
+  /** The message with this seq, if it has something to read. */
+  content(seq: number): Message | undefined {
+    const message = this.log[seq - this.first];
+    return message?.gone || message?.retracts ? undefined : message;
   }
 
   /** Looks up an earlier publish with the same key. */
@@ -77,8 +129,7 @@ export class Room {
     const seq = this.head + 1;
     this.exists = true;
     const full = { ...message, seq, time_ms: message.time_ms ?? Date.now() };
-    const role = this.roles.get(message.sender ?? "");
-    if ((role === "moderator" || role === "owner") && !message.retracts && !message.shadow) full.moderator = true;
+    if (this.moderatedBy(message.sender ?? "") && !message.retracts && !message.shadow) full.moderator = true;
     this.log.push(full);
     if (this.log.length > kept) this.trim(this.first + 1);
     return full;
@@ -86,7 +137,7 @@ export class Room {
 
   publish(user: User, p: Publish, as: Partial<Message>): Message {
     const { kind, text, data } = p;
-    const message = this.append({ sender: user.id, name: user.name ?? "", kind, text, data, ...as } as Message);
+    const message = this.append({ ...signed(user), kind, text, data, ...as } as Message);
     this.keys.set(`${user.id} ${p.key}`, { seq: message.seq ?? 0, content: content(p), at: Date.now() });
     this.lastOf.set(user.id, Date.now());
     return message;
@@ -98,19 +149,29 @@ export class Room {
     return last === undefined ? 0 : Math.max(0, last + this.slowMode - Date.now());
   }
 
-  /** The sanction in force. The role `muted` counts as a mute. */
-  sanctionOf(user: string, action: "ban" | "mute"): Sanction | undefined {
+  /** Why the user's role or the room's settings do not let the user write. */
+  private whyNoWriter({ id, tags }: User): string | undefined {
+    if (this.roleOf(id) === "muted") return "your role does not allow it";
+    if (this.moderatedBy(id)) return undefined;
+    const { writers, tags: needed = [] } = this.settings;
+    if (writers === "moderators") return "only moderators may write in this room";
+    if (writers === "tags" && !needed.some((tag) => tags?.includes(tag)))
+      return `only users with the tag ${needed.join(" or ")} may write in this room`;
+    return undefined;
+  }
+
+  /** The sanction in force. The role `muted` counts as a mute, and so do settings that do not let the user write. */
+  sanctionOf(user: User, action: "ban" | "mute"): Sanction | undefined {
     const room = this.name;
-    if (action === "mute" && this.roles.get(user) === "muted") {
-      return { room, action, reason: "your role does not allow it", code: numberOf("forbidden", "error") };
-    }
-    const sanction = this.sanctions.get(`${action} ${user}`);
+    const reason = action === "mute" && this.whyNoWriter(user);
+    if (reason) return { room, action, reason, code: numberOf("forbidden", "error") };
+    const sanction = this.sanctions.get(`${action} ${user.id}`);
     if (!sanction || (sanction.until && sanction.until <= Date.now())) return undefined;
     return { room, action, until_ms: sanction.until, reason: sanction.reason };
   }
 
   /** The error for the first of these sanctions that is in force. */
-  sanctioned(user: string, ...actions: ("ban" | "mute")[]): Refusal | undefined {
+  sanctioned(user: User, ...actions: ("ban" | "mute")[]): Refusal | undefined {
     const sanction = actions.map((action) => this.sanctionOf(user, action)).find(Boolean);
     if (!sanction) return undefined;
     const { action, until_ms, reason } = sanction;

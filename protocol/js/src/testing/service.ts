@@ -1,5 +1,5 @@
 // State shared by the fake server's edges: rooms, sessions and the faults that a test has injected.
-import type { Message, Reconnect, Rights, ServerFrame } from "../frames.js";
+import type { Message, Reconnect, Rights, RoomState, ServerFrame } from "../frames.js";
 import { type Claims, readToken } from "./claims.js";
 import { feedPrefix } from "./names.js";
 import type { Orders } from "./orders.js";
@@ -100,27 +100,38 @@ export class Service {
     return room;
   }
 
-  role(user: string, room: Room): Role {
+  role(user: User, room: Room): Role {
     const { role, mute } = this.rights(user, room);
     return mute ? "muted" : (role as Role);
   }
 
-  rights(user: string, room: Room): Rights {
+  rights(user: User, room: Room): Rights {
     if (room.name.startsWith(feedPrefix)) {
       return { role: this.rights(user, this.room(room.name.slice(feedPrefix.length))).role, can: ["history", "members"] };
     }
-    const moderates = this.moderates(user, room);
+    const moderates = this.moderates(user.id, room);
     const mute = room.sanctionOf(user, "mute");
     const can = [...(mute ? [] : ["publish", "react"]), "history", "members", ...(moderates ? ["moderate"] : [])];
-    return { role: moderates ? room.roles.get(user) : "member", can, mute };
+    can.push("report", ...(room.retractOwn ? ["retract_own"] : []));
+    return { role: moderates ? room.roleOf(user.id) : "member", can, mute };
   }
 
-  tellRights(user: string, room: Room): void {
-    this.broadcast(room, { room: { ...room.state, role: this.role(user, room), rights: this.rights(user, room) } }, user);
+  /** The room's state as the user sees it. */
+  state(user: User, room: Room): RoomState {
+    return { ...room.state, review: this.moderates(user.id, room) && room.queueVersion ? room.review : undefined };
+  }
+
+  /** Sends the room's state with their rights to all members, or to one user. */
+  tellState(room: Room, only?: string): void {
+    for (const session of this.members(room)) {
+      const { user } = session;
+      if (user && (only === undefined || user.id === only))
+        session.send({ room: { ...this.state(user, room), role: this.role(user, room), rights: this.rights(user, room) } });
+    }
   }
 
   moderates(user: string, room: Room): boolean {
-    return ["owner", "moderator"].includes(room.roles.get(user) ?? "");
+    return room.moderatedBy(user);
   }
 
   note(sent: Sent): void {
@@ -147,10 +158,10 @@ export class Service {
 
   presence(room: Room, change: "joined" | "left", user: User, except?: Session): void {
     const members = this.members(room);
-    const { id, name } = user;
+    const { id, name, profile } = user;
     for (const s of members) {
       if (s !== except)
-        s.send({ presence: { room: room.name, members: members.length, [change]: [{ user: id, name, sessions: 1 }] } });
+        s.send({ presence: { room: room.name, members: members.length, [change]: [{ user: id, name, profile, sessions: 1 }] } });
     }
   }
 

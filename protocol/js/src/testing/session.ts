@@ -11,9 +11,11 @@ import { react, watch } from "./reactions.js";
 import { ProtocolError, type Command, type Read, readFrames } from "./read.js";
 import { history, members } from "./queries.js";
 import { type Closing, closing, refusal } from "./refusal.js";
+import { review, sanctions } from "./review.js";
 import type { Room, User } from "./room.js";
 import { sample } from "./sample.js";
 import { maxBatch, type Service, type Session } from "./service.js";
+import { configure } from "./settings.js";
 import type { Edges, Peer, Wire } from "./socket.js";
 import { after } from "./timer.js";
 
@@ -164,7 +166,7 @@ class EdgeSession implements Session, Peer {
 
   private answer(read: Read): void {
     const { command, id } = read;
-    if (this.closed && command !== "publish" && command !== "moderate") return; // writes already in flight still take effect
+    if (this.closed && command !== "publish" && command !== "moderate" && command !== "configure") return; // writes already in flight still take effect
     const before = this.out.length;
     const reply = this.execute(read);
     if (command === "publish") this.inFlight--;
@@ -196,6 +198,9 @@ class EdgeSession implements Session, Peer {
     history: (h) => history(this, h),
     members: (m) => members(this, m),
     moderate: (m) => moderate(this, m),
+    configure: (c) => configure(this, c),
+    review: (r) => review(this, r),
+    sanctions: (s) => sanctions(this, s),
     react: (r) => react(this, r),
     watch_reactions: (w) => watch(this, w),
     ping: () => ({ pong: { time_ms: Date.now() } }),
@@ -215,7 +220,7 @@ class EdgeSession implements Session, Peer {
     if ([...service.sessions].filter((s) => s.user?.id === claims.user).length >= settings.connections) {
       return this.end(closing(4102, "this user has too many connections on this edge; close one first")) as undefined;
     }
-    this.user = { id: claims.user, name: claims.name };
+    this.user = { id: claims.user, name: claims.name, profile: claims.profile, tags: claims.tags };
     this.token = c.token ?? "";
     this.expire(claims);
     if (settings.heartbeat) {
@@ -275,6 +280,9 @@ class EdgeSession implements Session, Peer {
     if ("close" in claims) return refusal(122, claims.close.message ?? "");
     if (claims.user !== this.user?.id) return refusal(122, "the new token is for another user; connect again instead");
     this.token = token;
+    const retagged = `${claims.tags}` !== `${this.user.tags}`;
+    this.user = { ...this.user, profile: claims.profile, tags: claims.tags };
+    if (retagged) for (const room of this.rooms) this.service.tellState(room, claims.user);
     this.expire(claims);
     return { refreshed: { expires_ms: claims.expires ?? 0 } };
   }

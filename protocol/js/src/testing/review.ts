@@ -1,0 +1,109 @@
+// The review queue and the list of sanctions on the fake server.
+import type { Moderate, Publish, Review, ReviewItem, Sanctions, ServerFrame } from "../frames.js";
+import { feedPrefix } from "./names.js";
+import { refusal } from "./refusal.js";
+import { retract } from "./retract.js";
+import { type Queued, type Room, signed, type User } from "./room.js";
+import type { Service, Session } from "./service.js";
+
+const maxPage = 100;
+
+const notModerator = () => refusal(121, "the token does not allow moderate in this room");
+
+function changed(service: Service, room: Room): void {
+  room.queueVersion++;
+  for (const { user } of service.members(room)) if (user && service.moderates(user.id, room)) service.tellState(room, user.id);
+}
+
+function add(service: Service, room: Room, item: ReviewItem, held?: Queued["held"]): void {
+  room.queue.push({ item: { ...item, id: room.queue.length + 1, state: "waiting", time_ms: Date.now() }, held });
+  changed(service, room);
+}
+
+/** Puts a message into the queue and into the moderation feed. A retry adds nothing. */
+export function hold(service: Service, room: Room, author: User, publish: Publish): void {
+  const { key, kind, data, text = "" } = publish;
+  if (room.queue.some(({ held }) => held?.author.id === author.id && held.publish.key === key)) return;
+  const about = JSON.stringify({ room: room.name, key, kind, data, action: "hold", item: room.queue.length + 1 });
+  const feed = service.room(feedPrefix + room.name);
+  const note = feed.append({
+    ...signed(author),
+    kind: "held",
+    text,
+    data: btoa(String.fromCharCode(...new TextEncoder().encode(about))),
+  });
+  service.deliver(feed, [note]);
+  add(
+    service,
+    room,
+    { source: "held", message: { ...signed(author), kind, text, data } },
+    { author, publish, feedSeq: note.seq },
+  );
+}
+
+export function report(service: Service, room: Room, user: User, { seq = 0, reason }: Moderate): ServerFrame {
+  const message = room.content(seq);
+  if (!message) return refusal(131, "the room's history does not have this message");
+  const known = room.queue.find(({ item }) => item.source === "report" && item.message?.seq === seq)?.item;
+  if (!known) add(service, room, { source: "report", message, reason, reporters: [user.id] });
+  else if (known.state === "waiting" && !known.reporters?.includes(user.id)) {
+    known.reporters?.push(user.id);
+    changed(service, room);
+  }
+  return { moderated: { room: room.name, action: "report" } };
+}
+
+export function decide(service: Service, room: Room, user: User, { action, item: id, seq, reason = "" }: Moderate): ServerFrame {
+  const queued = room.queue.find(({ item, held }) => (id ? item.id === id : held?.feedSeq === seq));
+  if (!queued && id) return refusal(130, `the review queue has no item ${id}`);
+  if (!queued) return refusal(108, `message ${seq} of the moderation feed was not held`);
+  const { item, held } = queued;
+  const state = action === "approve" ? "approved" : "denied";
+  if (item.state === "waiting") {
+    Object.assign(item, { state, decided_by: user.id, decided_ms: Date.now(), decision_reason: reason });
+    queued.decision = service.next();
+    if (held && state === "approved") {
+      item.message = room.publish(held.author, held.publish, {});
+      service.deliver(room, [item.message]);
+    }
+    if (!held && state === "denied") retract(service, room, item.message?.seq ?? 0, user, reason);
+    changed(service, room);
+  }
+  if (item.state !== state) return refusal(142, `${item.decided_by} has already ${item.state} this message`, { item });
+  return { moderated: { room: room.name, action, seq: state === "approved" ? item.message?.seq : 0, item } };
+}
+
+/** A cursor is the number of entries before the page. */
+function pageOf<T>(all: T[], { cursor, limit }: Review | Sanctions): [T[], string] {
+  const start = Number(cursor || 0);
+  const end = start + (limit || maxPage);
+  return [all.slice(start, end), end < all.length ? `${end}` : ""];
+}
+
+export function review({ service, user }: Session, query: Review): ServerFrame {
+  const { room: name = "", state = "waiting" } = query;
+  const room = service.room(name);
+  if (!service.moderates(user?.id ?? "", room)) return notModerator();
+  if (state !== "waiting" && state !== "decided") return refusal(108, `state "${state}": use waiting or decided`);
+  const matching = room.queue.filter(({ item }) => (item.state === "waiting") === (state === "waiting"));
+  const [page, cursor] = pageOf(
+    matching.sort((a, b) => (b.decision ?? 0) - (a.decision ?? 0)),
+    query,
+  );
+  return { review: { room: name, items: page.map(({ item }) => item), cursor, waiting: room.review.waiting } };
+}
+
+export function sanctions({ service, user }: Session, query: Sanctions): ServerFrame {
+  const room = service.room(query.room ?? "");
+  if (!service.moderates(user?.id ?? "", room)) return notModerator();
+  const inForce = [...room.sanctions.values()].filter(({ until }) => !until || until > Date.now());
+  const [page, cursor] = pageOf(
+    inForce.sort((a, b) => (a.user < b.user ? -1 : 1)),
+    query,
+  );
+  const listed = page.map(({ user, action, until, reason, by }) => {
+    const role = room.roleOf(by) === "owner" ? "owner" : "moderator";
+    return { user, action, until_ms: until, reason, by, role };
+  });
+  return { sanctions: { room: room.name, sanctions: listed, cursor } };
+}
