@@ -37,12 +37,12 @@ const metaForwarded = "barrage-forwarded"
 // Forwarding is for passing an operator's change to the leaders. It names the operator in the metadata. The receiver
 // acts only for itself and does not forward the call again.
 func Forwarding(ctx context.Context, actor string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, metaForwarded, "1", rpc.MetaActor, actor)
+	return rpc.OnBehalf(metadata.AppendToOutgoingContext(ctx, metaForwarded, "1"), actor)
 }
 
 // Delegating is for passing the whole request to another node, which then forwards it.
 func Delegating(ctx context.Context, actor string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, rpc.MetaActor, actor)
+	return rpc.OnBehalf(ctx, actor)
 }
 
 // Forwarded reports whether a core node has forwarded the call.
@@ -56,13 +56,13 @@ func Forwarded(ctx context.Context) bool {
 // so the result cannot be mistaken for another identity.
 func Actor(ctx context.Context) string {
 	id, _ := Caller(ctx)
-	named := metadata.ValueFromIncomingContext(ctx, rpc.MetaActor)
+	named := rpc.NamedActor(ctx)
 	switch {
-	case len(named) == 0:
+	case named == "":
 	case id.Role == pki.Core:
-		return named[0]
-	case id.Role == pki.Federation && protocol.CheckUser(named[0]) == nil:
-		return id.String() + "/" + named[0]
+		return named
+	case id.Role == pki.Federation && protocol.CheckUser(named) == nil:
+		return id.String() + "/" + named
 	}
 	return id.String()
 }

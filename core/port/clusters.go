@@ -63,7 +63,7 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 	if len(named) == 0 {
 		// The level does not wait for federation processes, so those of an older release must keep working. A
 		// command may be run with a core node's certificate; a node that forwards a command names an actor.
-		command := strings.HasPrefix(method, "/"+rpc.Operator_ServiceDesc.ServiceName+"/") && len(metadata.ValueFromIncomingContext(ctx, rpc.MetaActor)) == 0
+		command := strings.HasPrefix(method, "/"+rpc.Operator_ServiceDesc.ServiceName+"/") && rpc.NamedActor(ctx) == ""
 		if from.Role == pki.Federation || command {
 			return nil
 		}
