@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -36,24 +35,4 @@ func (a *API) setPolicies(ctx context.Context, in *policyTable) (*policyTable, e
 		return nil, err
 	}
 	return &policyTable{Version: res.GetVersion(), Policies: in.Policies}, nil
-}
-
-type auditIn struct {
-	Room  string `query:"room" doc:"only return records about this room"`
-	Limit uint32 `query:"limit" doc:"100 unless given, 500 at most"`
-}
-
-type auditPage struct {
-	Records []view.Audit `json:"records"`
-	More    bool         `json:"more" doc:"there are older ones"`
-}
-
-func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
-	if in.Room != "" {
-		if _, err := protocol.CanonicalRoom(in.Room); err != nil {
-			return nil, err
-		}
-	}
-	records, more, err := view.ReadAudit(ctx, a.core, in.Room, int(page(in.Limit)))
-	return &auditPage{records, more}, err
 }

@@ -16,78 +16,117 @@ const pageAudit = 500
 
 // Audit is a record of who changed what.
 type Audit struct {
-	Time   time.Time `json:"time"`
-	Shard  uint32    `json:"shard" doc:"shard whose log has the record; 0: control"`
-	Index  uint64    `json:"index" doc:"number of the record in the shard's log"`
-	Actor  string    `json:"actor"`
-	Action string    `json:"action"`
-	Detail string    `json:"detail,omitempty"`
+	Time    time.Time `json:"time"`
+	TimeMS  int64     `json:"time_ms" doc:"the same time, in milliseconds since 1970"`
+	Shard   uint32    `json:"shard" doc:"shard whose log has the record; 0: control"`
+	Index   uint64    `json:"index" doc:"number of the record in the shard's log"`
+	Actor   string    `json:"actor"`
+	Action  string    `json:"action"`
+	Detail  string    `json:"detail,omitempty"`
+	Summary string    `json:"summary" doc:"the record as a sentence, for people; its wording may change"`
 }
 
-// about reports whether a record is about a room. Its detail then begins with the
-// room's name, which contains no comma.
-func (a *Audit) about(room string) bool {
-	rest, ok := strings.CutPrefix(a.Detail, "room "+room)
-	return ok && (rest == "" || rest[0] == ',')
+// An AuditQuery selects the newest records that match all of its fields. Empty ones match everything.
+type AuditQuery struct {
+	Room     string
+	User     string // whom the action was about
+	Actor    string // as in the record, or the short name that the summary has
+	Actions  []string
+	BeforeMS int64
+	Limit    int
+	// Paged keeps the records of one millisecond together, so that the time of the oldest one
+	// can be the next BeforeMS. The answer exceeds Limit only if it has a single millisecond.
+	Paged bool
+}
+
+// Check refuses names that cannot be in a record.
+func (q *AuditQuery) Check() error {
+	if q.Room != "" {
+		if _, err := protocol.CanonicalRoom(q.Room); err != nil {
+			return err
+		}
+	}
+	if q.User != "" && protocol.CheckUser(q.User) != nil {
+		return protocol.Errorf(protocol.BadArgument, "user must be a user id, as in the claim sub of a token, not %.70q", q.User)
+	}
+	return nil
+}
+
+func (q *AuditQuery) matches(r *rpc.AuditRecord) bool {
+	if q.BeforeMS != 0 && r.GetTimeMs() >= q.BeforeMS || len(q.Actions) > 0 && !slices.Contains(q.Actions, r.GetAction()) ||
+		q.Actor != "" && q.Actor != r.GetActor() && q.Actor != shortActor(r.GetActor()) {
+		return false
+	}
+	if q.Room == "" && q.User == "" {
+		return true
+	}
+	d := parseDetail(r)
+	return (q.Room == "" || q.Room == d.room) && (q.User == "" || q.User == d.user)
 }
 
 // ReadAudit merges the audit logs of control and of the room shards, by time, and
 // returns the newest records. more reports whether there are older ones. With a room
-// it only reads that room's shard, and only returns records about the room.
-func ReadAudit(ctx context.Context, core rpc.OperatorClient, room string, limit int) (records []Audit, more bool, err error) {
-	status, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return nil, false, err
-	}
+// it only reads that room's shard.
+func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState, q AuditQuery) (records []Audit, more bool, err error) {
 	shards := []uint32{0} // control
-	for _, p := range status.GetState().GetPlacements() {
+	for _, p := range state.GetPlacements() {
 		shards = append(shards, p.GetShards()...)
 	}
-	if room != "" {
-		shard, ok := rpc.ShardOf(status.GetState(), room)
+	if q.Room != "" {
+		shard, ok := rpc.ShardOf(state, q.Room)
 		if !ok {
-			return nil, false, protocol.Errorf(protocol.Unavailable, "the core node does not know yet which shard holds %s; try again", room)
+			return nil, false, protocol.Errorf(protocol.Unavailable, "the core node does not know yet which shard holds %s; try again", q.Room)
 		}
 		shards = []uint32{shard}
 	}
-	records = []Audit{}
+	var kept []*rpc.AuditRecord
 	for _, shard := range shards {
-		if records, err = auditShard(ctx, core, shard, room, limit, records); err != nil {
-			return nil, false, err
+		for after, before := uint64(0), uint64(1); after != before; { // the whole log, whose length is limited
+			page, err := core.Audit(ctx, &rpc.AuditRequest{After: after, Limit: pageAudit, Shard: shard})
+			if err != nil {
+				return nil, false, err
+			}
+			before = after
+			for _, r := range page.GetRecords() {
+				if after = max(after, r.GetIndex()); q.matches(r) {
+					r.Shard, kept = shard, append(kept, r)
+				}
+			}
+			slices.SortStableFunc(kept, func(a, b *rpc.AuditRecord) int { return cmp.Compare(a.GetTimeMs(), b.GetTimeMs()) })
+			if older := startOfMillisecond(kept, len(kept)-q.Limit); older > 0 {
+				kept, more = slices.Delete(kept, 0, older), true
+			}
 		}
 	}
-	slices.SortStableFunc(records, func(a, b Audit) int { return a.Time.Compare(b.Time) })
-	left := len(records) - min(limit, len(records))
-	return records[left:], left > 0, nil
+	from := max(len(kept)-q.Limit, 0)
+	if q.Paged && from > 0 { // the limit falls within the oldest millisecond
+		from = max(slices.IndexFunc(kept, func(r *rpc.AuditRecord) bool { return r.GetTimeMs() != kept[0].GetTimeMs() }), 0)
+	}
+	records = []Audit{}
+	for _, r := range kept[from:] {
+		records = append(records, Audit{
+			Time: time.UnixMilli(r.GetTimeMs()).UTC(), TimeMS: r.GetTimeMs(), Shard: r.GetShard(), Index: r.GetIndex(),
+			Actor: r.GetActor(), Action: r.GetAction(), Detail: r.GetDetail(), Summary: summary(r),
+		})
+	}
+	return records, more || from > 0, nil
 }
 
-// auditShard adds the records of one shard. It reads the whole log, whose length is
-// limited. It keeps only limit + 1 of the newest records; the additional one shows
-// that there are more.
-func auditShard(ctx context.Context, core rpc.OperatorClient, shard uint32, room string, limit int, records []Audit) ([]Audit, error) {
-	var own []Audit
-	for after := uint64(0); ; {
-		page, err := core.Audit(ctx, &rpc.AuditRequest{After: after, Limit: pageAudit, Shard: shard})
-		if err != nil {
-			return nil, err
-		}
-		before := after
-		for _, r := range page.GetRecords() {
-			after = max(after, r.GetIndex())
-			a := Audit{
-				Time: time.UnixMilli(r.GetTimeMs()).UTC(), Shard: shard, Index: r.GetIndex(),
-				Actor: r.GetActor(), Action: r.GetAction(), Detail: r.GetDetail(),
-			}
-			if room == "" || a.about(room) {
-				own = append(own, a)
-			}
-		}
-		if extra := len(own) - limit - 1; extra > 0 {
-			own = slices.Delete(own, 0, extra)
-		}
-		if after == before {
-			slices.SortFunc(own, func(a, b Audit) int { return cmp.Compare(a.Index, b.Index) })
-			return append(records, own...), nil
-		}
+// startOfMillisecond returns the place of the first record that has the time of record i.
+func startOfMillisecond(records []*rpc.AuditRecord, i int) int {
+	for i > 0 && i < len(records) && records[i-1].GetTimeMs() == records[i].GetTimeMs() {
+		i--
 	}
+	return i
+}
+
+// shortActor returns the person behind an actor, or else the name of the process.
+func shortActor(actor string) string {
+	actor, _, _ = strings.Cut(actor, ", who ") // a decision about the level
+	rest, ok := strings.CutPrefix(actor, "spiffe://barrage/")
+	if !ok {
+		return actor
+	}
+	parts := strings.SplitN(rest, "/", 4) // cluster, role, name and person
+	return parts[len(parts)-1]
 }

@@ -4,30 +4,37 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 type auditOptions struct {
 	limitOptions `yaml:",inline"`
 
-	Room string `yaml:"room" value:"ROOM" help:"show only the records about this room"`
+	Room   string `yaml:"room" value:"ROOM" help:"show only the records about this room"`
+	User   string `yaml:"user" value:"USER" help:"show only the records about this user"`
+	Actor  string `yaml:"actor" value:"NAME" help:"show only what this person or process did"`
+	Action string `yaml:"action" value:"ACTION" help:"show only this action, such as ban"`
 }
 
 // audit merges the audit logs of control and of the shards, by time. With --room it
 // only asks the shard of that room.
 func audit(ctx context.Context, c operator.Call, o *auditOptions) error {
-	if o.Room != "" {
-		if _, err := protocol.CanonicalRoom(o.Room); err != nil {
-			return &ops.UsageError{Err: err}
-		}
+	q := view.AuditQuery{Room: o.Room, User: o.User, Actor: o.Actor, Actions: strings.Fields(o.Action), Limit: int(o.Limit)}
+	if err := q.Check(); err != nil {
+		return &ops.UsageError{Err: err}
 	}
-	records, more, err := view.ReadAudit(ctx, c.Core, o.Room, int(o.Limit))
+	status, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	records, more, err := view.ReadAudit(ctx, c.Core, status.GetState(), q)
 	if err != nil {
 		return err
 	}

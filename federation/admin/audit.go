@@ -1,0 +1,45 @@
+package admin
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
+)
+
+type auditIn struct {
+	Room     string   `query:"room" doc:"only return records about this room"`
+	User     string   `query:"user" doc:"only those about this user"`
+	Actor    string   `query:"actor" doc:"only those of this person or process"`
+	Actions  []string `query:"action" doc:"only those with one of these actions, such as ban"`
+	BeforeMS uint64   `query:"before_ms" doc:"only earlier ones; for the next page, give time_ms of the oldest record"`
+	Limit    uint32   `query:"limit" doc:"100 unless given, 500 at most; the records of one millisecond stay together"`
+}
+
+type auditPage struct {
+	Records []view.Audit `json:"records"`
+	More    bool         `json:"more" doc:"there are older ones"`
+}
+
+func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
+	q := view.AuditQuery{
+		Room: in.Room, User: in.User, Actor: in.Actor, Actions: slices.DeleteFunc(in.Actions, func(action string) bool { return action == "" }),
+		BeforeMS: int64(min(in.BeforeMS, math.MaxInt64)), Limit: int(page(in.Limit)), Paged: true,
+	}
+	if err := q.Check(); err != nil {
+		return nil, err
+	}
+	if err := rest.CheckMilliseconds("before_ms", q.BeforeMS); err != nil {
+		return nil, err
+	}
+	s := a.cluster.Latest() // placements never change
+	if len(s.State.GetPlacements()) == 0 {
+		if s = a.cluster.Refresh(ctx); s.Err != nil {
+			return nil, noStatus(s)
+		}
+	}
+	records, more, err := view.ReadAudit(ctx, a.core, s.State, q)
+	return &auditPage{records, more}, err
+}
