@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/barrage-im/barrage/edge-node/activity"
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/api"
 	"github.com/barrage-im/barrage/edge-node/auth"
@@ -76,7 +77,7 @@ type Edge struct {
 	once       sync.Once
 
 	outage    *outage.Switch
-	cancel    context.CancelFunc // stops the goroutines that follow drills and sweep; nil until they have started
+	cancel    context.CancelFunc // stops the goroutines that follow drills, sweep and report; nil until they have started
 	following sync.WaitGroup
 }
 
@@ -259,6 +260,9 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		e.outage.Follow(life, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
 	e.following.Go(func() { e.sweep(life) })
+	figures := e.rooms.Activity()
+	figures.Clients, figures.Delivered = e.sessions.Count, e.hub.Deliveries()
+	e.following.Go(func() { activity.Run(life, figures, e.core.ReportActivity) })
 	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
 	return e, nil
 }

@@ -70,6 +70,9 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_SetAnnouncement_FullMethodName:  {pki.Federation},
 	rpc.Operator_DropAnnouncement_FullMethodName: {pki.Federation},
 
+	rpc.Activity_Report_FullMethodName: {pki.Edge},
+	rpc.Activity_Read_FullMethodName:   {pki.Operator, pki.Federation},
+
 	rpc.Backups_Take_FullMethodName:    {pki.Operator, pki.Backup},
 	rpc.Backups_Confirm_FullMethodName: {pki.Operator, pki.Backup},
 

@@ -19,7 +19,7 @@ import (
 )
 
 func TestEveryMethodHasItsRoles(t *testing.T) {
-	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc} {
+	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc, rpc.Activity_ServiceDesc} {
 		for _, m := range d.Methods {
 			if method := "/" + d.ServiceName + "/" + m.MethodName; len(allowed[method]) == 0 {
 				t.Errorf("no role may call %s", method)
@@ -27,7 +27,7 @@ func TestEveryMethodHasItsRoles(t *testing.T) {
 		}
 	}
 	for m, roles := range allowed {
-		if slices.Contains(roles, pki.Edge) && !strings.HasPrefix(m, "/barrage.rpc.v1.Core/") {
+		if slices.Contains(roles, pki.Edge) && !strings.HasPrefix(m, "/barrage.rpc.v1.Core/") && m != rpc.Activity_Report_FullMethodName {
 			t.Errorf("an edge may call %s", m)
 		}
 	}

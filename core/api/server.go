@@ -87,6 +87,7 @@ type Server struct {
 	clocks   *duty.Clocks
 	tables   *duty.Tables
 	networks *networks.Store
+	activity *activityService
 
 	shares atomic.Pointer[share.Table] // nil until followShares has run
 
@@ -135,12 +136,14 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		Head:       s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
 	}, s.shards, reg)
 	s.events = events.NewServer(s.ctx, s.shards, reg)
+	s.activity = newActivityService(s)
 
 	rpc.RegisterCoreServer(s.port, coreService{s: s})
 	rpc.RegisterPeerServer(s.port, peerService{s: s})
 	rpc.RegisterOperatorServer(s.port, operatorService{s: s})
 	rpc.RegisterEventsServer(s.port, eventsService{s: s})
 	rpc.RegisterBackupsServer(s.port, backupService{s: s})
+	rpc.RegisterActivityServer(s.port, s.activity)
 	return s, nil
 }
 
@@ -211,6 +214,7 @@ func (s *Server) applied(shard uint32, _ uint64, effects any) {
 		s.feeds.Applied(shard, e)
 		s.tracing.Applied(shard, e)
 		s.events.Applied(shard, e)
+		s.activity.rooms[shard].Applied(e)
 	}
 }
 

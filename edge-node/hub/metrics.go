@@ -22,6 +22,9 @@ type metrics struct {
 	sanctions  *prometheus.CounterVec
 }
 
+// Deliveries returns the counter of the messages that were sent to members.
+func (h *Hub) Deliveries() prometheus.Counter { return h.met.deliveries }
+
 func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: "barrage_edge_" + name, Help: help})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/cluster"
+	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -33,8 +34,9 @@ const (
 
 // Cluster is the cluster that the API shows and changes.
 type Cluster interface {
-	Latest() cluster.Status                     // the last known status
-	Refresh(ctx context.Context) cluster.Status // reads the status from core first
+	Latest() cluster.Status                        // the last known status
+	Refresh(ctx context.Context) cluster.Status    // reads the status from core first
+	Activity(ctx context.Context) *region.Activity // nil: nothing is known yet
 }
 
 // Options are the dependencies of the API.

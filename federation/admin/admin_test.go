@@ -61,6 +61,8 @@ func (c *fakeCore) Latest() cluster.Status {
 
 func (c *fakeCore) Refresh(context.Context) cluster.Status { return c.Latest() }
 
+func (c *fakeCore) Activity(context.Context) *region.Activity { return nil }
+
 func (c *fakeCore) SetRegion(ctx context.Context, p *rpc.PutRegion, _ ...grpc.CallOption) (*rpc.ControlResult, error) {
 	if c.answer.GetCode() != 0 {
 		return c.answer, nil

@@ -39,6 +39,7 @@ func describe(routes []route) ([]byte, error) {
 			"gone":     {protocol.GoneRetracted, protocol.GoneWithheld},
 			"state":    {rpc.RegionActive, rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost},
 			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoMajority},
+			"health":   {region.Healthy, region.Degraded, region.Down, region.Unknown},
 			"part":     drillParts,
 			"mode":     {bundle.Enforce, bundle.Report},
 			"event":    webhook.EventTypes(),

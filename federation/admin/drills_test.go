@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/federation/cluster"
+	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -29,3 +30,5 @@ func TestDrillsWhileANodeIsOffTheNetwork(t *testing.T) {
 		t.Errorf("a drill before the node is back: %v", err)
 	}
 }
+
+func (fixedStatus) Activity(context.Context) *region.Activity { return nil }

@@ -18,6 +18,7 @@ func (a *API) table() []route {
 		op(access.Public, "GET /v1/endpoints", "Where clients should connect, the best first. For clients; needs no token.", a.endpoints),
 		op(access.Viewer, "GET /v1/me", "The user and role of your token.", a.me),
 
+		op(access.Viewer, "GET /v1/activity", "Live figures: the health and traffic of each region, its edges, and the busiest rooms. An unknown figure is null.", a.activity),
 		op(access.Viewer, "GET /v1/regions", "All regions: state, sessions, leaders, and reasons not to drain them.", a.listRegions),
 		op(access.Viewer, "GET /v1/regions/{region}", "One region.", a.showRegion),
 		op(access.Operator, "POST /v1/regions/{region}/drain", "Move the region's clients and leaders to other regions. When none are left, the region is drained.", a.drain),

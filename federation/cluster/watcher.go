@@ -50,6 +50,8 @@ type Watcher struct {
 
 	turn   chan struct{} // cap 1: only one reading at a time, so that an older status never replaces a newer one
 	latest atomic.Pointer[Status]
+
+	activity lastActivity
 }
 
 // errNothing is the state before the first reading.

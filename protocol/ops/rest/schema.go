@@ -129,6 +129,9 @@ func (s *schemas) field(f reflect.StructField, as use) object {
 	if doc := f.Tag.Get("doc"); doc != "" && described["$ref"] == nil {
 		described["description"] = doc
 	}
+	if _, always := jsonName(f); always && as == inAnswer && f.Type.Kind() == reflect.Pointer && described["$ref"] == nil {
+		described["nullable"] = true
+	}
 	if f.Tag.Get("enum") != "" {
 		value := described
 		if items, ok := described["items"].(object); ok {

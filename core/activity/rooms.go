@@ -1,0 +1,93 @@
+package activity
+
+import (
+	"sync"
+
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// windowMS is the length of a window. A rate covers the current window and the one before it.
+	windowMS = 3000
+	// maxCounted bounds the rooms in a window. A room that has more than 1/maxCounted of its shard's messages is
+	// always among them.
+	maxCounted = 256
+)
+
+// Rooms finds the busiest rooms of one shard in bounded memory, with the summary of Misra and Gries. It goes by the
+// shard's time, so a replica that catches up counts old messages as old. The zero value is ready to use.
+type Rooms struct {
+	mu              sync.Mutex // guards the fields below
+	window          int64      // number of the current one
+	current, before map[string]tally
+}
+
+type tally struct {
+	messages uint64 // since the room entered the window
+	weight   uint64 // falls when there is no place for another room; at 0 this one leaves
+}
+
+// Applied counts the messages of a log entry. It takes constant time for each message, on average.
+func (r *Rooms) Applied(e *room.Effects) {
+	if len(e.Blocks) == 0 {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.advance(e.Time)
+	for i := range e.Blocks {
+		b := &e.Blocks[i]
+		if protocol.IsFeed(b.Room) {
+			continue
+		}
+		if t, known := r.current[b.Room]; known || len(r.current) < maxCounted || r.makePlace(uint64(b.Count)) {
+			r.current[b.Room] = tally{t.messages + uint64(b.Count), t.weight + uint64(b.Count)}
+		}
+	}
+}
+
+// makePlace lowers all weights for the sake of a room with n messages, and reports whether a room has left.
+func (r *Rooms) makePlace(n uint64) bool {
+	for _, t := range r.current {
+		n = min(n, t.weight)
+	}
+	for name, t := range r.current {
+		if t.weight -= n; t.weight == 0 {
+			delete(r.current, name)
+		} else {
+			r.current[name] = t
+		}
+	}
+	return len(r.current) < maxCounted
+}
+
+func (r *Rooms) advance(nowMS int64) {
+	if r.current == nil {
+		r.current, r.before = map[string]tally{}, map[string]tally{}
+	}
+	for range min(nowMS/windowMS-r.window, 2) {
+		r.current, r.before = r.before, r.current
+		clear(r.current)
+	}
+	r.window = max(r.window, nowMS/windowMS)
+}
+
+// Busiest returns the busiest rooms at the shard's time nowMS, without their members.
+func (r *Rooms) Busiest(nowMS int64) []*rpc.RoomActivity {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.advance(nowMS)
+	seconds := float64(windowMS+max(nowMS-r.window*windowMS, 0)) / 1000
+	var all []*rpc.RoomActivity
+	for name, t := range r.current {
+		all = append(all, &rpc.RoomActivity{Room: name, MessagesPerS: float64(t.messages+r.before[name].messages) / seconds})
+	}
+	for name, t := range r.before {
+		if _, listed := r.current[name]; !listed {
+			all = append(all, &rpc.RoomActivity{Room: name, MessagesPerS: float64(t.messages) / seconds})
+		}
+	}
+	return rpc.Busiest(all)
+}

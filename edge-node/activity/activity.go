@@ -1,0 +1,118 @@
+// Package activity reports an edge's live figures to its core node, for the console. It reads the
+// metrics that the edge has anyway, so it adds no work to a message.
+package activity
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// latencySamples is how many intervals the latency covers. In one, a quiet edge has too few
+	// publishes for a percentile.
+	latencySamples = 5
+	// retryEvery is the time between two reports while the edge has no core node. An edge that
+	// attaches must not look silent.
+	retryEvery = 250 * time.Millisecond
+)
+
+// Sources are the metrics that a report is made from.
+type Sources struct {
+	Clients   func() int
+	Published prometheus.Counter
+	Delivered prometheus.Counter
+	Panics    prometheus.Counter
+	Refused   *prometheus.CounterVec // by the names of the codes
+	Latency   prometheus.Histogram   // in seconds
+}
+
+// A sample has the values of the sources at one moment.
+type sample struct {
+	at                                    time.Time
+	published, delivered, errors, refused float64
+	latency                               *dto.Histogram
+}
+
+// Run sends a report every rpc.ActivityEvery, until ctx ends. A report that fails is dropped: the
+// edge logs the loss of its core node elsewhere.
+func Run(ctx context.Context, from Sources, send func(context.Context, *rpc.EdgeActivity) error) {
+	samples := []sample{from.sample()}
+	for wait := retryEvery; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		now := from.sample()
+		report := now.since(samples[len(samples)-1])
+		report.Clients, report.Latency = uint32(from.Clients()), buckets(now.latency, samples[0].latency)
+		samples = append(samples[max(0, len(samples)+1-latencySamples):], now)
+
+		call, cancel := context.WithTimeout(ctx, rpc.ActivityEvery)
+		err := send(call, report)
+		cancel()
+		if wait = rpc.ActivityEvery; errors.Is(err, &protocol.Error{Code: protocol.Unavailable}) {
+			wait = retryEvery
+		}
+	}
+}
+
+func (s Sources) sample() sample {
+	out := sample{
+		at: time.Now(), published: value(s.Published), delivered: value(s.Delivered), errors: value(s.Panics),
+		latency: read(s.Latency).GetHistogram(),
+	}
+	for _, code := range protocol.Codes() {
+		switch code { //nolint:exhaustive // the others are refusals by rules and limits
+		case protocol.Overloaded, protocol.Unavailable, protocol.Timeout, protocol.KeysFull, protocol.DiskFull, protocol.Corrupt, protocol.Unchecked:
+			out.errors += value(s.Refused.WithLabelValues(code.Name()))
+		case protocol.OK, protocol.Draining, protocol.SettingsChanged: // the client sends it again at once
+		default:
+			if code < protocol.Fenced {
+				out.refused += value(s.Refused.WithLabelValues(code.Name()))
+			}
+		}
+	}
+	return out
+}
+
+func (s sample) since(before sample) *rpc.EdgeActivity {
+	seconds := s.at.Sub(before.at).Seconds()
+	return &rpc.EdgeActivity{
+		PublishedPerS: (s.published - before.published) / seconds, DeliveredPerS: (s.delivered - before.delivered) / seconds,
+		ErrorsPerS: (s.errors - before.errors) / seconds, RefusedPerS: (s.refused - before.refused) / seconds,
+	}
+}
+
+// buckets returns what a histogram has gained. Prometheus counts everything up to a bound, and
+// leaves out the bucket without one.
+func buckets(now, before *dto.Histogram) (out []*rpc.LatencyBucket) {
+	var fromMS float64
+	var below uint64
+	add := func(toMS float64, upTo uint64) {
+		if upTo > below {
+			out = append(out, &rpc.LatencyBucket{FromMs: fromMS, ToMs: toMS, Count: upTo - below})
+		}
+		fromMS, below = toMS, upTo
+	}
+	for i, b := range now.GetBucket() {
+		add(b.GetUpperBound()*1000, b.GetCumulativeCount()-before.GetBucket()[i].GetCumulativeCount())
+	}
+	add(fromMS, now.GetSampleCount()-before.GetSampleCount())
+	return out
+}
+
+func value(c prometheus.Counter) float64 { return read(c).GetCounter().GetValue() }
+
+func read(m prometheus.Metric) *dto.Metric {
+	out := &dto.Metric{}
+	_ = m.Write(out) // counters and histograms never fail
+	return out
+}

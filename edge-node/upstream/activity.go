@@ -1,0 +1,19 @@
+package upstream
+
+import (
+	"context"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// ReportActivity gives the core node this edge's live figures. An older node answers codes.Unimplemented.
+func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) error {
+	l := c.reading()
+	if l == nil {
+		return unavailable()
+	}
+	defer l.conn.release()
+	figures.Incarnation, figures.Name, figures.Region = c.cfg.Incarnation, c.cfg.Edge, c.cfg.Region
+	_, err := rpc.NewActivityClient(l.conn).Report(ctx, figures)
+	return err
+}

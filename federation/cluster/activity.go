@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survey"
+)
+
+const (
+	// activityTimeout is how long a node may take to send its figures: two round trips across the world.
+	activityTimeout = 800 * time.Millisecond
+	// activityShared is how long callers get the same figures, so that many consoles cost no more than one.
+	activityShared = 500 * time.Millisecond
+	// statusStale is the age from which a status says nothing about health. A reading that has to
+	// leave one node and wait for another takes less.
+	statusStale = lookEvery + 2*readTimeout
+)
+
+// lastActivity is the newest answer of Watcher.Activity.
+type lastActivity struct {
+	mu      sync.Mutex // guards the fields below, and is held while the nodes are asked
+	figures *region.Activity
+	at      time.Time
+}
+
+// Activity returns the live figures of the cluster, or nil if no status is known yet. It asks
+// every node itself, so one that is cut off hides no other. The result is shared and read only.
+func (w *Watcher) Activity(ctx context.Context) *region.Activity {
+	last := &w.activity
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	s, began := w.Latest(), time.Now()
+	if s.View == nil || began.Sub(last.at) < activityShared {
+		return last.figures
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), activityTimeout) // other callers get the answer too
+	defer cancel()
+	nodes := w.nodes.activity(ctx, s.State.GetNodes())
+	answered := false
+	for id, r := range nodes {
+		r.Problems = survey.Problems(survey.Node(s.Answer.GetNodes(), id))
+		nodes[id], answered = r, answered || r.Figures != nil || r.Old
+	}
+	lost := s.Err
+	if lost == nil && (!answered || began.Sub(s.At) > statusStale) {
+		lost = errors.New("no core node answers in time")
+	}
+	last.figures, last.at = s.View.Activity(s.State, nodes, lost), time.Now()
+	last.figures.TimeMS = began.UnixMilli()
+	return last.figures
+}
+
+// activity asks all members for their figures at the same time.
+func (n *Nodes) activity(ctx context.Context, members []*rpc.Node) map[string]region.Reading {
+	conns, readings := *n.conns.Load(), map[string]region.Reading{}
+	var mu sync.Mutex // guards readings
+	var wg sync.WaitGroup
+	for _, m := range members {
+		i := slices.IndexFunc(conns, func(c *grpc.ClientConn) bool { return c.Target() == scheme+m.GetAddress() })
+		if i < 0 || m.GetRemoved() {
+			continue
+		}
+		wg.Go(func() {
+			figures, err := rpc.NewActivityClient(conns[i]).Read(ctx, &rpc.ActivityRequest{})
+			mu.Lock()
+			defer mu.Unlock()
+			readings[m.GetId()] = region.Reading{Figures: figures, Old: status.Code(err) == codes.Unimplemented}
+		})
+	}
+	wg.Wait()
+	return readings
+}

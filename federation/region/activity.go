@@ -1,0 +1,216 @@
+package region
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// The health of a region.
+const (
+	Healthy  = "healthy"
+	Degraded = "degraded"
+	Down     = "down"
+	Unknown  = "unknown"
+)
+
+// errorShare is the share of failures among a region's publishes from which it is degraded.
+const errorShare = 0.01
+
+// Activity is what a cluster is doing now. A figure that is not known is nil.
+type Activity struct {
+	TimeMS  int64            `json:"time_ms" doc:"when the core nodes were asked"`
+	Regions []RegionActivity `json:"regions"`
+	Edges   []EdgeActivity   `json:"edges" doc:"those that have reported in the last 5 s"`
+	Rooms   []RoomActivity   `json:"rooms" doc:"the 20 busiest of the last 3 to 6 s, without moderation feeds"`
+}
+
+// RegionActivity is the health of a region, and the sum of its edges' figures.
+type RegionActivity struct { //nolint:revive // Activity is that of the whole cluster
+	Name      string   `json:"name"`
+	Health    string   `json:"health" enum:"health" doc:"down: none of its core nodes and edges can be reached; unknown: no core node answers"`
+	Problems  []string `json:"problems"`
+	Edges     int      `json:"edges" doc:"that have reported in the last 5 s"`
+	Clients   *uint64  `json:"clients"`
+	Published *float64 `json:"published_per_s"`
+	Delivered *float64 `json:"delivered_per_s"`
+	Errors    *float64 `json:"errors_per_s" doc:"commands that failed in the service, such as timeouts"`
+	Refused   *float64 `json:"refused_per_s" doc:"commands that rules and limits refused"`
+	P50       *float64 `json:"latency_p50_ms" doc:"from a publish to its acknowledgement, over the last 10 s; estimated from buckets"`
+	P99       *float64 `json:"latency_p99_ms"`
+}
+
+// EdgeActivity is the newest report of an edge.
+type EdgeActivity struct {
+	Name      string  `json:"name"`
+	Region    string  `json:"region"`
+	Clients   uint32  `json:"clients"`
+	Published float64 `json:"published_per_s"`
+	AgeMS     uint32  `json:"age_ms" doc:"of the report"`
+}
+
+// RoomActivity is a busy room.
+type RoomActivity struct {
+	Room     string  `json:"room"`
+	Messages float64 `json:"messages_per_s"`
+	Members  uint64  `json:"members"`
+}
+
+// A Reading is what is known of one core node.
+type Reading struct {
+	Figures  *rpc.NodeActivity // nil: it has not sent any
+	Old      bool              // its version has no figures
+	Problems string            // from its status
+}
+
+// Activity combines the view with the readings of its nodes, by their ids. lost says why the view
+// may be out of date; nil if it is not.
+func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost error) *Activity {
+	out := &Activity{Regions: []RegionActivity{}, Edges: []EdgeActivity{}, Rooms: []RoomActivity{}}
+	reports, rooms := map[uint64]*rpc.EdgeActivity{}, map[string]*rpc.RoomActivity{}
+	someOld := false
+	for _, r := range v.Regions {
+		for _, n := range r.Nodes {
+			reading := nodes[n.ID]
+			someOld = someOld || reading.Old
+			if lost != nil || cutOff(n, reading) {
+				continue
+			}
+			for _, e := range reading.Figures.GetEdges() { // an edge that has changed its node is known to both
+				if known := reports[e.GetIncarnation()]; known == nil || e.GetAgeMs() < known.GetAgeMs() {
+					reports[e.GetIncarnation()] = e
+				}
+			}
+			for _, room := range reading.Figures.GetRooms() { // a replica that lags counts too few
+				if room.GetMessagesPerS() > rooms[room.GetRoom()].GetMessagesPerS() {
+					rooms[room.GetRoom()] = room
+				}
+			}
+		}
+	}
+	for _, r := range v.Regions {
+		one := RegionActivity{Name: r.Name, Health: Unknown}
+		if lost != nil {
+			one.Problems = []string{lost.Error()}
+		} else {
+			one.judge(&r, state.GetEdges(), nodes, reports, someOld)
+		}
+		out.Regions = append(out.Regions, one)
+	}
+	for _, e := range reports {
+		out.Edges = append(out.Edges, EdgeActivity{e.GetName(), e.GetRegion(), e.GetClients(), rounded(e.GetPublishedPerS()), e.GetAgeMs()})
+	}
+	slices.SortFunc(out.Edges, func(a, b EdgeActivity) int {
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name))
+	})
+	for _, r := range rpc.Busiest(slices.Collect(maps.Values(rooms))) {
+		out.Rooms = append(out.Rooms, RoomActivity{r.GetRoom(), rounded(r.GetMessagesPerS()), r.GetMembers()})
+	}
+	return out
+}
+
+// cutOff reports whether a node takes no part in the cluster. A node that serves its edges does,
+// even if the link to the one that gave the status is cut.
+func cutOff(n Node, r Reading) bool {
+	return !n.Reachable && (r.Figures == nil || r.Figures.GetProblem() != "")
+}
+
+// judge sets the health and the figures of a region. During an upgrade (someOld), an edge may
+// be silent only because its core node takes no reports.
+func (a *RegionActivity) judge(r *Region, edges []*rpc.Edge, nodes map[string]Reading, reports map[uint64]*rpc.EdgeActivity, someOld bool) {
+	a.Problems = []string{}
+	problem := func(format string, args ...any) { a.Problems = append(a.Problems, fmt.Sprintf(format, args...)) }
+	nodesUp := 0
+	for _, n := range r.Nodes {
+		switch reading := nodes[n.ID]; {
+		case cutOff(n, reading):
+			problem("core node %s cannot be reached", n.ID)
+			continue
+		case !n.Reachable:
+			problem("core node %s cannot be reached from some other nodes", n.ID)
+		case reading.Problems != "":
+			problem("core node %s: %s", n.ID, reading.Problems)
+		}
+		nodesUp++
+	}
+	silent, old := 0, 0
+	for _, e := range edges {
+		switch {
+		case e.GetRegion() != r.Name, reports[e.GetIncarnation()] != nil:
+		case someOld || rpc.EdgeLevel(e) < rpc.LevelSettings:
+			old++
+		default:
+			silent++
+			problem("edge %s does not report", e.GetName())
+		}
+	}
+	own := slices.DeleteFunc(slices.Collect(maps.Values(reports)), func(e *rpc.EdgeActivity) bool { return e.GetRegion() != r.Name })
+	a.Edges = len(own)
+	if nodesUp == 0 && len(own) == 0 && (len(r.Nodes) > 0 || old == 0) {
+		if a.Health = Down; len(a.Problems) == 0 {
+			problem("it has no core node and no edge")
+		}
+		return
+	}
+	if old == 0 && (len(own) > 0 || silent == 0) {
+		a.sum(own)
+		if *a.Errors > errorShare*(*a.Published+*a.Errors) {
+			problem("%g commands fail each second", *a.Errors)
+		}
+	}
+	if a.Health = Healthy; len(a.Problems) > 0 {
+		a.Health = Degraded
+	}
+	if old > 0 {
+		problem("its figures are unknown until all edges and core nodes are upgraded")
+	}
+}
+
+func (a *RegionActivity) sum(edges []*rpc.EdgeActivity) {
+	total := func(of func(*rpc.EdgeActivity) float64) *float64 {
+		sum := 0.0
+		for _, e := range edges {
+			sum += of(e)
+		}
+		return new(rounded(sum))
+	}
+	a.Published, a.Delivered = total((*rpc.EdgeActivity).GetPublishedPerS), total((*rpc.EdgeActivity).GetDeliveredPerS)
+	a.Errors, a.Refused = total((*rpc.EdgeActivity).GetErrorsPerS), total((*rpc.EdgeActivity).GetRefusedPerS)
+	var clients uint64
+	counts := map[[2]float64]uint64{} // by a bucket's bounds
+	for _, e := range edges {
+		clients += uint64(e.GetClients())
+		for _, b := range e.GetLatency() {
+			counts[[2]float64{b.GetFromMs(), b.GetToMs()}] += b.GetCount()
+		}
+	}
+	a.Clients, a.P50, a.P99 = &clients, quantile(counts, 0.5), quantile(counts, 0.99)
+}
+
+// quantile interpolates within a bucket, as Prometheus does. It returns nil if nothing was counted.
+func quantile(counts map[[2]float64]uint64, q float64) *float64 {
+	rank := 0.0
+	for _, n := range counts {
+		rank += q * float64(n)
+	}
+	for _, bounds := range slices.SortedFunc(maps.Keys(counts), func(a, b [2]float64) int { return slices.Compare(a[:], b[:]) }) {
+		n := float64(counts[bounds])
+		if n > 0 && rank <= n {
+			return new(rounded(bounds[0] + (bounds[1]-bounds[0])*rank/n))
+		}
+		rank -= n
+	}
+	return nil
+}
+
+// rounded returns x with two decimals. JSON has no NaN and no infinity, so they become 0.
+func rounded(x float64) float64 {
+	if x = math.Round(x*100) / 100; math.IsNaN(x) || math.IsInf(x, 0) {
+		return 0
+	}
+	return x
+}
