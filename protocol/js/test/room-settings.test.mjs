@@ -146,7 +146,9 @@ test("two moderators work on one queue, and the first decision stays", async (t)
     ["gone", "sent"],
   );
   const [latest] = await all(mia.review({ state: "decided" }));
-  assert.deepEqual([latest.decision.reason, latest.message.gone, mia.state.review.waiting], ["rules", "retracted", 0]);
+  assert.deepEqual([latest.decision.reason, latest.message.text, mia.state.review.waiting], ["rules", "rude", 0]);
+  await mia.moderate({ action: "purge", user: "sue" });
+  assert.equal((await all(mia.review({ state: "decided" })))[0].message.gone, "retracted");
   await assert.rejects(all(ada.review()), { code: "forbidden" });
 });
 

@@ -1,6 +1,6 @@
 // Retractions and purges on the fake server.
 import type { Moderate } from "../frames.js";
-import type { Room, User } from "./room.js";
+import type { Queued, Room, User } from "./room.js";
 import type { Service } from "./service.js";
 
 /** Returns the seq of the retraction, or 0 if the message does not exist. */
@@ -8,7 +8,8 @@ export function retract(service: Service, room: Room, seq: number, by: User, rea
   if (!room.tombstone(seq)) return 0;
   const result = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq });
   service.deliver(room, [result]);
-  dropCopies(service, room);
+  const reports = room.log[seq - room.first]?.sender === by.id ? [] : room.queue.filter(({ item }) => item.message?.seq === seq);
+  settle(service, room, reports, by);
   return result.seq ?? 0;
 }
 
@@ -18,18 +19,18 @@ export function purge(service: Service, room: Room, { user, seq, reason = "" }: 
   for (const m of room.log) if (m.sender === user) room.tombstone(m.seq!, false);
   const result = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq || next, purge: user });
   service.deliver(room, [result]);
-  dropCopies(service, room);
+  const queued = room.queue.filter(({ item }) => item.message?.sender === user);
+  for (const { item } of queued) item.message = { seq: item.message?.seq, sender: user, gone: "retracted" };
+  settle(service, room, queued, by);
   return next;
 }
 
-/** The pin and the review queue keep no copy of a retracted message. */
-function dropCopies(service: Service, room: Room): void {
-  const isRetracted = (seq = 0) => !!room.log[seq - room.first]?.gone;
+/** Removes a pin whose message is gone, and denies those of the items that wait. */
+function settle(service: Service, room: Room, items: Queued[], by: User): void {
   const { pinned, version = 0, ...settings } = room.settings;
-  const unpins = isRetracted(pinned?.seq);
+  const unpins = !!room.log[(pinned?.seq ?? 0) - room.first]?.gone;
   if (unpins) room.settings = { ...settings, version: version + 1 };
-  const items = room.queue.map(({ item }) => item).filter(({ message }) => !message?.gone && isRetracted(message?.seq));
-  for (const item of items) item.message = { seq: item.message?.seq, sender: item.message?.sender, gone: "retracted" };
+  for (const queued of items) if (queued.item.state === "waiting") room.decide(queued, "denied", by.id);
   room.queueVersion += items.length;
   if (unpins || items.length > 0) service.tellState(room);
 }

@@ -60,8 +60,7 @@ export function decide(service: Service, room: Room, user: User, { action, item:
   const { item, held } = queued;
   const state = action === "approve" ? "approved" : "denied";
   if (item.state === "waiting") {
-    Object.assign(item, { state, decided_by: user.id, decided_ms: Date.now(), decision_reason: reason });
-    queued.decision = service.next();
+    room.decide(queued, state, user.id, reason);
     if (held && state === "approved") {
       item.message = room.publish(held.author, held.publish, {});
       service.deliver(room, [item.message]);

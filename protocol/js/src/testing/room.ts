@@ -98,6 +98,11 @@ export class Room {
     return { waiting: this.queue.filter(({ item }) => item.state === "waiting").length, version: this.queueVersion };
   }
 
+  decide(queued: Queued, state: string, by: string, reason = ""): void {
+    Object.assign(queued.item, { state, decided_by: by, decided_ms: Date.now(), decision_reason: reason });
+    queued.decision = ++this.queueVersion;
+  }
+
   roleOf(user: string): Role {
     const role = this.roles.get(user) ?? "member";
     return role !== "owner" && this.settings.moderators?.includes(user) ? "moderator" : role;
