@@ -19,6 +19,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -59,14 +61,18 @@ type Verifier struct {
 	leeway  time.Duration
 	now     func() time.Time
 	refused *prometheus.CounterVec
+	ignored *prometheus.CounterVec
 
 	cache cache
 }
 
 type issuer struct {
 	audience []string
-	fixed    atomic.Pointer[[]keys.Key] // from files
-	remote   *remoteSet                 // nil: no key set URL
+	prefix   string
+	// These limit the log lines about claims that cannot be used.
+	badProfile, badTags rate.Sometimes
+	fixed               atomic.Pointer[[]keys.Key] // from files
+	remote              *remoteSet                 // nil: no key set URL
 }
 
 // New reads the key files and starts to fetch the key sets. Without a configured issuer,
@@ -89,7 +95,13 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 			Name: "barrage_auth_refused_total",
 			Help: "Tokens that were refused, by reason.",
 		}, []string{"reason"}),
+		ignored: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_auth_ignored_claims_total",
+			Help: "Accepted tokens of whose claim profile or tags a part was left out, by claim.",
+		}, []string{"claim"}),
 	}
+	v.ignored.WithLabelValues("profile")
+	v.ignored.WithLabelValues("tags")
 	for _, reason := range reasons {
 		v.refused.WithLabelValues(reason)
 	}
@@ -109,7 +121,8 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 		if err != nil {
 			return nil, err
 		}
-		i := &issuer{audience: c.Audience}
+		i := &issuer{audience: c.Audience, prefix: c.Prefix}
+		i.badProfile.Interval, i.badTags.Interval = complainEvery, complainEvery
 		i.fixed.Store(&fixed)
 		v.issuers[c.Issuer] = i
 	}
@@ -128,7 +141,12 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 }
 
 // Collector returns the verifier's metrics. The process has to register them.
-func (v *Verifier) Collector() prometheus.Collector { return v.refused }
+func (v *Verifier) Collector() prometheus.Collector {
+	return prometheus.CollectorFunc(func(to chan<- prometheus.Metric) {
+		v.refused.Collect(to)
+		v.ignored.Collect(to)
+	})
+}
 
 // Leeway returns how long a session may continue after its token has expired, because the
 // clocks of the issuer and the edge may differ by that much.
@@ -163,7 +181,7 @@ func (v *Verifier) Close() {
 // reasons lists those of all refusals, so that their counters start at 0.
 var reasons = []string{
 	"algorithm", "audience", "claims", "expired", "for_servers", "issuer", "keys_unavailable",
-	"malformed", "missing", "no_expiry", "not_yet", "signature", "too_large", "unknown_key",
+	"malformed", "missing", "no_expiry", "not_yet", "prefix", "signature", "too_large", "unknown_key",
 }
 
 // A refusal is the error for a token that is not accepted. Its reason is the label of the
@@ -253,10 +271,26 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, error) {
 	if err := from.checkAudience(c.Audience); err != nil {
 		return nil, err
 	}
+	return v.claimsOf(&c, from)
+}
+
+// claimsOf checks and converts the payload of a token whose signature is valid.
+func (v *Verifier) claimsOf(c *token.Payload, from *issuer) (*Claims, error) {
 	if err := c.Check(); err != nil {
 		return nil, refuse("claims", "the token's claims are invalid: %v", err)
 	}
-	claims := &Claims{User: c.Subject, Name: protocol.CleanName(c.Name), Rooms: c.Rooms, Service: c.Service || token.ForServers(c.Rooms)}
+	claims := &Claims{
+		User: c.Subject, Name: protocol.CleanName(c.Name), Rooms: c.Rooms, Service: c.Service || token.ForServers(c.Rooms),
+		Tags: c.Tags, Prefix: from.prefix,
+	}
+	if !claims.Reaches(c.Subject) {
+		return nil, refuse("prefix", "the token's issuer is confined to the prefix %q, so its user (sub) must begin with that", from.prefix)
+	}
+	v.noteIgnored(c, "profile", c.BadProfile, &from.badProfile)
+	v.noteIgnored(c, "tags", c.BadTags, &from.badTags)
+	if p := c.Profile.Wire(); p != nil {
+		claims.Profile, _ = proto.Marshal(p) // cannot fail: Check has found only ASCII
+	}
 	if c.ExpiresAt != nil {
 		claims.Expires = c.ExpiresAt.Time
 	}
@@ -264,6 +298,20 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, error) {
 		claims.Issued = c.IssuedAt.Time
 	}
 	return claims, nil
+}
+
+// complainEvery is the pause between log lines about one claim of one issuer.
+const complainEvery = 10 * time.Minute
+
+// noteIgnored counts and logs why a part of a claim was left out, if one was.
+func (v *Verifier) noteIgnored(c *token.Payload, claim string, why error, sometimes *rate.Sometimes) {
+	if why == nil {
+		return
+	}
+	v.ignored.WithLabelValues(claim).Inc()
+	sometimes.Do(func() {
+		v.log.Warn("accepted a token, but left out what cannot be used of one claim", "claim", claim, "reason", why, "issuer", c.Issuer, "user", c.Subject)
+	})
 }
 
 // keys returns the keys that may have signed the token.

@@ -80,10 +80,10 @@ func TestTheBodyOfACheck(t *testing.T) {
 		want string
 	}{
 		{
-			&rpc.CheckRequest{Room: "live:1", User: "ann", Name: "Ann", Key: "k", Kind: "text", Text: "hé", Data: []byte("{}"), Verdict: "flag", Region: "eu"},
-			`{"room":"live:1","user":"ann","name":"Ann","key":"k","kind":"text","text":"hé","data":"e30=","verdict":"flag","region":"eu","deadline_ms":5000}`,
+			&rpc.CheckRequest{Room: "live:1", User: "ann", Name: "Ann", Role: "member", Tags: []string{"sub"}, BackEnd: true, Key: "k", Kind: "text", Text: "hé", Data: []byte("{}"), Verdict: "flag", Region: "eu"},
+			`{"room":"live:1","user":"ann","name":"Ann","role":"member","tags":["sub"],"back_end":true,"key":"k","kind":"text","text":"hé","data":"e30=","verdict":"flag","region":"eu","deadline_ms":5000}`,
 		},
-		{&rpc.CheckRequest{}, `{"room":"","user":"","name":"","key":"","kind":"","text":"","data":"","verdict":"","region":"","deadline_ms":5000}`},
+		{&rpc.CheckRequest{}, `{"room":"","user":"","name":"","role":"","tags":[],"back_end":false,"key":"","kind":"","text":"","data":"","verdict":"","region":"","deadline_ms":5000}`},
 	} {
 		answered := make(chan bool, 1)
 		if !h.Ask(t.Context(), c.req, func(_ Answer, ok bool) { answered <- ok }) {

@@ -113,13 +113,13 @@ func (s *Session) refresh(id uint64, c *wire.Refresh) {
 		return
 	}
 	s.mu.Lock()
-	same := s.claims.User == claims.User
+	same := s.claims.User == claims.User && s.claims.Prefix == claims.Prefix
 	if same {
 		s.claims = claims
 	}
 	s.mu.Unlock()
 	if !same {
-		s.refuse(id, protocol.Errorf(protocol.TokenInvalid, "the new token is for another user; connect again instead"))
+		s.refuse(id, protocol.Errorf(protocol.TokenInvalid, "the new token is for another user, or its issuer has another prefix; connect again instead"))
 		return
 	}
 	if !claims.Expires.IsZero() {

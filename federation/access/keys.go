@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -27,7 +28,14 @@ func (c Config) all() []keys.Issuer { return keys.Issuers(c.Issuer, c.Issuers, f
 func (c Config) Configured() bool { return len(c.all()) > 0 }
 
 // Validate returns an error if the configuration cannot work.
-func (c Config) Validate() error { return keys.CheckIssuers(c.Issuer, c.Issuers, fetchEvery) }
+func (c Config) Validate() error {
+	for _, i := range c.all() {
+		if i.Prefix != "" {
+			return fmt.Errorf("issuer %q: prefix is only for edges; the admin API reaches all rooms, so remove the prefix or the issuer", i.Issuer)
+		}
+	}
+	return keys.CheckIssuers(c.Issuer, c.Issuers, fetchEvery)
+}
 
 // An issuer has the keys of one issuer of tokens.
 type issuer struct {

@@ -97,21 +97,22 @@ func (g *gate) publicKey() string { return filepath.Join(g.dir, fileTokenPub) }
 func (g *gate) ownToken() string  { return filepath.Join(g.dir, fileOwnToken) }
 
 func (g *gate) sign(user, name, role string, life time.Duration) (string, error) {
-	return g.signGrant(user, name, token.Grant{Pattern: "*", Role: role, Verbs: []string{token.Trace}}, life)
+	return g.signClaims(user, token.Claims{Name: name, Rooms: everywhere(role, token.Trace)}, life)
 }
 
-func (g *gate) signGrant(user, name string, grant token.Grant, life time.Duration) (string, error) {
+func everywhere(role string, verbs ...string) []token.Grant {
+	return []token.Grant{{Pattern: "*", Role: role, Verbs: verbs}}
+}
+
+func (g *gate) signClaims(user string, c token.Claims, life time.Duration) (string, error) {
 	now := time.Now()
-	return token.Sign(token.Claims{
-		RegisteredClaims: jwt.RegisteredClaims{Subject: user, IssuedAt: jwt.NewNumericDate(now), ExpiresAt: jwt.NewNumericDate(now.Add(life))},
-		Name:             name,
-		Rooms:            []token.Grant{grant},
-	}, token.EdDSA, g.key, "")
+	c.RegisteredClaims = jwt.RegisteredClaims{Subject: user, IssuedAt: jwt.NewNumericDate(now), ExpiresAt: jwt.NewNumericDate(now.Add(life))}
+	return token.Sign(c, token.EdDSA, g.key, "")
 }
 
 // signServer makes a token for the API for applications' servers, with all rights.
 func (g *gate) signServer() (string, error) {
-	return g.signGrant(serverUser, "", token.Grant{Pattern: "*", Role: protocol.RoleOwner, Verbs: token.ServerVerbs()}, serverLife)
+	return g.signClaims(serverUser, token.Claims{Rooms: everywhere(protocol.RoleOwner, token.ServerVerbs()...)}, serverLife)
 }
 
 // guard refuses requests without the access token, if one is required.
@@ -126,7 +127,7 @@ func (g *gate) guard(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// serveToken returns a token for the user, name and role in the query.
+// serveToken returns a token for the user, name, role, tags and profile in the query.
 func (g *gate) serveToken(w http.ResponseWriter, r *http.Request) {
 	query, role := r.URL.Query(), protocol.RoleMember
 	switch asked := query.Get("role"); asked {
@@ -141,7 +142,11 @@ func (g *gate) serveToken(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the parameter user is missing, as in /dev/token?user=ada&name=Ada", http.StatusBadRequest)
 		return
 	}
-	signed, err := g.sign(protocol.Canonical(query.Get("user")), query.Get("name"), role, visitorLife)
+	claims := token.Claims{Name: query.Get("name"), Rooms: everywhere(role, token.Trace), Tags: query["tag"]}
+	if p := (&token.Profile{Badges: query["badge"], Color: query.Get("color"), Avatar: query.Get("avatar")}); p.Wire() != nil {
+		claims.Profile = p
+	}
+	signed, err := g.signClaims(protocol.Canonical(query.Get("user")), claims, visitorLife)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return

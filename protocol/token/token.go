@@ -110,6 +110,10 @@ type Claims struct {
 	Name  string  `json:"name,omitempty"`  // display name
 	Rooms []Grant `json:"rooms,omitempty"` // rights in addition to those from the rooms' policies
 	Admin string  `json:"admin,omitempty"` // role in the admin API; edges ignore it
+	// Profile travels with the user's messages. Tags are not shown to other users: rooms and
+	// the external checks decide by them.
+	Profile *Profile `json:"profile,omitempty"`
+	Tags    []string `json:"tags,omitempty"`
 	// Service marks the token of an application's server. It has a service's rate limit
 	// instead of a user's, and cannot open a connection. ForServers implies it.
 	Service bool `json:"service,omitempty"`
@@ -129,6 +133,12 @@ func (c *Claims) Check() error {
 	}
 	if len(c.Admin) > maxRole {
 		return fmt.Errorf("admin: a role has at most %d bytes", maxRole)
+	}
+	if err := c.Profile.check(); err != nil {
+		return fmt.Errorf("profile: %w", err)
+	}
+	if err := checkTags(c.Tags); err != nil {
+		return fmt.Errorf("tags: %w", err)
 	}
 	for _, g := range c.Rooms {
 		if g.Pattern == "" || len(g.Pattern) > protocol.MaxRoomName {

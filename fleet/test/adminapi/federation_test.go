@@ -440,6 +440,7 @@ func TestWhatCannotWorkIsRefusedWithWhatToDo(t *testing.T) {
 		"set both or neither":       func(c *federation.Config) { c.Cert = "x" },
 		"cert, key: open nowhere":   func(c *federation.Config) { c.Cert, c.Key = "nowhere", "nowhere" },
 		"use ALGORITHM":             func(c *federation.Config) { c.Auth.Keys = []string{"x"} },
+		"prefix is only for edges":  func(c *federation.Config) { c.Auth.Keys, c.Auth.Prefix = []string{"HS256:x"}, "a:" },
 		"address already in use":    func(c *federation.Config) { c.Listen = taken.Addr().String() },
 		"set the region":            func(c *federation.Config) { c.Region = "" },
 		"set a name for this":       func(c *federation.Config) { c.Name = "" },

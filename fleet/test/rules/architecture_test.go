@@ -75,7 +75,7 @@ var light = map[string][]string{
 	"protocol":           {"protocol/wire"},
 	"protocol/wire":      nil,
 	"protocol/history":   nil,
-	"protocol/token":     {"protocol"},
+	"protocol/token":     {"protocol", "protocol/wire"},
 	"protocol/transport": {"protocol", "protocol/ops/shrink", "protocol/peer/dialer", "protocol/peer/socket"},
 	"protocol/client":    {"protocol", "protocol/wire", "protocol/transport"},
 	"filter":             {"filter/fold"},

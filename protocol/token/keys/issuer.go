@@ -19,6 +19,7 @@ const (
 type Issuer struct {
 	Issuer   string   `yaml:"issuer" help:"the iss claim that tokens must have; empty: tokens without iss"`
 	Audience []string `yaml:"audience" help:"tokens must have one of these in their aud claim; empty: tokens without aud"`
+	Prefix   string   `yaml:"prefix" help:"edges only: the issuer's tokens reach only the rooms and users whose names begin with this, such as shop:; empty: all"`
 	Keys     []string `yaml:"keys" help:"key files as ALGORITHM:path or ALGORITHM@KID:path; PEM public keys, or the secret of HS256"`
 	JWKSFile string   `yaml:"jwks_file" help:"file with a JSON Web Key Set"`
 	JWKSURL  string   `yaml:"jwks_url" help:"URL of the issuer's JSON Web Key Set; https, or http on loopback"`
@@ -46,6 +47,9 @@ func Issuers(main Issuer, more []Issuer, refresh time.Duration) (all []Issuer) {
 func CheckIssuers(main Issuer, more []Issuer, refresh time.Duration) error {
 	if !main.hasKeys() && (main.Issuer != "" || len(main.Audience) > 0) {
 		return errors.New("an issuer or audience without keys: set keys, jwks_file or jwks_url too")
+	}
+	if !main.hasKeys() && main.Prefix != "" {
+		return errors.New("a prefix without keys: set it beside the keys of the issuer that it confines")
 	}
 	seen := map[string]bool{}
 	for _, i := range Issuers(main, more, refresh) {

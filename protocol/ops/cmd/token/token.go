@@ -49,6 +49,7 @@ owner, moderator, member and muted; each implies verbs.`,
 				Examples: `
 barrage token sign --key key.pem --user ann --room 'lobby:*=join,publish'
 barrage token sign --key key.pem --user mia --room 'lobby:*=moderator'
+barrage token sign --key key.pem --user sam --room 'live:*=member' --tag subscriber --badge gold --color '#1e90ff'
 # For a back end that only reads:
 barrage token sign --key key.pem --user export --service --room '*=history'
 # For the admin API:
@@ -102,6 +103,10 @@ type signOptions struct {
 	ID      string        `yaml:"kid" value:"ID" help:"key id for the token's header"`
 	User    string        `yaml:"user" value:"ID" help:"user id (sub); required"`
 	Name    string        `yaml:"name" help:"display name"`
+	Badge   []string      `yaml:"badge" value:"NAME" help:"badge in the user's profile; may be repeated"`
+	Color   string        `yaml:"color" value:"#RRGGBB" help:"colour in the user's profile"`
+	Avatar  string        `yaml:"avatar" value:"URL" help:"picture in the user's profile: an https URL, or a path that begins with /"`
+	Tag     []string      `yaml:"tag" value:"NAME" help:"tag of the user, such as subscriber; may be repeated"`
 	Room    roomList      `yaml:"room" value:"GRANT" help:"PATTERN=VERB,VERB or PATTERN=ROLE; may be repeated"`
 	Admin   string        `yaml:"admin" value:"ROLE" help:"role in the admin API: viewer, moderator, operator or admin"`
 	Service bool          `yaml:"service" help:"the token is for a back end: it has a service's rate limit, and cannot open a connection. The verbs speak and manage imply this"`
@@ -132,7 +137,10 @@ func sign(_ context.Context, c *cli.Call, o *signOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	claims, now := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin, Service: o.Service}, time.Now()
+	claims, now := token.Claims{Name: o.Name, Rooms: grants, Admin: o.Admin, Service: o.Service, Tags: o.Tag}, time.Now()
+	if p := (&token.Profile{Badges: o.Badge, Color: o.Color, Avatar: o.Avatar}); p.Wire() != nil {
+		claims.Profile = p
+	}
 	claims.Subject, claims.Issuer, claims.Audience = o.User, o.Iss, o.Aud
 	claims.IssuedAt = jwt.NewNumericDate(now)
 	if o.TTL > 0 {

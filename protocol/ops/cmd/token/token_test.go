@@ -35,7 +35,8 @@ func TestNewKeySignShow(t *testing.T) {
 			t.Errorf("%s: mode %v, %v", algorithm, st.Mode(), err)
 		}
 		signed, _, err := run(t, "sign", "--key", path, "--user", "ann", "--name", "Ann", "--room", "lobby:*=join,publish",
-			"--room", "a=b=history", "--room", "studio=moderator,join", "--iss", "me", "--aud", "chat", "--ttl", "1h", "--kid", "k1", "--admin", "viewer")
+			"--room", "a=b=history", "--room", "studio=moderator,join", "--iss", "me", "--aud", "chat", "--ttl", "1h", "--kid", "k1", "--admin", "viewer",
+			"--badge", "gold", "--badge", "vip", "--color", "#1e90ff", "--avatar", "/a.png", "--tag", "subscriber")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,6 +62,10 @@ func TestNewKeySignShow(t *testing.T) {
 		if c.Subject != "ann" || c.Name != "Ann" || c.Issuer != "me" || c.Admin != "viewer" || len(c.Rooms) != 3 || c.Rooms[1].Pattern != "a=b" || c.Rooms[2].Role != "moderator" ||
 			!slices.Equal(c.Rooms[0].Verbs, []string{"join", "publish"}) {
 			t.Errorf("signed %+v", c)
+		}
+
+		if p := c.Profile; p == nil || !slices.Equal(p.Badges, []string{"gold", "vip"}) || p.Color != "#1e90ff" || p.Avatar != "/a.png" || !slices.Equal(c.Tags, []string{"subscriber"}) {
+			t.Errorf("signed the profile %+v and the tags %q", p, c.Tags)
 		}
 
 		shown, warning, err := run(t, "show", signed)
@@ -131,6 +136,10 @@ func TestUsageErrors(t *testing.T) {
 		{"sign", "--key", path, "--user", "ann", "--ttl", "60"},
 		{"sign", "--key", path, "--user", "ann", "--admin", "king"},
 		{"sign", "--key", path, "--user", "ann", "extra"},
+		{"sign", "--key", path, "--user", "ann", "--color", "red"},
+		{"sign", "--key", path, "--user", "ann", "--badge", "<b>"},
+		{"sign", "--key", path, "--user", "ann", "--avatar", "javascript:alert"},
+		{"sign", "--key", path, "--user", "ann", "--tag", "two words"},
 		{"show"},
 	} {
 		_, _, err := run(t, args...)

@@ -1,0 +1,86 @@
+//go:build unix
+
+package spam_test
+
+import (
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+	"unicode"
+
+	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/filter/spam"
+)
+
+// chat returns ordinary messages of many users: those in ASCII, or those with Chinese.
+func chat(chinese bool) (messages []spam.Message, bytes int) {
+	for i, text := range corpus.Clean(20_000, 1) {
+		han := strings.ContainsFunc(string(text), func(r rune) bool { return unicode.Is(unicode.Han, r) })
+		if chinese && han || !chinese && !strings.ContainsFunc(string(text), func(r rune) bool { return r > unicode.MaxASCII }) {
+			messages, bytes = append(messages, spam.Message{Room: "live:1", User: "user-" + strconv.Itoa(i), Text: text}), bytes+len(text)
+		}
+	}
+	return messages, bytes / len(messages)
+}
+
+func TestOrdinaryMessagesAllocateNothing(t *testing.T) {
+	r := newRoom(everyRule("")...)
+	rules := spam.Compile(everyRule(""), nil, nil, true, []string{"spoiler"})
+	for _, text := range []string{"well played, see https://example.com/clip", "主播今天状态真好 😀", "GG"} {
+		m := r.message("ann", text)
+		if n := testing.AllocsPerRun(10, func() {
+			r.guard.Check(rules, m, noon)
+			r.guard.Saw(rules, m.Room, m.User, m.Text, noon)
+			rules.Words(m.Text)
+		}); n != 0 {
+			t.Errorf("%q: %v allocations", text, n)
+		}
+	}
+}
+
+func cpuTime(b *testing.B) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// BenchmarkRules has all ten rules on. Each message has a new key, and the texts come again only after the
+// window, so the guard's tables are used all over.
+func BenchmarkRules(b *testing.B) {
+	usual, raid := spam.Compile(everyRule(""), nil, nil, false, corpus.Words(100)), spam.Compile(everyRule(""), nil, nil, true, nil)
+	guard, now := spam.NewGuard(), noon
+	for _, language := range []string{"ASCII", "Chinese"} {
+		messages, size := chat(language == "Chinese")
+		for _, c := range []struct {
+			name string
+			do   func(spam.Message)
+		}{
+			{"Check", func(m spam.Message) { guard.Check(usual, m, now) }},
+			{"CheckInRaid", func(m spam.Message) { guard.Check(raid, m, now) }},
+			{"Saw", func(m spam.Message) { guard.Saw(usual, m.Room, m.User, m.Text, now) }},
+			{"Words", func(m spam.Message) { usual.Words(m.Text) }},
+		} {
+			b.Run(language+"/"+c.name, func(b *testing.B) {
+				b.ReportAllocs()
+				key, began := []byte("0123456789abcd--------"), cpuTime(b)
+				for i := 0; b.Loop(); i++ {
+					m := messages[i%len(messages)]
+					if i%len(messages) == 0 {
+						now = now.Add(time.Minute)
+					}
+					key[0], key[1], key[2], key[3] = byte(i), byte(i>>8), byte(i>>16), byte(i>>24)
+					m.Key, m.Room = key, rooms[i/len(messages)%len(rooms)]
+					c.do(m)
+				}
+				b.ReportMetric(float64(cpuTime(b)-began)/float64(b.N), "cpu-ns/op")
+				b.ReportMetric(float64(size), "bytes/message")
+			})
+		}
+	}
+}
+
+var rooms = strings.Fields("live:1 live:2 live:3 live:4 live:5 live:6 live:7 live:8 live:9 live:10 live:11 live:12 live:13 live:14 live:15 live:16")
