@@ -120,7 +120,7 @@ func WireError(err *Error) *wire.Error {
 	return &wire.Error{
 		Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message, Temporary: err.Code.Temporary(),
 		RetryAfterMs: uint64(max(err.RetryAfter, 0)), Seq: err.Seq, First: err.First, Head: err.Head, Epoch: err.Epoch,
-		Sanction: err.Sanction,
+		Sanction: err.Sanction, Rule: err.Rule, Item: err.Item,
 	}
 }
 
@@ -129,6 +129,7 @@ func FromWire(e *wire.Error) *Error {
 	return &Error{
 		Code: Code(e.GetCode()), Message: e.GetMessage(), RetryAfter: int64(min(e.GetRetryAfterMs(), MaxSeq)),
 		Seq: e.GetSeq(), First: e.GetFirst(), Head: e.GetHead(), Epoch: e.GetEpoch(), Sanction: e.GetSanction(),
+		Rule: e.GetRule(), Item: e.GetItem(),
 	}
 }
 

@@ -191,7 +191,8 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 	if mark.Moderator {
 		dst = append(dst, `,"moderator":true`...)
 	}
-	return append(dst, '}'), true
+	dst, ok = appendFactsJSON(dst, body)
+	return append(dst, '}'), ok
 }
 
 var bodyNames = [8]string{3: `,"sender":`, 4: `,"name":`, 5: `,"kind":`, 6: `,"text":`}

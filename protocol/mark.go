@@ -17,6 +17,7 @@ const (
 // Why a record has no content: Message.gone.
 const (
 	GoneRetracted = "retracted" // a moderator or its sender retracted it
+	GoneExpired   = "expired"   // only in a review queue: the room's retention has passed
 	GoneWithheld  = "withheld"  // only its sender and moderators may read it
 )
 
@@ -57,7 +58,7 @@ func (m *RecordMark) append(dst []byte) []byte {
 	return dst
 }
 
-// cutMark splits the mark from the body. b is a message after seq and time. ok is false
+// cutMark splits the mark from facts and body. b is a message after seq and time. ok is false
 // if the mark is damaged.
 func cutMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 	if len(b) > 0 && b[0] == retractsTag {
@@ -210,7 +211,7 @@ func AppendUnmarked(dst, record []byte) ([]byte, error) {
 		return dst, errDamaged
 	}
 	r.mark.Shadow = false
-	return AppendMarkedRecord(dst, r.seq, r.timeMS, r.mark, r.body), nil
+	return AppendMarkedRecord(dst, r.seq, r.timeMS, r.mark, r.rest), nil
 }
 
 // opened holds the parts of a record.
@@ -219,6 +220,7 @@ type opened struct {
 	timeMS int64
 	mark   RecordMark
 	body   []byte
+	rest   []byte // facts and body
 }
 
 // openRecord splits one whole record into its parts.
@@ -231,8 +233,9 @@ func openRecord(record []byte) (r opened, ok bool) {
 	if !ok {
 		return opened{}, false
 	}
-	mark, body, ok := cutMark(marked)
-	return opened{seq, timeMS, mark, body}, ok
+	mark, rest, ok := cutMark(marked)
+	_, _, body, whole := cutFacts(rest)
+	return opened{seq, timeMS, mark, body, rest}, ok && whole
 }
 
 // PlainBody reports whether a body begins like the output of AppendBody. With any other

@@ -10,7 +10,7 @@ import (
 )
 
 // Actions are the moderation actions that core supports.
-var Actions = []string{"retract", "mute", "unmute", "ban", "unban", "slow", "purge"}
+var Actions = []string{"retract", "mute", "unmute", "ban", "unban", "slow", "purge", "approve", "deny"}
 
 // ActionOut takes a user out of a room. It is stored and enforced like a short ban, because every edge has to hear of
 // it. But it is no sanction: it is not listed, causes no event, and leaves bans as they are.
@@ -33,7 +33,7 @@ func CheckModerate(m *Moderate) error {
 		return errors.New(message(err))
 	}
 	switch {
-	case !slices.Contains(Actions, m.GetAction()):
+	case !slices.Contains(Actions, m.GetAction()) && m.GetAction() != ActionConfigure:
 		return fmt.Errorf("action %.40q: use one of %v", m.GetAction(), Actions)
 	case len(m.GetReason()) > protocol.MaxReason:
 		return fmt.Errorf("the reason has %d bytes; the limit is %d", len(m.GetReason()), protocol.MaxReason)
@@ -46,6 +46,14 @@ func CheckModerate(m *Moderate) error {
 	case "retract":
 		if m.GetSeq() == 0 || m.GetSeq() > protocol.MaxSeq {
 			return errors.New("retract needs the seq of a message")
+		}
+	case protocol.Approve, protocol.Deny:
+		if m.GetItem() == 0 {
+			return fmt.Errorf("%s needs the id of an item of the review queue", m.GetAction())
+		}
+	case ActionConfigure:
+		if err := protocol.CheckConfigure(m.GetConfigure()); err != nil {
+			return errors.New(message(err))
 		}
 	case "slow":
 		if m.GetDurationMs() > MaxSlowMode {

@@ -23,6 +23,8 @@ const (
 	publishRules
 	publishOrigin
 	publishService
+	publishFacts
+	publishSettings
 
 	commandPublish = 2 // the field of Command
 	tagSize        = 1
@@ -52,6 +54,9 @@ type PublishContent struct {
 	Rules   uint64 // version of the rules that gave the verdict; 0: none
 	Origin  uint64 // protocol.BodyHash of the body as the client sent it; 0: the body was not changed
 	Service bool   // slow mode does not apply
+
+	Facts    []byte // from protocol.AppendFacts
+	Settings uint64 // digest of the room's settings by which the message was judged
 }
 
 // EncodePublish returns an encoded Command with a Publish, in one allocation. A deadline of 0 means none.
@@ -64,7 +69,10 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	if m.Service {
 		service = 1
 	}
-	size += sizeNumber(service)
+	size += sizeNumber(service) + sizeNumber(m.Settings)
+	if len(m.Facts) > 0 {
+		size += tagSize + protowire.SizeBytes(len(m.Facts))
+	}
 	b := make([]byte, 0, tagSize+protowire.SizeBytes(size))
 	b = protowire.AppendVarint(append(b, commandPublish<<3|bytesType), uint64(size))
 	b = protowire.AppendString(append(b, publishRoom<<3|bytesType), room)
@@ -77,7 +85,11 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	b = appendNumber(b, publishVerdict, uint64(m.Verdict))
 	b = appendNumber(b, publishRules, m.Rules)
 	b = appendNumber(b, publishOrigin, m.Origin)
-	return appendNumber(b, publishService, service)
+	b = appendNumber(b, publishService, service)
+	if len(m.Facts) > 0 {
+		b = protowire.AppendBytes(append(b, publishFacts<<3|bytesType), m.Facts)
+	}
+	return appendNumber(b, publishSettings, m.Settings)
 }
 
 // The wire types, as the low bits of a tag.
@@ -107,6 +119,8 @@ type PublishView struct {
 	Rank, Verdict         uint64
 	Rules, Origin         uint64
 	Service               bool
+	Facts                 []byte
+	Settings              uint64
 }
 
 // Decode reads an encoded Publish, without the Command around it, and allocates nothing. It returns false if a field is
@@ -148,6 +162,10 @@ func (p *PublishView) Decode(b []byte) bool {
 			p.Origin = v
 		case publishService<<3 | varintType:
 			p.Service = v != 0
+		case publishFacts<<3 | bytesType:
+			p.Facts = field
+		case publishSettings<<3 | varintType:
+			p.Settings = v
 		default:
 			return false
 		}

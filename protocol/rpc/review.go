@@ -15,6 +15,24 @@ const (
 	ActionNote       = "note"        // a core node tells a moderation feed of a report or a decision
 )
 
+// SpamActor gives the mutes of the spam rule "hits". It is not a valid user id.
+const SpamActor = "spam rules"
+
+// FactsOf returns a message's Publish.facts.
+func FactsOf(m *wire.Message) []byte {
+	profile, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m.GetProfile()) // it was decoded, so it can be encoded
+	return protocol.AppendFacts(nil, m.GetBackEnd(), profile)
+}
+
+// DecodeProfile decodes the profile of a token or a member. It returns nil if there is none.
+func DecodeProfile(encoded []byte) *wire.Profile {
+	p := &wire.Profile{}
+	if len(encoded) == 0 || proto.Unmarshal(encoded, p) != nil {
+		return nil
+	}
+	return p
+}
+
 // NeedsLeader reports whether an action is sent with the call ModerateRoom, and not on a lane. The leader reads the message
 // that it names, or tells the moderation feed afterwards.
 func NeedsLeader(action string) bool {
@@ -36,8 +54,15 @@ func (r *Refusal) Err() *protocol.Error {
 // Whole returns a copy of the settings with the room's slow mode. s may be nil.
 func (s *RoomSettings) Whole(slowModeMS uint32) *wire.Settings {
 	whole := &wire.Settings{SlowModeMs: slowModeMS}
-	proto.Merge(whole, s.GetSettings())
+	if !s.Empty() {
+		proto.Merge(whole, s.GetSettings())
+	}
 	return whole
+}
+
+// Empty reports whether no setting has a value. s may be nil.
+func (s *RoomSettings) Empty() bool {
+	return len(protocol.ChangedSettings(&wire.Configure{Set: s.GetSettings()})) == 0
 }
 
 // Version returns the version of the settings; 0 if s is nil.

@@ -1,0 +1,85 @@
+package protocol
+
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A record's facts are what the edge vouches for: fields 14 and 15 of barrage.v1.Message, back_end
+// and profile. They lie between mark and body. They are no part of the body, because a retry with
+// a new token is still the same message.
+const (
+	backEndTag = 14 << 3
+	profileTag = 15<<3 | 2
+)
+
+// AppendFacts appends a message's facts. profile is an encoded barrage.v1.Profile, or empty.
+func AppendFacts(dst []byte, backEnd bool, profile []byte) []byte {
+	if backEnd {
+		dst = append(dst, backEndTag, 1)
+	}
+	return appendField(dst, profileTag, profile)
+}
+
+// ValidFacts reports whether facts have the form that AppendFacts gives them.
+func ValidFacts(facts []byte) bool {
+	backEnd, profile, rest, ok := cutFacts(facts)
+	_, valid := appendProfileJSON(make([]byte, 0, 512), profile)
+	return ok && valid && len(rest) == 0 && len(profile) <= MaxProfile && (backEnd || len(profile) > 0)
+}
+
+// cutFacts splits the facts from the body. b is a message after its mark.
+func cutFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
+	if len(b) > 0 && b[0] == backEndTag {
+		v, n := binary.Uvarint(b[1:])
+		if n <= 0 {
+			return false, nil, b, false
+		}
+		backEnd, b = v != 0, b[1+n:]
+	}
+	if len(b) > 0 && b[0] == profileTag {
+		if profile, b, ok = cutText(b); !ok {
+			return false, nil, b, false
+		}
+	}
+	return backEnd, profile, b, true
+}
+
+// appendFactsJSON appends the members for the facts with which b begins, each after a comma.
+func appendFactsJSON(dst, b []byte) ([]byte, bool) {
+	backEnd, profile, _, ok := cutFacts(b)
+	if backEnd {
+		dst = append(dst, `,"back_end":true`...)
+	}
+	if !ok || len(profile) == 0 {
+		return dst, ok
+	}
+	return appendProfileJSON(append(dst, `,"profile":`...), profile)
+}
+
+// appendProfileJSON converts an encoded profile. Its fields must be in the order of the schema.
+func appendProfileJSON(dst, profile []byte) ([]byte, bool) {
+	dst = append(dst, '{')
+	for number, name := range [...]string{`"badges":[`, `"color":`, `"avatar":`} {
+		tag, list := byte(protowire.EncodeTag(protowire.Number(number+1), protowire.BytesType)), number == 0
+		n := 0
+		for ; len(profile) > 0 && profile[0] == tag && (list || n == 0); n++ {
+			text, rest, ok := cutText(profile)
+			if !ok {
+				return dst, false
+			}
+			if dst[len(dst)-1] != '{' {
+				dst = append(dst, ',')
+			}
+			if n == 0 {
+				dst = append(dst, name...)
+			}
+			dst, profile = appendJSONString(dst, text), rest
+		}
+		if list && n > 0 {
+			dst = append(dst, ']')
+		}
+	}
+	return append(dst, '}'), len(profile) == 0
+}
