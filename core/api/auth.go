@@ -43,6 +43,13 @@ var allowed = map[string][]pki.Role{
 	rpc.Core_LookAtRooms_FullMethodName: {pki.Edge},
 	rpc.Core_Disconnect_FullMethodName:  {pki.Edge},
 
+	rpc.Core_ModerateRoom_FullMethodName:     {pki.Edge},
+	rpc.Core_ReadSettings_FullMethodName:     {pki.Edge},
+	rpc.Core_ReadReview_FullMethodName:       {pki.Edge},
+	rpc.Core_ReadSanctions_FullMethodName:    {pki.Edge},
+	rpc.Operator_ReadSettings_FullMethodName: {pki.Operator, pki.Federation},
+	rpc.Operator_ReadReview_FullMethodName:   {pki.Operator, pki.Federation},
+
 	rpc.Peer_Relay_FullMethodName:   {pki.Core},
 	rpc.Peer_Head_FullMethodName:    {pki.Core},
 	rpc.Peer_Propose_FullMethodName: {pki.Core},

@@ -22,11 +22,10 @@ func (p peerService) EraseName(ctx context.Context, req *rpc.EraseNameRequest) (
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: req.GetErase()}})
 }
 
-// eraseName erases a user's name in the events of all shards. note says why it remains in some.
+// eraseName erases a user's name in the events of all shards, and the user's pinned and reviewed texts. note says why
+// the name remains in some.
 func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note string, _ *protocol.Error) {
-	if len(s.shards.State().GetWebhooks().GetWebhooks()) == 0 {
-		return "", nil // a later webhook gets no earlier events
-	}
+	hooked := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0 // a later webhook gets no earlier events
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 	defer cancel()
 	all := s.shards.All()
@@ -34,7 +33,7 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 	var asking sync.WaitGroup
 	for i, shard := range all {
 		switch {
-		case shard.ID() == shards.ControlID:
+		case shard.ID() == shards.ControlID, !hooked && !shard.Allows(rpc.LevelEraseName):
 		case !shard.Allows(rpc.LevelEraseName):
 			note = "events for webhooks may still have the user's name: " + tooEarly("erasing it", rpc.LevelEraseName, shard.Level())
 		default:
@@ -59,7 +58,7 @@ func (s *Server) eraseNameIn(ctx context.Context, shard *replica.Shard, erase *r
 		select {
 		case <-time.After(call.RetryPause):
 		case <-ctx.Done():
-			return protocol.Errorf(protocol.Unavailable, "shard %d has no leader that responds, so events for webhooks may still have the user's name; try again", shard.ID())
+			return protocol.Errorf(protocol.Unavailable, "shard %d has no leader that responds, so events for webhooks, pins and review queues may still have the user's name or texts; try again", shard.ID())
 		}
 	}
 }

@@ -23,15 +23,14 @@ func (p peerService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Re
 	if shard == nil {
 		return &rpc.Result{Code: uint32(protocol.Unavailable)}, nil
 	}
-	res, err := moderateHere(ctx, shard, m)
+	res, err := p.s.moderateHere(ctx, shard, m)
 	if err != nil {
 		return nil, status.Error(codes.Aborted, err.Error())
 	}
 	return res, nil
 }
 
-// ModerateRoom sends a moderation to the leader of the room's shard, with the rank of an operator. A refusal is a
-// result, not an error. It retries while there is no leader, because applying the command twice is harmless.
+// ModerateRoom sends a moderation to the leader of the room's shard, with the rank of an operator.
 func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*rpc.ModerateResponse, error) {
 	if err := rpc.CheckModerate(req); err != nil {
 		return moderated(&rpc.Result{Code: uint32(protocol.BadArgument)}, err.Error()), nil
@@ -44,26 +43,51 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 	if res := o.s.stillSanctioned(m); res != nil {
 		return res, nil
 	}
-	shard := o.s.shards.OfRoom(m.GetRoom())
+	return o.s.moderate(ctx, m), nil
+}
+
+// ModerateRoom does the same for the user of an edge.
+func (c coreService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
+	if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil || !rpc.NeedsLeader(m.GetAction()) || m.GetRank() == uint32(rpc.Rank_OPERATOR) {
+		return nil, status.Error(codes.InvalidArgument, "an edge cannot send this moderation")
+	}
+	return c.s.moderate(ctx, m), nil
+}
+
+// moderate has the room's leader carry out a moderation. It retries while there is no leader, because applying the command
+// twice is harmless.
+func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
+	res := s.askLeader(ctx, m)
+	if result := res.GetResult(); result.GetItem() != nil && result.GetCode() == 0 && !result.GetDuplicate() {
+		s.noteInFeed(ctx, m, result.GetItem())
+	}
+	return res
+}
+
+func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
+	shard := s.shards.OfRoom(m.GetRoom())
 	if shard == nil {
-		return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node"), nil
+		return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node")
+	}
+	if rpc.NeedsLeader(m.GetAction()) && !shard.Allows(rpc.LevelSettings) {
+		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly(m.GetAction(), rpc.LevelSettings, shard.Level()))
 	}
 	if rpc.Purges(m) && !shard.Allows(rpc.LevelPurge) {
-		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a purge", rpc.LevelPurge, shard.Level())), nil
+		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a purge", rpc.LevelPurge, shard.Level()))
 	}
 	if m.DeadlineMs != 0 { // a deadline by the time of day; convert it to the shard's time
 		now, _ := shard.Time()
-		m.DeadlineMs += now - o.s.cfg.Clock.Day().UnixMilli()
+		m.DeadlineMs += now - s.cfg.Clock.Day().UnixMilli()
 	}
 	for {
 		moved := shard.LeaderChanges()
-		res, err := o.s.moderateOnce(ctx, shard, m)
+		res, err := s.moderateOnce(ctx, shard, m)
 		code := protocol.Code(res.GetCode())
 		switch {
 		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader:
-			return moderated(res, explainRefusal(code, m)), nil
+			return moderated(res, explainRefusal(res, m))
 		case err != nil && status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:
-			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error()), nil
+			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error())
 		}
 		select {
 		case <-moved:
@@ -71,7 +95,7 @@ func (o operatorService) ModerateRoom(ctx context.Context, req *rpc.Moderate) (*
 		case <-ctx.Done():
 		}
 		if ctx.Err() != nil {
-			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again"), nil
+			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")
 		}
 	}
 }
@@ -87,7 +111,7 @@ func moderated(res *rpc.Result, message string) *rpc.ModerateResponse {
 
 func (s *Server) moderateOnce(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
 	if shard.IsLeader() {
-		return moderateHere(ctx, shard, m)
+		return s.moderateHere(ctx, shard, m)
 	}
 	id, address, ok := shard.Leader()
 	if !ok || id == s.cfg.Self.GetId() {
@@ -102,12 +126,19 @@ func (s *Server) moderateOnce(ctx context.Context, shard *replica.Shard, m *rpc.
 
 // moderateHere submits a moderation on this node and waits until it is applied. After an error, the outcome is
 // unknown.
-func moderateHere(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
+func (s *Server) moderateHere(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
+	if code, err := s.copyMessage(ctx, shard, m); err != nil || code != protocol.OK {
+		return &rpc.Result{Code: uint32(code)}, err
+	}
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
 }
 
 // explainRefusal returns the text for a room's refusal, for operators.
-func explainRefusal(code protocol.Code, m *rpc.Moderate) string {
+func explainRefusal(res *rpc.Result, m *rpc.Moderate) string {
+	code := protocol.Code(res.GetCode())
+	if text := explainReview(res, m); text != "" {
+		return text
+	}
 	switch code { //nolint:exhaustive // a room returns only these; the name of other codes is clear enough
 	case protocol.OK:
 		return ""

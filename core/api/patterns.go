@@ -15,7 +15,7 @@ func (s *Server) moderatePattern(ctx context.Context, m *rpc.Moderate) (*rpc.Mod
 		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a sanction for a pattern of rooms", rpc.LevelPattern, rpc.AsLevel(level))), nil
 	}
 	if now := s.cfg.Clock.Day().UnixMilli(); m.DeadlineMs != 0 && now > m.DeadlineMs {
-		return moderated(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(protocol.Expired, m)), nil
+		return moderated(&rpc.Result{Code: uint32(protocol.Expired)}, explainRefusal(&rpc.Result{Code: uint32(protocol.Expired)}, m)), nil
 	}
 	res, err := s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_Moderate{Moderate: m}})
 	if err != nil {

@@ -17,14 +17,27 @@ import (
 // replica. For a pattern, it returns the sanctions of all patterns that it matches. The cursor of a page is its last
 // user.
 func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest) (*rpc.Moderation, error) {
-	patterns := o.s.shards.State().GetSanctions()
+	return o.s.moderation(req)
+}
+
+// ReadSanctions is RoomModeration for a room's own moderators.
+func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*rpc.SanctionsResponse, error) {
+	if _, refusal := c.s.shardToRead(ctx, req); refusal != nil {
+		return &rpc.SanctionsResponse{Refusal: refusal}, nil
+	}
+	page, err := c.s.moderation(&rpc.HeadRequest{Room: req.GetRoom(), Cursor: req.GetCursor(), Limit: req.GetLimit()})
+	return &rpc.SanctionsResponse{Page: page}, err
+}
+
+func (s *Server) moderation(req *rpc.HeadRequest) (*rpc.Moderation, error) {
+	patterns := s.shards.State().GetSanctions()
 	if rpc.IsPattern(req.GetRoom()) {
 		return pageOf(sanctionsOfPatterns(patterns, req.GetRoom()), req), nil
 	}
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	shard := o.s.shards.OfRoom(req.GetRoom())
+	shard := s.shards.OfRoom(req.GetRoom())
 	if shard == nil {
 		return nil, status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
 	}

@@ -1,8 +1,11 @@
 package feed
 
 import (
+	"cmp"
+
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // update holds the changes of a room, apart from messages, that were not sent to a cursor yet.
@@ -15,6 +18,8 @@ type update struct {
 	policy       *rpc.Policy
 	moderation   *rpc.ModerationState
 	reactions    []*rpc.ReactionCount
+	settings     *rpc.RoomSettings
+	review       *wire.ReviewState
 	all          bool // the changes are unknown: send the room's current values
 	surviveOnly  bool // nothing has changed, except perhaps what the room survives; epoch is 0
 }
@@ -34,6 +39,7 @@ func (u *update) add(n *room.Update) {
 	if n.Reactions != nil {
 		u.reactions = n.Reactions
 	}
+	u.settings, u.review = cmp.Or(n.Settings, u.settings), cmp.Or(n.Review, u.review)
 	for _, p := range n.Joined {
 		u.left = without(u.left, p.GetUser())
 		u.joined = append(without(u.joined, p.GetUser()), p)
@@ -69,6 +75,13 @@ func (tc *tailCache) hasUpdate(c *cursor) bool {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	return c.update.pending
+}
+
+// hasUrgentUpdate reports whether the settings have changed. Until the edge has them, its messages are refused.
+func (tc *tailCache) hasUrgentUpdate(c *cursor) bool {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	return c.update.settings != nil
 }
 
 // setSurvive gives every cursor an update if the shard now survives another loss than before.

@@ -7,10 +7,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // feedWriter sends the data of one cursor at a time. The feed's sender owns it.
@@ -92,6 +94,22 @@ func roomInfo(c *cursor) (info room.Info, exists bool, index uint64) {
 	return info, exists, c.shard.AppliedIndex()
 }
 
+// readStored reads what a room has only in the store; nil: there is none.
+func readStored(c *cursor, info *room.Info) (settings *rpc.RoomSettings, review *wire.ReviewState, err error) {
+	if !info.Configured && !info.Reviewed {
+		return nil, nil, nil
+	}
+	c.shard.View(func(_ machine.Machine, r machine.Reader) {
+		if settings, err = room.ReadSettings(r, c.room); err == nil && info.Reviewed {
+			review, err = room.ReadReviewState(r, c.room)
+		}
+	})
+	if err != nil {
+		return nil, nil, status.Errorf(codes.DataLoss, "read the settings of room %s: %v", c.room, err)
+	}
+	return settings, review, nil
+}
+
 // answer sends Subscribed, and a gap if the edge has missed messages that are no longer available.
 func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	ask := &c.ask
@@ -115,13 +133,17 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members, CountsOnly: info.CountsOnly,
 		Policy: info.Policy, Survive: c.survive, Start: start, Reactions: info.Reactions,
 	}
+	var err error
+	if m.Settings, m.Review, err = readStored(c, &info); err != nil {
+		return err
+	}
 	if c.feed.moderationChanges {
 		m.ModerationChanges = c.moderation.start(info.Moderation, ask.GetSanctions())
 		ask.Sanctions = 0 // it says nothing about a later epoch
 	} else if info.Moderation != nil {
 		m.Moderation = info.Moderation.Whole()
 	}
-	err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: m}})
+	err = w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: m}})
 	if err != nil || ask.GetEpoch() == 0 {
 		return err
 	}
@@ -180,13 +202,13 @@ func (w *feedWriter) sendBlock(c *cursor, m *rpc.Block) error {
 	return nil
 }
 
-// sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery.
+// sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery. New settings do not wait.
 func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 	if !c.tails.hasUpdate(c) {
 		return false, nil
 	}
 	now := time.Now()
-	if due := c.updated.Add(updateEvery); due.After(now) {
+	if due := c.updated.Add(updateEvery); due.After(now) && !c.tails.hasUrgentUpdate(c) {
 		hold = c.heldUntil.Before(now) // otherwise the cursor is already in the list of delayed ones
 		if hold {
 			c.heldUntil = due
@@ -211,11 +233,15 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 		}
 		u.epoch, u.members, u.countsOnly, u.policy, u.reactions = info.Epoch, info.Members, info.CountsOnly, info.Policy, info.Reactions
 		u.moderation = cmp.Or(info.Moderation, &rpc.ModerationState{})
+		if u.settings, u.review, err = readStored(c, &info); err != nil {
+			return false, err
+		}
+		u.settings, u.review = cmp.Or(u.settings, &rpc.RoomSettings{}), cmp.Or(u.review, &wire.ReviewState{})
 	}
 	c.updated, c.survive = now, survive
 	m := &rpc.RoomUpdate{
 		Room: c.room, Epoch: u.epoch, Members: u.members, CountsOnly: u.countsOnly, Joined: u.joined, Left: u.left, Policy: u.policy,
-		Survive: survive, Reactions: u.reactions,
+		Survive: survive, Reactions: u.reactions, Settings: u.settings, Review: u.review,
 	}
 	switch {
 	case u.moderation == nil:

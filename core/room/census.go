@@ -9,11 +9,11 @@ import (
 
 // The kinds of keys that a backup of the settings has, in order. Beside the settings these are the clock with the
 // level, and the retractions and purges, which a restore repeats on older history, with the shift of their epochs.
-var settingsBackup = []byte{keyAudit, keyClock, keyPolicies, keyEpochShift, keySanction, keyTombstone, keySlow, keyPurge, keyPatterns}
+var settingsBackup = []byte{keyPin, keyDigest, keyAudit, keyClock, keyPolicies, keyEpochShift, keySanction, keyTombstone, keySettings, keySlow, keyPurge, keyPatterns}
 
 // isSetting reports whether a kind of key holds what people have decided. Such a key needs no room.
 func isSetting(kind byte) bool {
-	return bytes.IndexByte([]byte{keyAudit, keyPolicies, keySanction, keySlow, keyPatterns}, kind) >= 0
+	return bytes.IndexByte([]byte{keyAudit, keyPolicies, keySanction, keySlow, keyPatterns, keySettings, keyDigest, keyPin}, kind) >= 0
 }
 
 // EachSetting visits the pairs for a backup of the settings.

@@ -31,13 +31,15 @@ type erasure struct {
 
 func erasurePrefix(user string) []byte { return appendText([]byte{keyErasure}, user) }
 
-// eraseName stores a rule.
+// eraseName stores a rule. It also removes the copies of the user's messages that outlast a room: pins and the texts
+// in review queues.
 func (s *Shard) eraseName(body []byte, res *rpc.Result) {
 	in := &rpc.EraseName{}
 	if s.Level() < rpc.LevelEraseName || proto.Unmarshal(body, in) != nil || !validName(in.User, protocol.MaxUser) || len(in.Rooms) > rpc.MaxPattern {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
+	s.eraseCopies(in.User, in.Rooms)
 	o := s.outbox
 	if o == nil {
 		return
@@ -97,16 +99,17 @@ func (o *outbox) sortErasures() {
 // eraseNames applies the rules to the events that were found in a reference.
 func (e *eventReader) eraseNames(h *happening) *protocol.Error {
 	for _, x := range e.found {
-		if x.Name == "" || x.Type != rpc.EventMemberJoined && x.Type != rpc.EventMemberLeft {
+		if x.Name == "" && len(x.Profile) == 0 || x.Type != rpc.EventMemberJoined && x.Type != rpc.EventMemberLeft {
 			continue
 		}
 		prefix := erasurePrefix(x.User)
 		err := e.store.Scan(prefix, machine.PrefixEnd(prefix), false, func(k, _ []byte) bool {
 			f := fields{b: k[len(prefix):]}
 			if until := int64(f.uvarint()); h.time <= until && protocol.MatchPattern(string(f.b), x.Room) {
-				x.Name = ""
+				x.Name, x.Profile = "", nil
+				return false
 			}
-			return x.Name != ""
+			return true
 		})
 		if err != nil {
 			return protocol.Errorf(protocol.Unavailable, "read events: %v", err)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -30,6 +31,9 @@ type happening struct {
 
 	region *regionChange // set for a change of a region; the fields about a room are then empty
 	loss   *loss         // the same for a loss of events
+
+	decision *decision // the only event, if it is set
+	profiles []string  // of joined; nil if none of them has one
 }
 
 // person is a user who has joined or left.
@@ -50,7 +54,7 @@ type sanctionChange struct {
 func (h *happening) last() uint64 { return h.first + uint64(h.count) - 1 }
 
 func (h *happening) empty() bool {
-	return !h.occupied && len(h.joined) == 0 && h.count == 0 && len(h.sanctions) == 0 && len(h.left) == 0 && !h.unknown && !h.vacated
+	return !h.occupied && len(h.joined) == 0 && h.count == 0 && len(h.sanctions) == 0 && len(h.left) == 0 && !h.unknown && !h.vacated && h.decision == nil
 }
 
 // noteSanction records a sanction that was given or has ended. actor and reason say who did it and why.
@@ -127,7 +131,7 @@ func (s *Shard) noteMembers(r *room, wanted kinds, h *happening) {
 		s.forgetAway(r)
 		h.unknown = wanted&kindUnknown != 0
 	}
-	var changed []string
+	var changed, profiles []string
 	if len(e.was) > 0 { // usually, there are only messages
 		changed = slices.Sorted(maps.Keys(e.was))
 	}
@@ -136,9 +140,14 @@ func (s *Shard) noteMembers(r *room, wanted kinds, h *happening) {
 		switch {
 		case was == 0 && now != nil && !s.cameBack(r, id) && wanted&kindJoined != 0:
 			h.joined = append(h.joined, person{id: id, name: now.byEdge[0].name})
+			profiles = append(profiles, now.byEdge[0].profile)
 		case was > 0 && now == nil && wanted&(kindJoined|kindLeft) != 0:
 			s.leaves(r, id, e.names[id])
 		}
+	}
+	if slices.ContainsFunc(profiles, func(p string) bool { return p != "" }) {
+		h.profiles = profiles
+		h.bytes += len(strings.Join(profiles, ""))
 	}
 	if len(r.events.away) > 0 && s.time >= r.due {
 		s.reportAway(r, wanted, h)
@@ -173,6 +182,12 @@ func (h *happening) append(dst []byte) []byte {
 	if h.loss != nil {
 		flags |= 16
 	}
+	if h.decision != nil {
+		flags |= 32
+	}
+	if h.profiles != nil {
+		flags |= 64
+	}
 	for _, n := range []uint64{
 		uint64(h.time), uint64(h.day), h.members, uint64(h.bytes), flags, h.first, uint64(h.count), uint64(h.since),
 	} {
@@ -191,6 +206,12 @@ func (h *happening) append(dst []byte) []byte {
 		for _, p := range list {
 			dst = binary.AppendUvarint(appendText(appendText(dst, p.id), p.name), uint64(p.day))
 		}
+	}
+	if h.decision != nil {
+		dst = h.decision.append(dst)
+	}
+	for _, profile := range h.profiles {
+		dst = appendText(dst, profile)
 	}
 	for _, c := range h.sanctions { // up to the end
 		given := uint64(0)
@@ -222,6 +243,12 @@ func decodeHappening(v []byte) (h happening, ok bool) {
 		for n := f.uvarint(); n > 0 && !f.bad; n-- {
 			*list = append(*list, person{f.text(), f.text(), int64(f.uvarint())})
 		}
+	}
+	if flags&32 != 0 {
+		h.decision = decodeDecision(&f)
+	}
+	for i := 0; flags&64 != 0 && i < len(h.joined); i++ {
+		h.profiles = append(h.profiles, f.text())
 	}
 	for len(f.b) > 0 && !f.bad {
 		c := sanctionChange{given: f.uvarint() == 1, until: int64(f.uvarint())}

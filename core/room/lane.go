@@ -146,6 +146,9 @@ func (s *Shard) renewAll() {
 	}
 }
 
+// ofLeader reports whether l only stands in for a lane, because the shard publishes a message itself.
+func (l *lane) ofLeader() bool { return l.edge == 0 }
+
 func (l *lane) holds(room []byte) bool {
 	if len(l.held) == 0 {
 		return false
@@ -157,6 +160,9 @@ func (l *lane) holds(room []byte) bool {
 // hold makes the lane refuse later publishes to a room until the room is released. This keeps the order of the edge's
 // messages.
 func (s *Shard) hold(l *lane, room string) {
+	if l.ofLeader() {
+		return
+	}
 	if l.held == nil {
 		l.held = make(map[string]struct{})
 	}

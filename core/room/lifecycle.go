@@ -7,6 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // room is one room: its log, its keys and its members.
@@ -45,11 +46,14 @@ type room struct {
 	countsOnly bool              // whether the roster limit was exceeded
 	peak       shrink.Peak       // of users
 
+	configured   bool  // whether its name has settings
+	reviewed     bool  // whether its name has a review queue
 	storesExtent bool  // whether the record has the extent
 	deferred     int32 // position in deferred.rooms; 0: everything is written
 
 	mod    *moderation // of the room's name; nil: no sanctions and no slow mode
 	events *roomEvents // for webhooks; nil: none
+	digest uint64      // of its name's settings
 
 	reactions []*rpc.ReactionCount // totals; replaced, never changed
 
@@ -67,6 +71,8 @@ type room struct {
 type roomEntry struct {
 	moderation  *rpc.ModerationState // nil unless it changed
 	reactions   []*rpc.ReactionCount // nil unless they changed
+	settings    *rpc.RoomSettings    // the same
+	review      *wire.ReviewState    // the same
 	members     uint64               // before the entry
 	was         map[string]uint64    // sessions before the entry, of the users that the entry has set
 	block       *blockBuilder        // nil if nothing was appended
@@ -143,6 +149,8 @@ func (s *Shard) makeRoom(name string) *room {
 		mod: s.moderated[name], unretracted: protocol.MaxSeq + 1,
 	}
 	r.setName(name)
+	r.digest, r.configured = s.digestOf(name)
+	r.reviewed = s.countsOf(name).version != 0
 	r.adopt(s.table)
 	r.tokens, r.tokensAt = 1000*int64(r.policy.PublishBurst), s.time
 	s.rooms[r.name] = r
@@ -215,6 +223,7 @@ func (s *Shard) info(r *room) Info {
 		Room: r.name, Epoch: r.epoch, First: max(r.first, r.backlog.first), Head: r.head, Members: r.members, CountsOnly: r.countsOnly, Bytes: r.bytes,
 		CreatedMS: s.day.Of(r.created), ActiveMS: s.day.Of(r.active), TrimmedMS: r.trimmedDay,
 		Policy: policyOf(policy, r.mod), Moderation: r.mod.current(), Reactions: r.reactions, backlog: r.backlog,
+		Configured: r.configured, Reviewed: r.reviewed,
 	}
 }
 

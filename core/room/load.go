@@ -39,6 +39,8 @@ func (s *Shard) Load(r machine.Reader) error {
 		{keyAway, s.loadAway},
 		{keyReactions, s.loadReactions},
 		{keyReacted, s.loadReacted},
+		{keyDigest, s.loadDigest},
+		{keyQueue, s.loadQueue},
 	} {
 		err := scanKind(r, part.kind, func(key, value []byte) error {
 			v, err := machine.OpenValue(key, value)
@@ -181,6 +183,7 @@ func (s *Shard) loadUser(k, v []byte) bool {
 	f := fields{b: v}
 	n := uint32(f.uvarint())
 	display := f.text()
+	profile := string(f.b)
 	if _, known := r.edges[edge]; !known || f.bad || n == 0 {
 		return false
 	}
@@ -192,7 +195,7 @@ func (s *Shard) loadUser(k, v []byte) bool {
 		u = &user{}
 		r.users[id] = u
 	}
-	u.byEdge = append(u.byEdge, edgeSessions{edge, n, display})
+	u.byEdge = append(u.byEdge, edgeSessions{edge, n, display, profile})
 	r.named += uint64(n)
 	return true
 }

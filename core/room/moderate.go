@@ -2,6 +2,7 @@ package room
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,7 +16,7 @@ import (
 func (s *Shard) moderate(body []byte, top rpc.Rank, res *rpc.Result) {
 	m := &rpc.Moderate{}
 	if proto.Unmarshal(body, m) != nil || !validName(m.Room, protocol.MaxRoomName) || !validName(m.Actor, protocol.MaxUser) ||
-		len(m.Name) > protocol.MaxName || !mayUse(top, m.Rank) {
+		len(m.Name) > protocol.MaxName || !s.mayUse(top, m.Rank) {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
@@ -23,7 +24,7 @@ func (s *Shard) moderate(body []byte, top rpc.Rank, res *rpc.Result) {
 		res.Epoch = r.epoch
 	}
 	code := protocol.Forbidden
-	if m.Rank > uint32(rpc.Rank_MEMBER) {
+	if m.Rank > uint32(rpc.Rank_MEMBER) || s.Level() >= rpc.LevelSettings && slices.Contains(actionsOfMembers, m.Action) {
 		if mod := s.moderated[m.Room]; mod != nil {
 			s.expire(mod)
 		}
@@ -38,6 +39,9 @@ func (s *Shard) moderate(body []byte, top rpc.Rank, res *rpc.Result) {
 	}
 }
 
+// actionsOfMembers need no rank.
+var actionsOfMembers = []string{rpc.ActionHold, protocol.Report, rpc.ActionRetractOwn}
+
 // banOfActor returns the ban that keeps a moderator or an owner from moderating, or nil.
 func (s *Shard) banOfActor(m *rpc.Moderate) *rpc.Sanction {
 	if m.Rank > uint32(rpc.Rank_OWNER) || s.Level() < rpc.LevelBackEnd {
@@ -50,14 +54,39 @@ func (s *Shard) banOfActor(m *rpc.Moderate) *rpc.Sanction {
 	return nil
 }
 
-// mayUse reports whether a caller may act with a rank.
-func mayUse(top rpc.Rank, rank uint32) bool {
-	return rank == uint32(top) || rank <= uint32(rpc.Rank_OWNER)
+// mayUse reports whether a caller may act with a rank. The leader also passes on commands of back ends.
+func (s *Shard) mayUse(top rpc.Rank, rank uint32) bool {
+	return rank == uint32(top) || rank <= uint32(rpc.Rank_OWNER) || rank == uint32(rpc.Rank_BACK_END) && s.Level() >= rpc.LevelSettings
+}
+
+// newerActions need rpc.LevelSettings.
+var newerActions = map[string]func(*Shard, *rpc.Moderate, *rpc.Result) protocol.Code{
+	rpc.ActionConfigure:  (*Shard).configure,
+	rpc.ActionHold:       (*Shard).holdMessage,
+	rpc.ActionRetractOwn: (*Shard).retractOwn,
+	rpc.ActionNote:       (*Shard).note,
+	protocol.Report:      (*Shard).report,
+	protocol.Approve:     (*Shard).decide,
+	protocol.Deny:        (*Shard).decide,
+}
+
+// note appends a message about an item of a review queue to the moderation feed.
+func (s *Shard) note(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	if !protocol.IsFeed(m.Room) || m.Rank != uint32(rpc.Rank_OPERATOR) {
+		return protocol.BadArgument
+	}
+	return s.publishAs(m.Room, fmt.Sprintf("%s %d", m.Message.GetKind(), m.Item), m.Message, res)
 }
 
 func (s *Shard) moderation(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	if len(m.Reason) > protocol.MaxReason {
 		return protocol.BadArgument
+	}
+	if act := newerActions[m.Action]; act != nil && s.Level() >= rpc.LevelSettings {
+		if m.DeadlineMs != 0 && s.time > m.DeadlineMs {
+			return protocol.Expired
+		}
+		return act(s, m, res)
 	}
 	purges := s.purges(m)
 	switch m.Action {
@@ -131,7 +160,7 @@ func (s *Shard) sanction(m *rpc.Moderate) protocol.Code {
 		}
 	case rpc.Outranks(before.Rank, m.Rank):
 		return protocol.Forbidden
-	case proto.Equal(before, x):
+	case proto.Equal(before, x), m.Actor == rpc.SpamActor && s.Level() >= rpc.LevelSettings: // a rule shortens no mute
 		return protocol.OK
 	}
 	if mod = s.moderationOf(m.Room); mod == nil {
@@ -170,18 +199,33 @@ func (s *Shard) slow(m *rpc.Moderate) protocol.Code {
 	if s.moderated[m.Room].slow() == uint32(m.DurationMs) {
 		return protocol.OK
 	}
-	mod := s.moderationOf(m.Room)
-	if mod == nil {
+	if !s.setSlow(m.Room, uint32(m.DurationMs)) {
 		return protocol.Overloaded
 	}
-	s.setModeration(mod, mod.now.WithSlowMode(uint32(m.DurationMs)))
-	if m.DurationMs == 0 {
-		s.batch.Delete(slowKey(m.Room))
-	} else {
-		s.put(slowKey(m.Room), uvarint(m.DurationMs))
+	if s.Level() >= rpc.LevelSettings { // it is one of the settings
+		was := s.settingsOf(m.Room)
+		s.storeSettings(m.Room, was, proto.CloneOf(was), m.Actor, []string{"slow_mode_ms"})
 	}
 	s.record(m)
 	return protocol.OK
+}
+
+// setSlow stores the slow mode of a name. It returns false if the shard has MaxModerated.
+func (s *Shard) setSlow(name string, ms uint32) bool {
+	if s.moderated[name].slow() == ms {
+		return true
+	}
+	mod := s.moderationOf(name)
+	if mod == nil {
+		return false
+	}
+	s.setModeration(mod, mod.now.WithSlowMode(ms))
+	if ms == 0 {
+		s.batch.Delete(slowKey(name))
+	} else {
+		s.put(slowKey(name), uvarint(uint64(ms)))
+	}
+	return true
 }
 
 // detail returns the audit log's text for a moderation, without the actor and the action.

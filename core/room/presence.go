@@ -35,6 +35,7 @@ type edgeSessions struct {
 	edge     uint64
 	sessions uint32 // > 0
 	name     string
+	profile  string // encoded
 }
 
 // sessions returns the number of a user's sessions on all edges; 0 if u is nil.
@@ -120,12 +121,12 @@ func (s *Shard) setPresence(r *room, l *lane, st *rpc.RoomPresence) {
 		}
 		for _, id := range r.usersOn(l.edge) {
 			if _, ok := stated[id]; !ok {
-				s.setSessions(r, l.edge, id, "", 0)
+				s.setSessions(r, l.edge, &rpc.UserPresence{User: id})
 			}
 		}
 	}
 	for _, u := range st.Users {
-		s.setSessions(r, l.edge, u.User, u.Name, u.Sessions)
+		s.setSessions(r, l.edge, u)
 	}
 }
 
@@ -141,7 +142,7 @@ func (s *Shard) leave(r *room, l *lane) {
 	shrink.Delete(&l.rooms, &l.peak, r)
 	s.batch.Delete(r.edgeKey(l.edge))
 	for _, id := range r.usersOn(l.edge) {
-		s.setSessions(r, l.edge, id, "", 0)
+		s.setSessions(r, l.edge, &rpc.UserPresence{User: id})
 	}
 }
 
@@ -158,7 +159,11 @@ func (r *room) usersOn(edge uint64) []string {
 }
 
 // setSessions sets the number of a user's sessions on one edge.
-func (s *Shard) setSessions(r *room, edge uint64, id, name string, sessions uint32) {
+func (s *Shard) setSessions(r *room, edge uint64, stated *rpc.UserPresence) {
+	id, name, sessions, profile := stated.User, stated.Name, stated.Sessions, ""
+	if s.Level() >= rpc.LevelSettings && len(stated.Profile) <= protocol.MaxProfile {
+		profile = string(stated.Profile)
+	}
 	u := r.users[id]
 	if u == nil {
 		if sessions == 0 {
@@ -174,12 +179,13 @@ func (s *Shard) setSessions(r *room, edge uint64, id, name string, sessions uint
 		if !ok {
 			u.byEdge = slices.Insert(u.byEdge, i, edgeSessions{edge: edge})
 		}
-		if u.byEdge[i].sessions == sessions && u.byEdge[i].name == name {
+		if u.byEdge[i].sessions == sessions && u.byEdge[i].name == name && u.byEdge[i].profile == profile {
 			return
 		}
 		r.entry.renamed = r.entry.renamed || ok && u.byEdge[i].name != name
-		u.byEdge[i].sessions, u.byEdge[i].name = sessions, name
-		s.batch.Set(k, machine.EndValue(k, appendText(binary.AppendUvarint(machine.BeginValue(nil), uint64(sessions)), name)))
+		u.byEdge[i] = edgeSessions{edge, sessions, name, profile}
+		v := appendText(binary.AppendUvarint(machine.BeginValue(nil), uint64(sessions)), name)
+		s.batch.Set(k, machine.EndValue(k, append(v, profile...)))
 	case ok:
 		if len(u.byEdge) == 1 && s.outbox.active() {
 			r.entry.nameOf(id, u.byEdge[0].name)
@@ -224,11 +230,12 @@ func (s *Shard) keepRoster(r *room) {
 // update adds the room's changes by this entry to the effects.
 func (s *Shard) update(r *room) {
 	e := &r.entry
-	if e.members == r.members && !e.renamed && !e.policy && e.moderation == nil && e.reactions == nil && e.was == nil {
+	changed := e.members != r.members || e.renamed || e.policy || e.moderation != nil || e.reactions != nil || e.settings != nil || e.review != nil
+	if !changed && e.was == nil {
 		return
 	}
 	u := Update{Room: r.name, Epoch: r.epoch, Members: r.members, CountsOnly: r.countsOnly, Moderation: e.moderation, Reactions: e.reactions}
-	changed := e.members != r.members || e.renamed || e.policy || e.moderation != nil || e.reactions != nil
+	u.Settings, u.Review = e.settings, e.review
 	for _, id := range slices.Sorted(maps.Keys(e.was)) {
 		was, now := e.was[id], r.users[id]
 		changed = changed || was != now.sessions()
@@ -252,7 +259,7 @@ func (s *Shard) update(r *room) {
 // presence returns a user with all sessions. The display name is the one on the lowest edge.
 func (u *user) presence(id string) *rpc.UserPresence {
 	sum := min(u.sessions(), 1<<32-1)
-	return &rpc.UserPresence{User: id, Name: u.byEdge[0].name, Sessions: uint32(sum)}
+	return &rpc.UserPresence{User: id, Name: u.byEdge[0].name, Sessions: uint32(sum), Profile: []byte(u.byEdge[0].profile)}
 }
 
 // Members returns a page of a room's users, sorted by ID, after cursor (empty: from the beginning). It has at most

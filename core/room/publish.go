@@ -6,6 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 const (
@@ -34,6 +35,9 @@ func (s *Shard) validPublish(p *rpc.PublishView) bool {
 	if p.Verdict == rpc.VerdictRefused && s.Level() < rpc.LevelLookUp || p.Service && s.Level() < rpc.LevelSlowMode {
 		return false
 	}
+	if (len(p.Facts) > 0 || p.Settings != 0) && s.Level() < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
+		return false
+	}
 	return validName(p.Room, protocol.MaxRoomName) && validName(p.User, protocol.MaxUser) && validName(p.Key, protocol.MaxKey) &&
 		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictRefused && protocol.PlainBody(p.Body)
 }
@@ -42,11 +46,29 @@ func validName[T string | []byte](name T, limit int) bool {
 	return len(name) > 0 && len(name) <= limit && utf8.Valid([]byte(name))
 }
 
-// publish applies a Publish command of a lane. It first checks whether the message is already stored. Then it returns
-// that outcome, even if the publish would be refused now.
+// publish applies a Publish command of a lane.
 func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
-	p := &s.pub
-	if !p.Decode(body) || !s.validPublish(p) {
+	if !s.pub.Decode(body) {
+		res.Code = uint32(protocol.BadCommand)
+		return
+	}
+	s.publishView(l, &s.pub, res)
+}
+
+// publishAs appends a message that no edge has sent: an approved one, or a note in a moderation feed.
+func (s *Shard) publishAs(name, key string, m *wire.Message, res *rpc.Result) protocol.Code {
+	res.Code = uint32(protocol.OK)
+	s.publishView(&lane{}, &rpc.PublishView{
+		Room: []byte(name), User: []byte(m.GetSender()), Key: []byte(key), Service: true, Facts: rpc.FactsOf(m),
+		Body: protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()),
+	}, res)
+	return protocol.Code(res.Code)
+}
+
+// publishView first checks whether the message is already stored. Then it returns that outcome, even if the publish would
+// be refused now.
+func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
+	if !s.validPublish(p) {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
@@ -66,6 +88,12 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 		if s.answerRetry(r, h, bodyHash, res) {
 			return
 		}
+	}
+	if !s.judgedByCurrentSettings(l, r, p) {
+		name := string(p.Room)
+		res.Code, res.Settings = uint32(protocol.SettingsChanged), s.settingsOf(name)
+		s.hold(l, name)
+		return
 	}
 	if p.Verdict == rpc.VerdictRefused {
 		res.Code = uint32(protocol.NotFound)
@@ -125,6 +153,15 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 	}
 }
 
+// judgedByCurrentSettings reports whether the edge knew the settings of the room, which may be nil.
+func (s *Shard) judgedByCurrentSettings(l *lane, r *room, p *rpc.PublishView) bool {
+	if r != nil {
+		return r.digest == p.Settings || l.ofLeader()
+	}
+	digest, _ := s.digestOf(string(p.Room))
+	return digest == p.Settings || l.ofLeader()
+}
+
 // answerRetry answers a publish whose key the room remembers, and reports whether it does.
 func (s *Shard) answerRetry(r *room, h keyHash, bodyHash uint64, res *rpc.Result) bool {
 	seq, body, ok := r.lookup(h, s.time)
@@ -151,7 +188,12 @@ func (s *Shard) appendPublish(r *room, p *rpc.PublishView, h keyHash, bodyHash u
 		mark = &moderatorMark
 	}
 	res.TimeMs = s.day.Of(s.time)
-	res.Seq = r.append(s.time, res.TimeMs, h, bodyHash, mark, p.Body)
+	body := p.Body
+	if len(p.Facts) > 0 {
+		s.scratch = append(append(s.scratch[:0], p.Facts...), body...)
+		body = s.scratch
+	}
+	res.Seq = r.append(s.time, res.TimeMs, h, bodyHash, mark, body)
 }
 
 // memory returns what a block of the key window counts for MaxWindowBytes.

@@ -17,7 +17,7 @@ func (s *Shard) purges(m *rpc.Moderate) bool {
 	return s.Level() >= rpc.LevelPurge && rpc.Purges(m) && (m.Action == protocol.Purge || m.Action == protocol.Ban)
 }
 
-// banAndPurge does both or nothing. A room that does not exist has nothing to purge.
+// banAndPurge does both or nothing. A room that does not exist has only copies to purge.
 func (s *Shard) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r := s.rooms[m.Room]
 	if r != nil {
@@ -25,8 +25,12 @@ func (s *Shard) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 			return code
 		}
 	}
-	if code := s.sanction(m); code != protocol.OK || r == nil {
+	if code := s.sanction(m); code != protocol.OK {
 		return code
+	}
+	if r == nil {
+		s.afterPurge(m)
+		return protocol.OK
 	}
 	code := s.purge(m, res)
 	if res.Duplicate { // the ban begins now, not with the earlier purge
@@ -39,9 +43,11 @@ func (s *Shard) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 func (s *Shard) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r := s.rooms[m.Room]
 	if r == nil {
+		s.afterPurge(m)
 		return protocol.NotFound
 	}
-	if by := s.purgedBy(r, m.User); by != 0 && by == r.head { // nothing was written since
+	if by := s.purgedBy(r, m.User); by != 0 && by == r.head { // nothing was written since, but something may be held
+		s.afterPurge(m)
 		return s.answerRepeated(r, by, res)
 	}
 	if code := s.mayRetract(r, res); code != protocol.OK {
@@ -55,6 +61,7 @@ func (s *Shard) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r.entry.retractions.purged[m.User] = res.Seq
 	s.put(purgeKey(r.path, m.User), uvarint(res.Seq))
 	s.record(&rpc.Moderate{Room: m.Room, Actor: m.Actor, Rank: m.Rank, Action: protocol.Purge, User: m.User, Reason: m.Reason})
+	s.afterPurge(m)
 	return protocol.OK
 }
 

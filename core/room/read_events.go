@@ -173,9 +173,14 @@ func (e *eventReader) read(h *happening) *protocol.Error {
 	if h.occupied {
 		event(rpc.EventRoomOccupied, h.day)
 	}
-	for _, p := range h.joined {
+	if d := h.decision; d != nil {
+		d.fill(event(d.event, h.day))
+	}
+	for i, p := range h.joined {
 		x := event(rpc.EventMemberJoined, h.day)
-		x.User, x.Name = p.id, p.name
+		if x.User, x.Name = p.id, p.name; h.profiles != nil {
+			x.Profile = []byte(h.profiles[i])
+		}
 	}
 	if h.count > 0 {
 		if err := e.messages(h, about); err != nil {

@@ -189,7 +189,8 @@ func (x *Restore) erase(erasures []*rpc.Erasure) error {
 	s, byUser := x.shard, map[string][]*rpc.Erasure{}
 	for _, e := range erasures {
 		byUser[e.User] = append(byUser[e.User], e)
-		if s.outbox == nil || s.Level() < rpc.LevelEraseName || e.TimeMs != 0 && e.TimeMs < s.day.Of(s.time)-keepEventsMS {
+		hasNames := s.outbox != nil && (e.TimeMs == 0 || e.TimeMs >= s.day.Of(s.time)-keepEventsMS)
+		if s.Level() < rpc.LevelEraseName || !hasNames && !s.hasCopiesBefore(e) {
 			continue
 		}
 		res, err := x.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms}}})
@@ -225,6 +226,18 @@ func (x *Restore) erase(erasures []*rpc.Erasure) error {
 		return err
 	}
 	return x.retractLater()
+}
+
+// hasCopiesBefore reports whether a pin or a review queue has a text of an erased user from before the erasure.
+func (s *Shard) hasCopiesBefore(e *rpc.Erasure) (found bool) {
+	note := func(name string, timeMS int64) {
+		found = found || protocol.MatchPattern(e.Rooms, name) && (e.TimeMs == 0 || timeMS <= e.TimeMs)
+	}
+	for _, name := range s.keysAfter(nameKey(keyPin, e.User), MaxSettings) {
+		note(string(name), s.settingsOf(string(name)).GetSettings().GetPinned().GetTimeMs())
+	}
+	s.eachTextOf(e.User, "", func(name string, x *rpc.StoredReview) { note(name, x.Item.TimeMs) })
+	return found
 }
 
 // apply applies a command as the leader's, afterMS after the last entry.

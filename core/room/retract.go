@@ -88,8 +88,23 @@ func (s *Shard) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		return code
 	}
 	res.Seq = s.appendRetraction(r, m, protocol.RecordMark{Retracts: m.Seq}, hashRetraction("retract", r.epoch, m.Seq))
-	s.record(m)
+	if m.Action != rpc.ActionRetractOwn { // members could flood the audit log
+		s.record(m)
+	}
+	s.afterRetraction(r, m)
 	return protocol.OK
+}
+
+// retractOwn retracts a message for its author.
+func (s *Shard) retractOwn(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	switch r := s.rooms[m.Room]; {
+	case r == nil || r.epoch != m.Epoch:
+		return protocol.NotFound
+	case m.Message.GetSender() != m.Actor || m.Message.GetSeq() != m.Seq:
+		return protocol.Forbidden
+	}
+	m.Name, m.Reason = "", "" // everybody would get them, and the filter has not seen them
+	return s.retract(m, res)
 }
 
 // mayRetract returns OK if the room can take a further retraction.

@@ -8,6 +8,7 @@ package room
 import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Effects holds the changes by one entry, for the lanes that wait for it and for the feeds. Apply returns a *Effects,
@@ -63,6 +64,8 @@ type Update struct {
 	Policy       *rpc.Policy          // effective, with the moderators' slow mode; nil unless it changed
 	Moderation   *rpc.ModerationState // complete; nil unless it changed, empty if there is none left
 	Reactions    []*rpc.ReactionCount // all totals; nil unless one changed; shared, read only
+	Settings     *rpc.RoomSettings    // nil unless they changed; shared, read only
+	Review       *wire.ReviewState    // nil unless the review queue changed
 }
 
 // Gone reports that an idle room was dropped.
@@ -87,6 +90,8 @@ type Info struct {
 	// Moderation has the sanctions and the slow mode of the room's name; nil: none. It is shared and read only.
 	Moderation *rpc.ModerationState
 	Reactions  []*rpc.ReactionCount // the totals; shared, read only
+	// Configured and Reviewed say whether ReadSettings and ReadReviewState would find anything.
+	Configured, Reviewed bool
 
 	// If there is a backlog, Bytes includes it, and First may be within it. History skips it.
 	backlog backlog

@@ -21,7 +21,9 @@ const (
 	// MaxShardSanctions bounds the sanctions of a shard, to about 300 MB of memory.
 	MaxShardSanctions = 1 << 20
 	// MaxModerated bounds the room names of a shard that have sanctions or their own slow mode.
-	MaxModerated = 1 << 16
+	MaxModerated = MaxSettings
+	// maxModeratedBefore is that limit below rpc.LevelSettings.
+	maxModeratedBefore = 1 << 16
 )
 
 // moderation holds the sanctions and the slow mode of a room's name. They exist even while the room itself does not.
@@ -84,7 +86,11 @@ func (m *moderation) current() *rpc.ModerationState {
 // moderationOf returns the moderation of a name, and creates it if necessary. It returns nil if the shard already has
 // MaxModerated.
 func (s *Shard) moderationOf(name string) *moderation {
-	if m := s.moderated[name]; m != nil || len(s.moderated) >= s.limits.moderated {
+	limit := s.limits.moderated
+	if s.Level() < rpc.LevelSettings {
+		limit = min(limit, maxModeratedBefore)
+	}
+	if m := s.moderated[name]; m != nil || len(s.moderated) >= limit {
 		return m
 	}
 	return s.makeModeration(name)

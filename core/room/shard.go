@@ -28,6 +28,8 @@ type limits struct {
 	audit, pauses                      int
 	window                             int
 	eventBytes                         int64
+	settings                           int
+	waiting, decided, reviewBytes      uint64
 }
 
 // Shard is the state of one shard, a machine.Machine. Apply, ApplyDeferred, DeferredBytes and Load run alone. Readers
@@ -52,6 +54,9 @@ type Shard struct {
 	outbox    *outbox                 // events for webhooks; nil until there are any
 
 	reacted map[uint64]edgeReactions // by edge incarnation; at most limits.lanes
+
+	settings settingsTotals
+	reviews  reviewTotals
 
 	// Derived.
 	peaks        struct{ rooms, moderated shrink.Peak }
@@ -80,6 +85,8 @@ type Shard struct {
 	pub      rpc.PublishView
 
 	sanctionChanges []sanctionChange // for webhooks
+	decisions       []happening      // the same
+	written         written
 
 	key, value, scratch []byte
 	spare               []*blockBuilder
@@ -93,7 +100,7 @@ func New(shard uint32) *Shard {
 	s := &Shard{id: shard, limits: limits{
 		rooms: MaxRooms, lanes: MaxLanes, holds: MaxHolds, keys: MaxKeys,
 		sanctions: MaxSanctions, allSanctions: MaxShardSanctions, moderated: MaxModerated, audit: MaxAudit, eventBytes: rpc.MaxEventBytes,
-		pauses: MaxPauses, window: MaxWindowBytes,
+		pauses: MaxPauses, window: MaxWindowBytes, settings: MaxSettings, waiting: MaxWaiting, decided: MaxDecided, reviewBytes: MaxReviewBytes,
 	}}
 	s.reset()
 	return s
@@ -133,6 +140,7 @@ func (s *Shard) ApplyDeferred(index uint64, payload []byte, b machine.Batch) (an
 	s.expireLeases()
 	s.expireDue()
 	s.endPauses()
+	s.expireTexts()
 	for range sweepRooms {
 		if len(s.timers) == 0 || s.timers[0].due > s.time {
 			break
@@ -301,6 +309,10 @@ func (s *Shard) finish() *Effects {
 	if len(s.sanctionChanges) > 0 {
 		s.noteNames()
 	}
+	for i := range s.decisions {
+		s.happened(&s.decisions[i], nil)
+	}
+	s.decisions, s.written = nil, nil
 
 	effects := s.effects
 	clear(s.commands) // their slices refer to the payload
@@ -310,13 +322,16 @@ func (s *Shard) finish() *Effects {
 }
 
 // Due returns when the leader should propose a tick: when the next lease, sanction or pause ends, when a room must be checked,
-// or when events for webhooks are too old.
+// or when events for webhooks or texts in review queues are too old.
 func (s *Shard) Due() int64 {
 	due := s.nextLeaseEnd
 	if due < never {
 		due++
 	}
 	due = min(due, s.eventsDue(), s.pauses.due())
+	if s.reviews.due != 0 {
+		due = min(due, (s.reviews.due/1000+1)*1000) // one tick removes many texts
+	}
 	if len(s.timers) > 0 {
 		due = min(due, s.timers[0].due)
 	}

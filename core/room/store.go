@@ -19,7 +19,7 @@ import (
 //	                           and from level 3 on with that time, its extent and maybe its backlog
 //	b roomkey seq              block that begins with seq
 //	e roomkey edge             sessions of an edge in a room
-//	u roomkey edge user        sessions of a user on an edge
+//	u roomkey edge user        sessions of a user on an edge, and its name; from level 3 on maybe its profile
 //	t roomkey seq              tombstone of message seq: the seq of its retraction (uvarint)
 //	x roomkey user             purge of what a user wrote: the seq of the latest one (uvarint)
 //	s length room kind user    sanction, kind m (mute) or b (ban): until, rank (uvarints), actor, reason
@@ -48,6 +48,21 @@ import (
 //	z room 0 user              in slow mode: when the user's last message was stored, and when its pause ends (uvarints)
 //	f length user until rooms  in the rooms of a pattern, events of members up to the time until (uvarint) have no display
 //	                           name. The value is empty
+//	v room                     rpc.RoomSettings
+//	V room                     their digest (uvarint); without room: the newest version of all settings
+//	P length user room         the room's pinned message is the user's. The value is empty
+//	N room                     review queue: held and reported messages that wait, decisions, version (uvarints);
+//	                           without room: see reviewTotals
+//	Q length room id           rpc.StoredReview
+//	S length room source user  how many waiting items the user has added (uvarint); source h (held) or r (report)
+//
+// The indexes of review queues have the id of an item as their value (uvarint):
+//
+//	W length room id                it waits
+//	D length room decision          it is decided
+//	K length room identity          it has its text, and so have the next two
+//	T until id room                 until when
+//	U length user length room id    the user has written its message or its reason
 //
 // After a restore, at any level, because older releases skip them:
 //
@@ -86,6 +101,19 @@ const (
 	keyEpochShift = 'q'
 
 	keyPause = 'z'
+
+	keySettings = 'v'
+	keyDigest   = 'V'
+	keyPin      = 'P'
+
+	keyQueue     = 'N'
+	keyItem      = 'Q'
+	keyShare     = 'S'
+	keyWaiting   = 'W'
+	keyDecided   = 'D'
+	keyIdentity  = 'K'
+	keyTextUntil = 'T'
+	keyTextOf    = 'U'
 )
 
 func roomPath(epoch uint64, name string) []byte {

@@ -12,7 +12,7 @@ import (
 )
 
 // kinds is a set of event types: bit i is the type i of rpc.EventTypes.
-type kinds uint16
+type kinds uint32
 
 func kindOf(event string) kinds { return 1 << slices.Index(rpc.EventTypes(), event) }
 

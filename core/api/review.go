@@ -1,0 +1,145 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+const (
+	// noteFor bounds the wait for the moderation feed, which may be on a shard without a leader.
+	noteFor = 2 * time.Second
+	// maxNoteText bounds the text of a reported message in the moderation feed, in bytes. The queue has all of it.
+	maxNoteText = 1 << 10
+)
+
+// ReadReview reads a page of a review queue for an edge.
+func (c coreService) ReadReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.ReviewResponse, error) {
+	return c.s.readReview(ctx, req)
+}
+
+// ReadReview reads a page of a review queue for an operator.
+func (o operatorService) ReadReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.ReviewResponse, error) {
+	return o.s.readReview(ctx, req)
+}
+
+func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.ReviewResponse, error) {
+	shard, refusal := s.shardToRead(ctx, req)
+	if refusal == nil && !shard.Allows(rpc.LevelSettings) { // an empty page would hide the messages that wait in the feed
+		refusal = &rpc.Refusal{Code: uint32(protocol.Unsupported), Message: tooEarly("the review queue", rpc.LevelSettings, shard.Level())}
+	}
+	res := &rpc.ReviewResponse{Refusal: refusal}
+	if refusal != nil {
+		return res, nil
+	}
+	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
+		var refused *protocol.Error
+		if res.Page, refused = room.ReadReview(r, req); refused != nil {
+			res.Refusal = &rpc.Refusal{Code: uint32(refused.Code), Message: refused.Message}
+		}
+	})
+	return res, err
+}
+
+// copyMessage adds the message that a moderation pins, reports or retracts for its author. Apply cannot read the newest
+// messages, because they may not be in the store yet.
+func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (protocol.Code, error) {
+	seq := m.GetConfigure().GetSet().GetPinned().GetSeq()
+	if action := m.GetAction(); action == protocol.Report || action == rpc.ActionRetractOwn {
+		seq = m.GetSeq()
+	}
+	if seq == 0 {
+		return protocol.OK, nil
+	}
+	if err := shard.Verify(ctx); errors.Is(err, replica.ErrNotLeader) { // a new leader may not have applied the message yet
+		return protocol.NotLeader, nil
+	}
+	page, err := s.history(ctx, &rpc.HistoryRequest{Room: m.GetRoom(), From: seq, Limit: 1})
+	if err != nil || page.GetCode() != 0 {
+		return protocol.Code(page.GetCode()), err
+	}
+	_, encoded, _, found := protocol.NextRecord(page.GetRecords())
+	if !found {
+		return protocol.Future, nil
+	}
+	m.Message, m.Epoch = &wire.Message{}, page.GetEpoch()
+	return protocol.OK, proto.Unmarshal(encoded, m.Message)
+}
+
+// noteInFeed tells the readers of a room's moderation feed of a report or a decision. If that fails, the queue is still right.
+func (s *Server) noteInFeed(ctx context.Context, m *rpc.Moderate, item *wire.ReviewItem) {
+	about := item.GetMessage()
+	note := &wire.Message{Sender: m.GetActor(), Kind: item.GetState()}
+	if m.GetAction() == protocol.Report {
+		text := strings.ToValidUTF8(about.GetText()[:min(len(about.GetText()), maxNoteText)], "")
+		note = &wire.Message{Sender: about.GetSender(), Name: about.GetName(), Kind: protocol.SourceReport, Text: text}
+	}
+	note.Data, _ = json.Marshal(struct { // strings and numbers always encode
+		Room string `json:"room"`
+		Item uint64 `json:"item"`
+		Seq  uint64 `json:"seq,omitempty"`
+	}{m.GetRoom(), item.GetId(), about.GetSeq()})
+
+	ctx, cancel := context.WithTimeout(ctx, noteFor)
+	defer cancel()
+	res := s.askLeader(ctx, &rpc.Moderate{
+		Room: protocol.FeedRoom(m.GetRoom()), Actor: m.GetActor(), Rank: uint32(rpc.Rank_OPERATOR), Action: rpc.ActionNote, Item: item.GetId(), Message: note,
+	})
+	if code := protocol.Code(res.GetResult().GetCode()); code != protocol.OK {
+		s.metrics.declined.WithLabelValues(code.String()).Inc()
+		s.log.Debug("the moderation feed was not told of an item", "room", m.GetRoom(), "item", item.GetId(), "reason", code)
+	}
+}
+
+// explainReview returns the text for a refusal that concerns settings or the review queue, or "".
+func explainReview(res *rpc.Result, m *rpc.Moderate) string {
+	code, action, item := protocol.Code(res.GetCode()), m.GetAction(), res.GetItem()
+	decides, configures := action == protocol.Approve || action == protocol.Deny, action == rpc.ActionConfigure
+	switch {
+	case !rpc.NeedsLeader(action):
+	case code == protocol.Decided:
+		return fmt.Sprintf("%s has already %s this message; the first decision stands", cmp.Or(item.GetDecidedBy(), "somebody"), item.GetState())
+	case code == protocol.QueueFull:
+		return fmt.Sprintf("the review queue is full, or %d of your reports are waiting; try again when the moderators have caught up", room.MaxWaitingOfUser)
+	case code == protocol.NotFound && decides:
+		return "the review queue has no such item; one that nobody decides goes when the room's retention has passed"
+	case code == protocol.NotFound:
+		return "the room has no such message, or it was retracted"
+	case item != nil && (code == protocol.Muted || code == protocol.Banned):
+		return fmt.Sprintf("the message's author is %s in this room; lift that first, or deny the message", code)
+	case code == protocol.TooLarge && decides:
+		return "the message is larger than the room now allows; deny it"
+	case code == protocol.RateLimited:
+		return "this room has reached its message rate limit; try again"
+	case code == protocol.Forbidden && action == rpc.ActionRetractOwn:
+		return "this message is not yours; only moderators can retract the messages of others"
+	case !configures:
+	case code == protocol.SettingsConflict:
+		return "the settings have changed since you read them; read them again, and repeat your change"
+	case code == protocol.Forbidden:
+		return "only the room's owner or the application can change its moderators"
+	case code == protocol.TooLarge:
+		return fmt.Sprintf("a pinned message has at most %d bytes of text and data", protocol.MaxPinned)
+	case code == protocol.BadArgument && protocol.IsFeed(m.GetRoom()):
+		return "a moderation feed has no settings; change those of its room"
+	case code == protocol.BadArgument:
+		return `writers "tags" needs at least one tag; set tags too, or clear writers`
+	case code == protocol.Overloaded:
+		return fmt.Sprintf("the shard is overloaded, or %d of its rooms have settings: try again, or clear those of rooms that are no longer used", room.MaxSettings)
+	}
+	return ""
+}
